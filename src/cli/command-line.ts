@@ -14,9 +14,13 @@ import { programVersion } from './version.ts';
 
 /**
  * Reads the command line and runs the command. Each command is loaded only when it is called. Throws UsageError for a
- * command line that cannot be read, and whatever the command throws.
+ * command line that cannot be read, and whatever the command throws. `onCommand` receives the command's name before it runs.
  */
-export async function runCommandLine(words: readonly string[], terminal: Terminal): Promise<ExitCode> {
+export async function runCommandLine(
+  words: readonly string[],
+  terminal: Terminal,
+  onCommand: (name: string) => void = () => undefined,
+): Promise<ExitCode> {
   let ended: ExitCode = exitCodes.ok;
   const run =
     <Args>(command: (args: Args) => Promise<ExitCode>) =>
@@ -24,7 +28,7 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
       ended = await command(args);
     };
 
-  const withSetup = withSetupCommand(yargs(fromPatronictl(words)), run, terminal);
+  const withSetup = withSetupCommand(yargs(fromPatronictl(withoutSeparator(words))), run, terminal);
   const withLook = withLookCommands(withSetup, run, terminal);
   const program = withConsumerCommands(withOperatorCommands(withLook, run, terminal), run, terminal)
     .scriptName('slotkeeper')
@@ -93,6 +97,7 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
     )
     .completion('completion', 'Print what lets bash or zsh complete commands and options')
     .option('debug', { type: 'boolean', default: false, describe: 'Show where in the program an error arose' })
+    .middleware(({ _: [name] }) => onCommand(String(name)))
     .demandCommand(1, 'no command was given')
     .strict()
     .recommendCommands()
@@ -113,6 +118,17 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
     });
   await program.parseAsync();
   return ended;
+}
+
+/** yargs neither assigns nor rejects the words after `--`, so `agent -- FILE` would read the default file. */
+function withoutSeparator(words: readonly string[]): readonly string[] {
+  const at = words.indexOf('--');
+  if (at === -1 || words.includes('--get-yargs-completions')) return words;
+  const operands = words.slice(at + 1);
+  if (operands.some((word) => word.startsWith('-')))
+    throw new UsageError('an argument after -- begins with a dash; put options before --, and write a file as ./-name');
+  // An option with a value of its own ends the list of a preceding option such as --set.
+  return [...words.slice(0, at), `--debug=${String(words.includes('--debug'))}`, ...operands];
 }
 
 function configArgument<T>(y: Argv<T>) {

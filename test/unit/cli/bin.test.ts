@@ -117,6 +117,32 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
     expect(code).toBe(wanted);
   });
 
+  it.each([
+    'agent --ha manage FILE',
+    'agent --ha=manage FILE',
+    '--ha manage agent FILE',
+    'agent --ha manage --debug -c FILE',
+    'agent --ha manage -- FILE',
+  ])('reads the named file: %s', async (line) => {
+    const path = await file('named.yml', 'scope: a/b\n');
+    const { code, err } = await slotkeeper(line.split(' ').map((word) => (word === 'FILE' ? path : word)));
+    expect(err).toContain(` in ${path}\n`);
+    expect(err).toContain('"a/b"');
+    expect(err).not.toContain('(--ha)');
+    expect(code).toBe(3);
+  });
+
+  it('does not take an argument named upgrade for the command', async () => {
+    const consul = createServer(() => child.kill('SIGHUP'));
+    await new Promise<void>((resolve) => consul.listen(0, '127.0.0.1', resolve));
+    const { port } = consul.address() as AddressInfo;
+    const words = ['list', 'upgrade', '--consul', `127.0.0.1:${port}`];
+    const child = spawn(process.execPath, ['--import', 'tsx', 'src/bin.ts', ...words], { cwd: root, stdio: 'ignore' });
+    await new Promise((resolve) => child.on('exit', resolve));
+    consul.close();
+    expect(child.signalCode).toBe('SIGHUP');
+  });
+
   it('ends with 3 when it is not clear which cluster is meant', async () => {
     const { code, err } = await slotkeeper(['list']);
     expect(code).toBe(3);
