@@ -283,7 +283,7 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
     },
     remove_data: (_action, signal) => done(owned().removeData(signal)),
     start_server: ({ plan, term }, signal) => owned().start(plan, term, signal),
-    stop_server: ({ mode }, signal) => done(owned().stop(mode, signal)),
+    stop_server: ({ mode, successors }, signal) => done(owned().stop(mode, signal, successors)),
     promote: async ({ session, term, newestTimeline, beyond }, signal) => {
       // Checked in Consul itself, because the view may not show yet that the lock was lost.
       await transact(

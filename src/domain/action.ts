@@ -147,7 +147,8 @@ export interface ActionKinds {
    * applied as planned.
    */
   start_server: { fields: { plan: ServerPlan; term: number | null }; result: PendingRestart };
-  stop_server: { fields: { mode: 'fast' | 'immediate'; why: Reason }; result: null };
+  /** `successors`: in a handover, the members of which one must receive the shutdown checkpoint. */
+  stop_server: { fields: { mode: 'fast' | 'immediate'; why: Reason; successors?: readonly string[] }; result: null };
   /**
    * Takes the leader key over from a session of an earlier run, which nobody renews. One transaction moves the key, so that
    * nobody else can get it in between.

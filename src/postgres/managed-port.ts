@@ -48,9 +48,9 @@ export interface ManagedServer {
   /**
    * Resolves when no server runs there any more. `fast`: disconnects clients, and also ends logical walsenders that
    * would block the shutdown. `immediate`: no write is accepted from the moment of the call on, at the price of a crash
-   * recovery.
+   * recovery. `successors`: the members that may lead next. A fast stop then waits only for one of them.
    */
-  stop(mode: 'fast' | 'immediate', signal: AbortSignal): Promise<void>;
+  stop(mode: 'fast' | 'immediate', signal: AbortSignal, successors?: readonly string[]): Promise<void>;
   /**
    * Records the term, runs `pre_promote`, promotes, and resolves when the server accepts writes. The new timeline's
    * number is greater than `newestTimeline`, because PostgreSQL cannot tell two timelines of the same number apart.
@@ -90,6 +90,8 @@ export interface ManagedServer {
 export interface Lifeline {
   /** Resolves when the lifeline has confirmed the message: the new guard or the later deadline is in force from then on. */
   guard(guard: Guard): Promise<void>;
+  /** Why the required watchdog could not guard a lease of this length; null = it could. Absent = none is required. */
+  readonly watchdogObstacle?: (leaseMs: number) => Promise<string | null>;
   /** `for_successor`: the server runs on until the lease's end, since another agent is about to take over. */
   close(leaving: Leaving): Promise<void>;
 }

@@ -102,9 +102,9 @@ export function createManagedServer(
           throw error;
         }
       }),
-    stop: (mode, signal) =>
+    stop: (mode, signal, successors = []) =>
       mode === 'fast'
-        ? doing('stop the server', (work) => stopServer(work, signal))
+        ? doing('stop the server', (work) => stopServer(work, signal, successors))
         : urgentStop.stopWith(() => doing('stop the server', () => stopImmediately(place.directory, settings.clock))),
     promote: (term, newestTimeline, beyond, signal) =>
       fenced('promote', signal, (work, limited) => promoteServer(work, term, newestTimeline, beyond, limited)),

@@ -1,11 +1,12 @@
 import { withTimeout } from '../../base/with-timeout.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
+import { isStreamOf } from '../../domain/member-stream.ts';
 import { untilGone } from '../../process/signals.ts';
 import { postmasterPid } from '../data-directory.ts';
 import { ServerError } from '../port.ts';
 import { checkpoint, isInRecovery } from '../sql/recovery-state.ts';
-import { physicalWalsenders } from '../sql/walsenders.ts';
+import { physicalWalsenders, type Walsender } from '../sql/walsenders.ts';
 import { allowStart } from './start-permission.ts';
 import { controlData, controlText } from './inspect.ts';
 import { clearLeftLock } from './left-lock.ts';
@@ -93,25 +94,42 @@ async function refuseStandbyData(work: ManagedContext, major: number, signal: Ab
   );
 }
 
-export async function stopServer(work: ManagedContext, signal: AbortSignal): Promise<void> {
+/** How long the archiver may delay a handover, and any other stop during which clients wait. */
+const handoverArchiverMs = 3_000;
+const usualArchiverMs = 10_000;
+
+/**
+ * A fast shutdown. `successors`: the members that may lead next; empty = this is no handover. Without the argument the
+ * archiver may take any time, as before an upgrade, after which nothing would archive the remaining WAL.
+ */
+export async function stopServer(
+  work: ManagedContext,
+  signal: AbortSignal,
+  successors?: readonly string[],
+): Promise<void> {
   const { settings, place, user } = work;
   if ((await postmasterPid(place.directory)) === null) return;
   if (settings.beforeStop !== null) {
     const [file, ...args] = settings.beforeStop;
     await runProgram({ file, args, user }, settings.clock, signal).catch(() => undefined);
   }
-  await stopFast(place.directory, await noteStandbys(work, signal), settings.clock, signal);
+  const standbys = await noteStandbys(work, signal);
+  const next = standbys?.filter((standby) => successors?.some((name) => isStreamOf(standby, name))) ?? [];
+  const isOneEnough = next.length > 0;
+  const senders = standbys === null ? null : new Set((isOneEnough ? next : standbys).map(({ pid }) => pid));
+  const archiverMs = successors === undefined ? Infinity : isOneEnough ? handoverArchiverMs : usualArchiverMs;
+  await stopFast(place.directory, { senders, isOneEnough, archiverMs }, settings.clock, signal);
 }
 
-const notingMs = 500;
+const notingMs = 1_000;
 
 /** Read before the stop, because a server that stops takes no connections; null = it does not answer. */
-async function noteStandbys(work: ManagedContext, signal: AbortSignal): Promise<ReadonlySet<number> | null> {
+async function noteStandbys(work: ManagedContext, signal: AbortSignal): Promise<readonly Walsender[] | null> {
   const limit = withTimeout(signal, notingMs);
   try {
     const connection = await connectLocally(work, limit);
     try {
-      return new Set(await connection.run(physicalWalsenders(), limit));
+      return await connection.run(physicalWalsenders(), limit);
     } finally {
       await connection.close();
     }

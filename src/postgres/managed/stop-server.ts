@@ -1,27 +1,24 @@
 import type { Clock } from '../../base/clock.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
-import { childrenOf, commandLineOf } from '../../process/process-table.ts';
+import { childrenOf } from '../../process/process-table.ts';
 import { sendSignal, untilGone } from '../../process/signals.ts';
 import { type DataDirectory, postmasterPid } from '../data-directory.ts';
 import { ServerError } from '../port.ts';
 import { pause } from './pause.ts';
+import { type Awaited, everything, superviseShutdown } from './shutdown-progress.ts';
 
 const pauseMs = 10;
-/** How long a fast stop waits for logical walsenders, whose consumers may be slow or gone. */
-const logicalSendersMs = 1_000;
-/** How long it waits for the walsenders of standbys, which must get the last WAL. A live standby confirms it in milliseconds. */
-const otherSendersMs = 10_000;
 /** How long an immediate stop may take before the server is killed. */
 const immediateMs = 2_000;
 const killedMs = 10_000;
 
 /**
- * A fast stop: clients are disconnected, a checkpoint is written, standbys get all WAL. A walsender that delays the end
- * is terminated. Those of standbys get more time (`physical`: their process ids; null = not known).
+ * A fast stop: clients are disconnected, a checkpoint is written, standbys get all WAL. `awaited` limits how long
+ * walsenders and the archiver may delay the end; null = every walsender is awaited, and the archiver without a limit.
  */
 export async function stopFast(
   directory: DataDirectory,
-  physical: ReadonlySet<number> | null,
+  awaited: Awaited | null,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
@@ -29,13 +26,11 @@ export async function stopFast(
   if (pid === null) return;
   signal.throwIfAborted();
   sendSignal(pid, 'SIGINT');
-  const beganAtMs = clock.monotonicMs();
+  const isOnlyArchiving = superviseShutdown(directory, pid, awaited ?? everything, clock);
   while ((await postmasterPid(directory)) === pid) {
     if (signal.aborted) throw new ServerError('stop the server: given up; it goes on ending', 'timeout', null);
-    const waitedMs = clock.monotonicMs() - beganAtMs;
-    const spared = waitedMs > otherSendersMs ? new Set<number>() : physical;
-    if (waitedMs > logicalSendersMs && spared !== null) endWalsenders(pid, spared);
-    await pause(clock, waitedMs > logicalSendersMs ? 10 * pauseMs : pauseMs, signal);
+    if (isOnlyArchiving()) return stopImmediately(directory, clock);
+    await pause(clock, pauseMs, signal);
   }
 }
 
@@ -46,13 +41,6 @@ const orderlyMs = 60_000;
 export async function stopAfterFailure(directory: DataDirectory, clock: Clock): Promise<void> {
   const limit = withTimeout(new AbortController().signal, orderlyMs);
   await stopFast(directory, null, clock, limit).catch(() => stopImmediately(directory, clock));
-}
-
-function endWalsenders(postmaster: number, spared: ReadonlySet<number>): void {
-  for (const { pid: child } of childrenOf({ pid: postmaster })) {
-    // Repeated signals do no harm: a walsender that is already ending ignores them.
-    if (!spared.has(child) && /\bwalsender\b/.test(commandLineOf(child))) sendSignal(child, 'SIGTERM');
-  }
 }
 
 /**

@@ -1,15 +1,19 @@
 import { z } from 'zod';
 import { type Statement, rowsOf } from '../statement.ts';
 
-/** The process ids of the walsenders that do not serve a logical slot: those of standbys and backups. */
-export function physicalWalsenders(): Statement<readonly number[]> {
+const walsender = z.object({ pid: z.number(), applicationName: z.string(), slotName: z.string().nullable() });
+export type Walsender = z.infer<typeof walsender>;
+
+/** The walsenders that do not serve a logical slot: those of standbys and backups. */
+export function physicalWalsenders(): Statement<readonly Walsender[]> {
   return {
     verb: 'list the walsenders',
     text: `
-SELECT r.pid FROM pg_catalog.pg_stat_replication AS r
-WHERE NOT EXISTS (
-  SELECT FROM pg_catalog.pg_replication_slots AS s WHERE s.active_pid = r.pid AND s.slot_type = 'logical')`,
+SELECT r.pid, coalesce(r.application_name, '') AS "applicationName", s.slot_name AS "slotName"
+FROM pg_catalog.pg_stat_replication AS r
+LEFT JOIN pg_catalog.pg_replication_slots AS s ON s.active_pid = r.pid
+WHERE s.slot_type IS DISTINCT FROM 'logical'`,
     values: [],
-    read: (rows) => rowsOf(z.object({ pid: z.number() }))(rows).map(({ pid }) => pid),
+    read: rowsOf(walsender),
   };
 }
