@@ -40,7 +40,7 @@ export async function configureServer(
     return new Map();
   }
   await saveStartEnvironment(work, pid);
-  const before = await ask(work, configurationRead(), signal);
+  const before = await askIfAdmitted(work, configurationRead(), signal);
   const isStandby = await isStandbyOnDisk(directory, major);
   const isHeld = !isStandby && planned.primarySinceWallMs !== null;
   // A standby can be restarted at any time, for a slot or by hand, so its settings must allow a start. The same holds
@@ -50,14 +50,15 @@ export async function configureServer(
   if (!isStandby && !isHeld) await unmarkPrimary(directory);
   const { changed, refused } = await writeServerConf(work, plan, major, signal);
   const refreshed = isStandby ? await refreshUpstream(work, plan, major) : await refreshPasswords(work);
-  if (changed || refreshed) await reload(work, before, signal);
+  // Without a login the files may have been corrected by hand, and only a reload lets the agent in again.
+  if (changed || refreshed || before === null) await reload(work, before, signal);
   // Waiting commits continue when a synchronous standby reports that it has them. A standby that has just become
   // synchronous has already sent its report. It sends the next one with new WAL, or after
   // `wal_receiver_status_interval`, ten seconds. So new WAL is written. Its walsender has already got the reload.
-  if (changed && !isStandby && plan.synchronousStandbyNames) await ask(work, writeRecord(), signal);
+  if (changed && !isStandby && plan.synchronousStandbyNames) await askIfAdmitted(work, writeRecord(), signal);
   // Only after the reload: while `restart_after_crash` is on, PostgreSQL's own restart would turn the server into a standby.
   if (isHeld) await markPrimary(directory, major);
-  const pending = new Map([...(await ask(work, pendingRestart(), signal)), ...raised]);
+  const pending = new Map([...((await askIfAdmitted(work, pendingRestart(), signal)) ?? []), ...raised]);
   const obstacle = await startObstacle(work, configOptions(work), signal);
   if (obstacle !== null)
     throw new ServerError(`configure the server: it runs, and would not start again: ${obstacle}`, 'refused', null);
@@ -87,12 +88,12 @@ export async function reloadServer(
   await reload(work, before, signal);
 }
 
-async function reload(work: ManagedContext, readBefore: string, signal: AbortSignal): Promise<void> {
+async function reload(work: ManagedContext, readBefore: string | null, signal: AbortSignal): Promise<void> {
   const { clock } = work.settings;
   await signalReload(work);
   const deadline = clock.monotonicMs() + reloadMs;
   while (clock.monotonicMs() < deadline) {
-    if ((await ask(work, configurationRead(), signal)) !== readBefore) return;
+    if ((await askIfAdmitted(work, configurationRead(), signal)) !== readBefore) return;
     await pause(clock, 10, signal);
   }
 }
@@ -110,5 +111,20 @@ async function ask<Result>(work: ManagedContext, statement: Statement<Result>, s
     return await connection.run(statement, signal);
   } finally {
     await connection.close();
+  }
+}
+
+/** As `ask`; null = the agent cannot log in. That must not prevent the change that corrects it. */
+async function askIfAdmitted<Result>(
+  work: ManagedContext,
+  statement: Statement<Result>,
+  signal: AbortSignal,
+): Promise<Result | null> {
+  try {
+    return await ask(work, statement, signal);
+  } catch (error) {
+    // A server that is starting, stopping or slow is configured by the next attempt.
+    if (error instanceof ServerError && ['refused', 'other', 'not_running'].includes(error.trouble)) return null;
+    throw error;
   }
 }
