@@ -3,6 +3,7 @@ import type { Bid, Candidacy, FailoverRequest, RestartRequest, SyncState, Term }
 import type { Lsn } from './lsn.ts';
 import type { PendingRestart } from './managed.ts';
 import type { FormerSite, RemoteReport } from './remote-slots.ts';
+import type { Removals, RetiringSlot, SlotDrop } from './slot-drop.ts';
 import type { Gap, SlotVerdict, Undone } from './slot.ts';
 import type { Xid } from './xid.ts';
 
@@ -93,6 +94,10 @@ export interface StatusExtras {
   readonly otherSite?: RemoteReport;
   /** How large the leader's WAL files are; absent = `defaultWalSegmentBytes`. */
   readonly walSegmentBytes?: number;
+  /** The declared slots, sorted. It shows what was declared after the configuration has changed. Absent = none. */
+  readonly declared?: readonly string[];
+  /** The slots in their grace period. Absent = none. */
+  readonly retiring?: ReadonlyMap<string, RetiringSlot>;
 }
 
 /** The gate: which physical slots' standbys must have a change before consumers get it. */
@@ -197,7 +202,7 @@ export interface HistoryEntry {
   readonly newLeader: string | null;
 }
 
-/** One promotion in the key `slot_history`. */
+/** One promotion, loss or group of drops in the key `slot_history`. */
 export interface SlotHistoryEntry {
   readonly timeline: number;
   readonly leader: string;
@@ -208,6 +213,8 @@ export interface SlotHistoryEntry {
   readonly undone?: readonly Undone[];
   /** Where a standby cluster was promoted: what is known of the remote primary. */
   readonly formerSite?: FormerSite;
+  /** Slots that were dropped on the primary. An entry with drops records nothing else. */
+  readonly drops?: readonly SlotDrop[];
 }
 
 /** Everything under the scope's prefix, decoded, at one Raft index. Absent keys are null. */
@@ -233,6 +240,8 @@ export interface ClusterKeys {
   readonly failsafe: Key<ReadonlyMap<string, string>> | null;
   /** All terms so far, oldest first (L7). */
   readonly terms: Key<readonly Term[]> | null;
+  /** Explicit removals of slots; read it with `removalsIn`. */
+  readonly removals: Key<Removals> | null;
 }
 
 export const noKeys: ClusterKeys = {
@@ -251,11 +260,21 @@ export const noKeys: ClusterKeys = {
   sync: null,
   failsafe: null,
   terms: null,
+  removals: null,
 };
 
 /** The member that holds the leader lock; null = nobody does. A leader key without a session counts as vacant. */
 export function leaderName(keys: ClusterKeys): string | null {
   return keys.leader !== null && keys.leader.session !== null ? keys.leader.value : null;
+}
+
+/**
+ * The explicit removals in force. They are written in one transaction with the configuration. Any later write of the
+ * configuration alone cancels them, because it may have declared the slot again.
+ */
+export function removalsIn({ removals, config }: ClusterKeys): Removals {
+  const isCurrent = removals !== null && config !== null && removals.modifyIndex >= config.modifyIndex;
+  return (isCurrent ? removals.value : null) ?? new Map<string, Lsn | null>();
 }
 
 /**

@@ -16,6 +16,7 @@ import {
   type Json,
   type JsonObject,
 } from './reading.ts';
+import { dropToJson, readDrop } from './slot-drops.ts';
 import { isSlotName, readSlotVerdict, slotVerdictToJson } from './slot-reports.ts';
 import { lsnToJson, optionalLsnToJson } from './writing.ts';
 
@@ -55,7 +56,7 @@ export function encodeSlotHistory(slotHistory: readonly SlotHistoryEntry[]): str
  * so that `slot_history` never makes the transaction that records a promotion fail. The newest entry always stays.
  */
 export function boundSlotHistory(slotHistory: readonly SlotHistoryEntry[]): readonly SlotHistoryEntry[] {
-  const newest = slotHistory.slice(-maxEntries);
+  const newest = withoutSurplusDrops(slotHistory).slice(-maxEntries);
   let bytes = 2;
   let kept = 0;
   for (const entry of newest.toReversed()) {
@@ -64,6 +65,14 @@ export function boundSlotHistory(slotHistory: readonly SlotHistoryEntry[]): read
     kept += 1;
   }
   return newest.slice(newest.length - kept);
+}
+
+/** In a full history, drops take at most half of the entries, so that short-lived slots do not displace the gap records. */
+function withoutSurplusDrops(entries: readonly SlotHistoryEntry[]): readonly SlotHistoryEntry[] {
+  const ofDrops = entries.filter(({ drops }) => drops !== undefined);
+  const count = Math.min(entries.length - maxEntries, ofDrops.length - maxEntries / 2);
+  const surplus = new Set(ofDrops.slice(0, Math.max(0, count)));
+  return entries.filter((entry) => !surplus.has(entry));
 }
 
 function readEntries<T>(
@@ -119,6 +128,7 @@ function readPromotion(value: Json, place: string, complain: Complain): SlotHist
     readUndone(item, at, complain),
   );
   const arrayOf = (name: string): readonly Json[] => arrayField(object, name, complain, place) ?? [];
+  const drops = readItems(arrayOf('drops'), `${place} drop `, (item, at) => readDrop(item, at, complain));
   return {
     timeline,
     leader,
@@ -126,6 +136,7 @@ function readPromotion(value: Json, place: string, complain: Complain): SlotHist
     slots: readItems(arrayOf('slots'), `${place} slot `, (item, at) => readNamedVerdict(item, at, complain)),
     gaps: readItems(arrayOf('gaps'), `${place} gap `, (item, at) => readGap(item, at, complain)),
     ...(undone.length === 0 ? {} : { undone }),
+    ...(drops.length === 0 ? {} : { drops }),
     ...readFormerSite(objectField(object, 'former_site', complain, place), place, complain),
   };
 }
@@ -192,6 +203,7 @@ function promotionText(entry: SlotHistoryEntry): string {
   return JSON.stringify({
     ...{ timeline, leader, timestamp, slots, gaps },
     ...(undone.length === 0 ? {} : { undone }),
+    ...(entry.drops === undefined ? {} : { drops: entry.drops.map(dropToJson) }),
     ...(site === undefined
       ? {}
       : {

@@ -21,6 +21,7 @@ import {
   type JsonObject,
 } from './reading.ts';
 import { gateReportToJson, readGateReport } from './gate-report.ts';
+import { readRetiring, retiringToJson } from './slot-drops.ts';
 import { isSlotName, physicalReportToJson, readPhysicalReport } from './slot-reports.ts';
 import { lsnToJson, mapToJson, optionalLsnToJson, withoutNulls } from './writing.ts';
 
@@ -48,7 +49,7 @@ export function decodeStatus(raw: string, complain: Complain): Status | null {
   return {
     optime,
     slots: readPositions(unwrapped(value, 'slots', complain), complain),
-    retainSlots: readRetained(unwrapped(value, 'retain_slots', complain), complain),
+    retainSlots: readNames(unwrapped(value, 'retain_slots', complain), 'retain_slots', complain),
     ...(currentSite === null ? {} : { currentSite }),
     extras: extras === null ? null : readExtras(extras, complain),
   };
@@ -87,9 +88,9 @@ function readPositions(object: JsonObject, complain: Complain): ReadonlyMap<stri
   );
 }
 
-function readRetained(object: JsonObject, complain: Complain): readonly string[] {
-  return (arrayField(object, 'retain_slots', complain) ?? []).filter((name, index): name is string => {
-    const place = `retain_slots[${index}]`;
+function readNames(object: JsonObject, field: string, complain: Complain): readonly string[] {
+  return (arrayField(object, field, complain) ?? []).filter((name, index): name is string => {
+    const place = `${field}[${index}]`;
     if (typeof name === 'string') return isSlotName(name, complain, place);
     complain(place, describe(name), 'a slot name');
     return false;
@@ -111,6 +112,10 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
   const remote = section('remote');
   const otherSite = section('other_site');
   const walSegmentBytes = countField(object, 'wal_segment_bytes', [1, 2 ** 30], complain, place);
+  const declared = readNames(object, 'declared', complain);
+  const retiring = readMap(section('retiring'), `${place}.retiring`, (value, name, at) =>
+    readRetiring(value, name, complain, at),
+  );
   return {
     term,
     timeline,
@@ -131,6 +136,8 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
     ...(remote === null ? {} : { remote: readRemote(remote, complain, `${place}.remote`) }),
     ...(otherSite === null ? {} : { otherSite: readRemote(otherSite, complain, `${place}.other_site`) }),
     ...(walSegmentBytes === null ? {} : { walSegmentBytes }),
+    ...(declared.length === 0 ? {} : { declared }),
+    ...(retiring.size === 0 ? {} : { retiring }),
   };
 }
 
@@ -230,5 +237,7 @@ function extrasToJson(extras: StatusExtras): JsonObject {
     ...(extras.remote === undefined ? {} : { remote: remoteToJson(extras.remote) }),
     ...(extras.otherSite === undefined ? {} : { other_site: remoteToJson(extras.otherSite) }),
     ...(extras.walSegmentBytes === undefined ? {} : { wal_segment_bytes: extras.walSegmentBytes }),
+    ...(extras.declared === undefined ? {} : { declared: extras.declared }),
+    ...(extras.retiring === undefined ? {} : { retiring: mapToJson(extras.retiring, retiringToJson) }),
   };
 }

@@ -46,6 +46,11 @@ export const heldReasons = {
   drop_waits_for_disuse: ({ cause, seconds }: { readonly cause: Cause; readonly seconds: number }, say: Say) =>
     `${say(cause)}, and is dropped when nobody uses it for ${seconds} s`,
   undeclared: () => 'it was taken out of the configuration',
+  removed_explicitly: () => 'it was removed from the configuration explicitly',
+  grace_expired: () => 'it is no longer in the configuration, and its grace period has expired',
+  drained: () => 'it is no longer in the configuration and has no undelivered changes',
+  drop_not_recorded: () => 'the drop of a slot is not recorded in slot_history yet',
+  drop_needs_key: ({ key }: { readonly key: string }) => `the key ${key} is missing or cannot be read completely`,
   no_template_on_primary: () => 'a primary needs no template',
   template_unneeded: () => 'no slot needs this template any more',
   not_followed: () => 'nobody follows it',

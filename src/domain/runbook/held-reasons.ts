@@ -61,6 +61,14 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   drop_waits: { means: dropLater },
   drop_waits_for_disuse: { means: dropLater, toDo: 'If somebody still uses the slot, stop that consumer.' },
   undeclared: { means: 'Somebody has taken the slot out of the configuration, so slotkeeper drops it.' },
+  removed_explicitly: { means: 'An operator has set the slot to null, so it is dropped without a grace period.' },
+  grace_expired: { means: 'The slot was not declared again within `failover_slots.removal_grace`, so it is dropped.' },
+  drained: { means: 'The slot is no longer declared and its consumer has confirmed every change, so it is dropped.' },
+  drop_not_recorded: { means: 'The agent records a drop on the primary before it takes the next step.' },
+  drop_needs_key: {
+    means: 'Without this key the agent cannot know which slots are still needed, so it drops none.',
+    toDo: 'Correct the key `config` with `slotkeeper edit-config`. The leader rewrites the key `status` by itself.',
+  },
   no_template_on_primary: { means: 'This server has become the primary, and drops its template slot.' },
   template_unneeded: { means: 'No slot is copied from this template any more, so it is dropped.' },
   not_followed: {

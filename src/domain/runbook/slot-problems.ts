@@ -9,6 +9,12 @@ export const slotProblems = {
     toDo: 'Declare the slot with the command in the message. Up to PostgreSQL 15 each standby restarts once for it. A slot that need not survive a failover belongs into `ignore_slots`.',
     over: slotsSayReady,
   },
+  slot_retiring: {
+    means: 'A protected slot has disappeared from the configuration without an explicit removal. This may be a typo.',
+    byItself:
+      'The slot stays protected for `failover_slots.removal_grace`. Then the standbys drop their copies, and the primary drops the slot if slotkeeper created it. Such a slot is dropped earlier if it is logical, unused and has no undelivered changes.',
+    toDo: 'To keep the slot, restore its declaration or the filter with `slotkeeper edit-config`. To remove it now, run the command in the message.',
+  },
   slot_conflict: {
     means:
       'The configuration declares a slot, and the primary has another one under that name: of another type, plugin or database.',
