@@ -23,7 +23,7 @@ import { shutDown } from './act/shutdown.ts';
 import { guardKeeper } from './act/guard.ts';
 import type { Clock } from './base/clock.ts';
 import { equal } from './base/equal.ts';
-import type { DecodeConfig } from './consul/codec.ts';
+import type { ConfigDecoder } from './domain/config.ts';
 import type { ScopeKeys } from './consul/keys.ts';
 import type { ConsulPort, SessionSpec } from './consul/port.ts';
 import { laneOf, mayLast } from './domain/action.ts';
@@ -71,7 +71,7 @@ export interface AgentSettings {
   readonly self: Self;
   readonly keys: ScopeKeys;
   readonly service: ServiceConfig;
-  readonly decodeConfig: DecodeConfig;
+  readonly decodeConfig: ConfigDecoder;
   readonly sessionChecks: SessionTies['sessionChecks'];
   readonly sessionNode: SessionTies['sessionNode'];
 }
@@ -172,7 +172,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
       const isStanding = learnt.atMs - plannedAtMs < last.plan.standsForMs;
       const view = isStanding ? confirmed(last.view, learnt) : null;
       if (view !== null) return { view, plan: last.plan };
-      const folded = fold(last.view, learnt);
+      const folded = fold(last.view, learnt, settings.decodeConfig);
       plannedAtMs = learnt.atMs;
       return { view: folded, plan: planAfter(last, folded, learnt) };
     };

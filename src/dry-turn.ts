@@ -37,7 +37,7 @@ export async function dryTurn(
   const now = (): { atMs: number; wallMs: number } => ({ atMs: clock.monotonicMs(), wallMs: clock.wallMs() });
   let view = initialView(self, clock.monotonicMs(), clock.wallMs());
   const learn = (learnt: Learnt): void => {
-    view = fold(view, { ...learnt, ...now() });
+    view = fold(view, { ...learnt, ...now() }, decodeConfig);
   };
   try {
     const read = await consul.readPrefix(names.prefix, { index: 0, waitMs: 0, signal });

@@ -2,7 +2,7 @@ import { asyncScheduler, NEVER } from 'rxjs';
 import type { AgentPorts, AgentSettings } from './agent.ts';
 import type { Clock } from './base/clock.ts';
 import type { AgentConfig } from './config/agent.ts';
-import { decodeDynamicConfig } from './config/dynamic.ts';
+import { decodeDynamicConfig, decodeEstablishedConfig } from './config/dynamic.ts';
 import { plainBootstrap } from './config/sections/bootstrap.ts';
 import { createConsulClient } from './consul/client.ts';
 import { memberKey, scopeKeys } from './consul/keys.ts';
@@ -186,7 +186,7 @@ export function managedSelf({ namespace, scope, postgresql, managed }: AgentConf
     canRestore: managed.postgresql.replicaMethods.some(needsNoLeader),
     bootstrapDcs: managed.bootstrap?.dcs ?? null,
     bootstrapConfig:
-      managed.bootstrap?.dcs == null ? null : decodeDynamicConfig(managed.bootstrap.dcs, 'manage').config,
+      managed.bootstrap?.dcs == null ? null : decodeEstablishedConfig(managed.bootstrap.dcs, 'manage').config,
   };
 }
 
@@ -221,7 +221,7 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
       tlsSkipVerify: true,
       tlsServerName: consul.serviceCheckTlsServerName,
     },
-    decodeConfig: (raw) => decodeDynamicConfig(raw, config.ha),
+    decodeConfig: (raw, lastGood) => decodeDynamicConfig(raw, config.ha, lastGood),
     sessionChecks: consul.checks,
     // A session can only use checks of its own node.
     sessionNode:

@@ -38,7 +38,6 @@ import { loadTls } from './report/rest/tls.ts';
 import { serviceManager } from './report/service-manager.ts';
 import { statusOf } from './report/service-status.ts';
 import { tellTurns } from './report/telling.ts';
-import { configOf } from './view/select.ts';
 
 export interface RunOptions {
   readonly agentVersion: string;
@@ -161,7 +160,7 @@ export async function runAgent(
   const turns$ = agent(settings, ports, stopped(AbortSignal.any([stop, patroni.signal]))).pipe(
     tap((turn) => {
       const { keys } = turn.view.consul;
-      isPaused = configOf(turn.view).pause;
+      isPaused = turn.plan.member.pause;
       if (config.ha === 'observe' && keys !== null && hasPatroni(keys) && !patroni.signal.aborted) {
         said$.next({ kind: 'patroni_found' });
         patroni.abort();

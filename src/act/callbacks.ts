@@ -3,7 +3,8 @@ import { groupBy, mergeMap, Observable, switchMap } from 'rxjs';
 import { describeError } from '../base/errors.ts';
 import type { Left } from '../domain/lead.ts';
 import type { CommandLine } from '../postgres/settings.ts';
-import { configOf, holdsLeader } from '../view/select.ts';
+import { standbyClusterOf } from '../view/lead/standby-cluster.ts';
+import { holdsLeader } from '../view/select.ts';
 import type { Observation } from '../view/observation.ts';
 import type { View } from '../view/view.ts';
 
@@ -74,7 +75,7 @@ function roleOf(view: View): CallbackRole | null {
   const { look } = view.local;
   if (look === null) return null;
   if (look.role === 'primary') return 'primary';
-  const isStandbyCluster = configOf(view).lead.standbyCluster !== null;
+  const isStandbyCluster = standbyClusterOf(view) !== null;
   return isStandbyCluster && holdsLeader(view) ? 'standby_leader' : 'replica';
 }
 

@@ -6,7 +6,7 @@ import type { Lifeline, ManagedServer } from '../postgres/managed-port.ts';
 import type { LocalServer } from '../postgres/port.ts';
 import { answerWithin, within } from '../watch/timeout.ts';
 import { leaseDeadlineMs, mayWrite } from '../view/lead/lease.ts';
-import { configOf, holdsLeader, sessionId } from '../view/select.ts';
+import { holdsLeader, isPaused, sessionId } from '../view/select.ts';
 import type { Self, View } from '../view/view.ts';
 import { handBack } from './executors.ts';
 
@@ -52,10 +52,9 @@ export async function shutDown(
     return 'running';
   }
   const session = sessionId(view.session);
-  const isPaused = configOf(view).pause;
   // During a pause the server runs on without a lease, as operators expect.
   const left =
-    managed === null || isPaused ? 'running' : (await isStopped(view, managed, clock)) ? 'stopped' : 'guarded';
+    managed === null || isPaused(view) ? 'running' : (await isStopped(view, managed, clock)) ? 'stopped' : 'guarded';
   const isGuarded = left === 'guarded';
   const steps: ((signal: AbortSignal) => Promise<unknown>)[] = [];
   // A server that could not be stopped may still accept writes, so the key stays locked until its lease is over.

@@ -1,4 +1,5 @@
 import { describeError } from '../base/errors.ts';
+import { configIn, isPausedIn } from '../cluster/config.ts';
 import type { AccessOptions } from '../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../config/dynamic.ts';
 import { patchConfig } from '../config/patch.ts';
@@ -11,7 +12,6 @@ import {
   type Member,
   type MemberRole,
 } from '../domain/cluster.ts';
-import { defaultConfig } from '../domain/default-config.ts';
 import { addressOf, currentStatus } from '../view/select.ts';
 import { summarize } from './cluster-summary.ts';
 import { withCluster, type ClusterReading } from './cluster.ts';
@@ -153,12 +153,18 @@ function leaderToAsk(
     throw new Error(`a Patroni leads the cluster ${access.scope}: patronictl ${command} does it`);
   const leader = leaderName(keys);
   if (leader === null) throw new Error('This cluster has no leader');
-  if (keys.config?.value?.pause === true) throw new Error('The cluster is paused: slotkeeper resume, and try again');
+  if (isPausedIn(keys)) throw new Error('The cluster is paused: slotkeeper resume, and try again');
   return leader;
 }
 
-function isStandbyCluster({ config }: ClusterKeys): boolean {
-  return (config?.value ?? defaultConfig).lead.standbyCluster !== null;
+function isStandbyCluster(keys: ClusterKeys): boolean {
+  const config = configIn(keys);
+  if (config === null)
+    throw new ConfigurationError(
+      'the cluster configuration is invalid; correct it with slotkeeper edit-config first',
+      [],
+    );
+  return config.lead.standbyCluster !== null;
 }
 
 interface Change {

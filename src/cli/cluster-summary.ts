@@ -1,7 +1,7 @@
+import { configIn, isPausedIn } from '../cluster/config.ts';
 import { pendingRestartToJson } from '../consul/codec/pending-restart.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
 import { describeVerdict } from '../domain/check.ts';
-import { defaultConfig } from '../domain/default-config.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { VerdictKind } from '../domain/slot.ts';
@@ -55,14 +55,14 @@ export interface ClusterSummary {
 export function summarize(scope: string, keys: ClusterKeys, configProblems: readonly Problem[]): ClusterSummary {
   const leader = leaderName(keys);
   const optime = keys.status?.value?.optime ?? null;
-  const config = keys.config?.value ?? defaultConfig;
+  const config = configIn(keys);
   return {
     scope,
     system_identifier: keys.initialize?.value ?? null,
-    pause: keys.config?.value?.pause ?? false,
+    pause: isPausedIn(keys),
     ...scheduledSwitchover(keys),
     members: byName(keys).map(([name, key]) =>
-      summarizeMember(name, key.value, roleIn(keys, config.lead, name, key), name === leader ? null : { optime }),
+      summarizeMember(name, key.value, roleIn(keys, config, name, key), name === leader ? null : { optime }),
     ),
     problems: [...configProblems.map(({ what }) => what), ...problemsOf(keys)],
   };

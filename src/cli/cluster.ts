@@ -47,9 +47,11 @@ export async function withCluster<T>(
     // Agents that only look after a Patroni's slots have keys of their own.
     const isBeside = read.entries.some(({ key }) => key.startsWith(ofPatroni.membersPrefix));
     const names = isBeside ? ofPatroni : scopeKeys(access.namespace, access.scope);
-    const { keys } = decodeKeys(names, read, decodeDynamicConfig);
+    // If there is a list of terms, slotkeeper leads, and errors in the settings for that make the configuration invalid.
+    const managing = !isBeside && read.entries.some(({ key }) => key === names.terms) ? 'manage' : null;
+    const { keys } = decodeKeys(names, read, (raw) => decodeDynamicConfig(raw, managing));
     const config = read.entries.find(({ key }) => key === names.config) ?? null;
-    const reader = isBeside ? 'observe' : readerOf(keys);
+    const reader = isBeside ? 'observe' : managing;
     const configProblems =
       config === null ? [] : decodeDynamicConfig(config.value ?? '', isBeside ? 'beside' : reader).problems;
     const isNew = read.entries.length === 0;
@@ -67,9 +69,4 @@ export async function accessFor(options: AccessOptions, { env }: Terminal): Prom
   const file = loaded.file === null ? '' : ` in ${loaded.file}`;
   const what = `it is not clear which cluster is meant: ${mistakes(loaded.problems)}${file}`;
   throw new ConfigurationError(what, loaded.problems);
-}
-
-/** If there is a list of terms, slotkeeper leads, and mistakes in the settings for that are errors. */
-function readerOf({ terms }: ClusterKeys): Reader {
-  return terms === null ? null : 'manage';
 }

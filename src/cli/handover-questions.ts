@@ -1,5 +1,5 @@
+import { isPausedIn } from '../cluster/config.ts';
 import { leaderName, otherSiteOf, type ClusterKeys, type Member } from '../domain/cluster.ts';
-import { defaultConfig } from '../domain/default-config.ts';
 import { formatLsn, maxLsn } from '../domain/lsn.ts';
 import { currentStatus } from '../view/select.ts';
 import { summarize } from './cluster-summary.ts';
@@ -34,7 +34,7 @@ export async function askForHandover(
   };
   const names = candidatesIn(keys).join(', ');
   if (action === 'failover') return { leader, site, scheduled, candidate: await answerTo(`Candidate (${names}): `) };
-  const isPaused = (keys.config?.value ?? defaultConfig).pause;
+  const isPaused = isPausedIn(keys);
   return {
     site,
     leader: leader ?? (await answerTo(`Leader [${leaderName(keys) ?? ''}]: `)),

@@ -1,7 +1,7 @@
+import { configIn, isPausedIn } from '../cluster/config.ts';
 import type { AccessOptions } from '../config/cluster-access.ts';
 import { encodeFailover } from '../consul/codec/lead.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
-import { defaultConfig } from '../domain/default-config.ts';
 import { readTimestamp } from '../domain/timestamp.ts';
 import { heldBackBecause, impossibleBecause, withReason } from '../report/rest/switchover-check.ts';
 import { summarize } from './cluster-summary.ts';
@@ -86,16 +86,16 @@ function refuse(
   },
 ): void {
   const { keys, leader, candidate, site, scheduledAt } = asked;
-  const config = keys.config?.value ?? defaultConfig;
+  const config = configIn(keys);
   if (action === 'failover' && candidate === null)
     throw new UsageError('Failover could be performed only to a specific candidate (--candidate)');
   if (candidate !== null && site !== null) throw new UsageError('give --candidate or --site, not both');
   if (action === 'switchover' && leader === null) throw new Error('This cluster has no leader');
   if (candidate !== null && candidate === leaderName(keys))
     throw new Error(`Member ${candidate} is already the leader of the cluster`);
-  if (config.pause && candidate === null)
+  if (isPausedIn(keys) && candidate === null)
     throw new UsageError('Switchover is possible only to a specific candidate in a paused state (--candidate)');
-  if (config.pause && scheduledAt !== null) throw new Error("Can't schedule switchover in the paused state");
+  if (isPausedIn(keys) && scheduledAt !== null) throw new Error("Can't schedule switchover in the paused state");
   if (scheduledAt !== null && (readTimestamp(scheduledAt)?.atWallMs ?? 0) < Date.now())
     throw new UsageError('Cannot schedule switchover in the past');
   const why = impossibleBecause({ action, leader, candidate, site }, keys, config);

@@ -1,11 +1,11 @@
+import { configIn, isPausedIn, timesIn } from '../cluster/config.ts';
 import type { AccessOptions } from '../config/cluster-access.ts';
-import { decodeDynamicConfig } from '../config/dynamic.ts';
 import { patchConfig } from '../config/patch.ts';
 import { scopeKeys } from '../consul/keys.ts';
-import { defaultConfig } from '../domain/default-config.ts';
 import { withCluster, type ClusterReading } from './cluster.ts';
 import { presentConfig, writeConfig } from './edit-config.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
+import { ConfigurationError } from './failure.ts';
 import type { Terminal } from './terminal.ts';
 import { unlessInterrupted, waitForKeys } from './waiting.ts';
 
@@ -31,14 +31,24 @@ function setPause(options: PauseOptions, wanted: boolean, terminal: Terminal): P
   return withCluster(options, terminal, async (reading) => {
     if (reading.isNew) throw new Error(`there is no cluster ${reading.access.scope} in Consul`);
     const present = presentConfig(reading);
-    const { pause, loopWait } = decodeDynamicConfig(JSON.stringify(present)).config ?? defaultConfig;
-    if (pause === wanted) throw new Error(`Cluster is ${wanted ? 'already' : 'not'} paused`);
-    await writeConfig(reading, JSON.stringify(patchConfig(present, { pause: wanted || null })), terminal.stop);
-    const timeoutMs = loopWait * 1_000 + timeToSayMs;
+    const { keys } = reading;
+    if (isPausedIn(keys) === wanted) throw new Error(`Cluster is ${wanted ? 'already' : 'not'} paused`);
+    if (!wanted) refuseUnconfigured(reading);
+    // In an invalid configuration, only an explicit value takes effect.
+    const value = wanted || (configIn(keys) === null ? false : null);
+    await writeConfig(reading, JSON.stringify(patchConfig(present, { pause: value })), terminal.stop);
+    const timeoutMs = timesIn(keys).loopWait * 1_000 + timeToSayMs;
     if (options.wait && !(await isKnown(reading, wanted, timeoutMs, terminal))) return exitCodes.failure;
     terminal.out(`Success: cluster management is ${wanted ? 'paused' : 'resumed'}`);
     return exitCodes.ok;
   });
+}
+
+/** Once resumed, a member without a valid configuration would fence its server when necessary, but could not start it again. */
+function refuseUnconfigured({ keys, configProblems }: ClusterReading): void {
+  const isUnknown = [...keys.members.values()].some(({ value }) => value?.extras?.problems.includes('config_unknown'));
+  if (isUnknown && configIn(keys) === null)
+    throw new ConfigurationError('the cluster stays paused because its configuration is invalid', configProblems);
 }
 
 /** With a Patroni, its own members count. A Patroni that has not noticed the pause stops its server when it is stopped itself. */

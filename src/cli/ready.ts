@@ -1,7 +1,7 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { timesIn } from '../cluster/config.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
-import { defaultConfig } from '../domain/default-config.ts';
 import { isUnready } from '../domain/slot.ts';
 import { agentConfig, type AgentFileOptions } from './agent.ts';
 import { withCluster } from './cluster.ts';
@@ -36,7 +36,7 @@ export async function ready(options: AgentFileOptions, terminal: Terminal): Prom
       terminal.out(missing.length === 0 ? 'every slot is ready here' : `not ready here, and nowhere else: ${slots}`);
       return exitCodes.ok;
     }
-    const loopWait = keys.config?.value?.loopWait ?? defaultConfig.loopWait;
+    const { loopWait } = timesIn(keys);
     if (!(await mayRefuse(note, Date.now(), 2_000 * loopWait))) {
       terminal.err(`slotkeeper: ${better} has more slots ready, but does not lead either; not ready here: ${slots}`);
       return exitCodes.ok;

@@ -1,4 +1,4 @@
-import { defaultConfig } from '../domain/default-config.ts';
+import { timesIn } from '../cluster/config.ts';
 import { versionNumberOf } from '../domain/version.ts';
 import { readSeconds, restartLimitMs } from '../report/rest/restart.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
@@ -39,9 +39,8 @@ export function restart(options: RestartOptions, terminal: Terminal): Promise<Ex
     ...(schedule === null ? {} : { schedule }),
   };
   return withNamedMembers(options, terminal, async (reading, names) => {
-    const config = reading.keys.config?.value ?? defaultConfig;
     // A member answers when its server is up again, or when it has not come up in time. One that hangs never does.
-    const doneMs = restartLimitMs(readSeconds(timeout) ?? config.lead.primaryStartTimeout) + replyMs;
+    const doneMs = restartLimitMs(readSeconds(timeout) ?? timesIn(reading.keys).startWait) + replyMs;
     const all = chooseMembers(reading.keys, names, options.role);
     // Which restarts will be pending at a later time is not known now.
     const chosen = pending && schedule === null ? all.filter(({ member }) => member.pendingRestart) : all;

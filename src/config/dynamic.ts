@@ -1,5 +1,6 @@
 import { slotsBesidePatroni } from './beside-patroni.ts';
-import type { DynamicConfig, Ha, LeadConfig, SlotMatcher } from '../domain/config.ts';
+import type { DecodedConfig, DynamicConfig, Ha, LeadConfig, SlotMatcher } from '../domain/config.ts';
+import { deepest, isShallow } from '../domain/config-document.ts';
 import { defaultConfig } from '../domain/default-config.ts';
 import type { Problem, ProblemCode } from '../domain/problem.ts';
 import { slotNamePattern, type DeclaredSlot } from '../domain/slot.ts';
@@ -25,15 +26,10 @@ import {
 } from './field.ts';
 import { catalogName, failoverSlots } from './failover-slots.ts';
 import { leadSettings } from './lead.ts';
+import { reportUnknownKeys, withLastGoodValues } from './misspelled-keys.ts';
 import { reservedSlotName } from './names.ts';
 import { pathText, problemsOf, type Wording } from './problems.ts';
 import { readTimes, timeSettings } from './times.ts';
-
-export interface DecodedConfig {
-  /** Null = something is wrong (`problems` has an error): a wrong configuration changes nothing. */
-  readonly config: DynamicConfig | null;
-  readonly problems: readonly Problem[];
-}
 
 /**
  * Who reads: an agent with its setting `ha`, or a reader that does not know the agents' setting (null), such as a
@@ -44,10 +40,10 @@ export type Reader = Ha | null;
 
 /**
  * Reads the value of the key `config`, or the text of `patroni.dynamic.json`: Patroni's dynamic configuration as JSON,
- * with slotkeeper's own parts. All mistakes are listed. Keys that slotkeeper does not use are left alone, whatever they
- * hold.
+ * with slotkeeper's own parts. All mistakes are listed. A near miss of a known key is an error, unless the valid
+ * text `lastGood` is given: then the intended key keeps its value from there. Other unknown keys are warnings.
  */
-export function decodeDynamicConfig(raw: string, reader: Reader = null): DecodedConfig {
+export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood?: string): DecodedConfig {
   let document: unknown;
   try {
     document = JSON.parse(raw);
@@ -56,6 +52,9 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null): Decoded
     return wholly('config_json', 'the cluster configuration is not JSON');
   }
   if (!isMap(document)) return wholly('config_type', 'the cluster configuration is not a JSON object');
+
+  if (!isShallow(document, deepest))
+    return wholly('config_type', `the cluster configuration is nested more than ${deepest} levels deep`);
 
   const findings: Finding[] = [];
   const place: Place = { path: [], secret: false, report: (finding) => findings.push(finding) };
@@ -69,15 +68,51 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null): Decoded
             ? wrong
             : leadSettings(document, { ...place, report: (finding) => advice.push(finding) }),
         );
+  checkKeys(document, place, reader);
   const warnings = problemsOf(advice, wording).map((problem): Problem => ({
     ...problem,
     severity: 'warning',
     what: `${problem.what} (with ha: manage)`,
   }));
   const problems = [...problemsOf(findings, wording), ...warnings];
-  if (config === wrong) return { config: null, problems };
+  const isMisspelled = findings.some(({ kind }) => kind === 'unknown_key');
+  if (isMisspelled && lastGood !== undefined) {
+    const corrected = JSON.stringify(withLastGoodValues(document, JSON.parse(lastGood), findings));
+    return { config: decodeDynamicConfig(corrected, reader).config, problems, text: corrected };
+  }
+  if (config === wrong || isMisspelled) return { config: null, problems };
   const own = new Set(Object.keys(ownSlots(document) ?? {}));
   return { config: reader === 'beside' ? slotsBesidePatroni(config, own) : config, problems };
+}
+
+/**
+ * Reads a configuration that has been in force as it is: a saved copy, or a cluster's first one. A misspelled key in it had no
+ * effect, and has none now.
+ */
+export function decodeEstablishedConfig(raw: string, reader: Reader): DecodedConfig {
+  return decodeDynamicConfig(raw, reader, raw);
+}
+
+const olderSlotKeys: readonly string[] = ['permanent_replication_slots', 'permanent_slots'];
+/** Settings of Patroni that slotkeeper does not implement. */
+const patroniKeys: readonly string[] = ['max_timelines_history', 'primary_race_backoff'];
+const slotKeys: readonly string[] = ['type', 'database', 'plugin', 'failover', 'cluster_type'];
+
+/** Checks the top-level keys and those of declared slots. Other sections check their own. */
+function checkKeys(document: Readonly<Record<string, unknown>>, place: Place, reader: Reader): void {
+  const common = [
+    ...Object.keys(clusterSettings.shape ?? {}).map((key) => key.replace('.<name>', '')),
+    ...olderSlotKeys,
+  ];
+  const all = [...common, ...Object.keys(leadSettings.about?.shape ?? {})];
+  if (reader === 'manage') reportUnknownKeys(document, place, all);
+  else reportUnknownKeys(document, place, [...all, ...patroniKeys], common);
+  const checkSlots = (slots: unknown, at: Place): void => {
+    for (const [name, slot] of Object.entries(isMap(slots) ? slots : {}))
+      if (isMap(slot)) reportUnknownKeys(slot, child(at, name), slotKeys);
+  };
+  for (const key of ['slots', ...olderSlotKeys]) checkSlots(ownValue(document, key), child(place, key));
+  checkSlots(ownSlots(document), child(child(place, 'failover_slots'), 'slots'));
 }
 
 /** `failover_slots.slots` as it is written there. */
@@ -171,7 +206,7 @@ function readSlots(
   document: Readonly<Record<string, unknown>>,
   place: Place,
 ): ReadonlyMap<string, DeclaredSlot> | typeof wrong {
-  const key = ['permanent_replication_slots', 'permanent_slots'].find((it) => holdsAnything(ownValue(document, it)));
+  const key = olderSlotKeys.find((it) => holdsAnything(ownValue(document, it)));
   const shared = readSlotMap(document, ownValue(document, key ?? 'slots'), child(place, key ?? 'slots'));
   const own = readSlotMap(document, ownSlots(document), child(child(place, 'failover_slots'), 'slots'));
   return shared === wrong || own === wrong ? wrong : new Map([...shared, ...own]);

@@ -1,4 +1,5 @@
 import { shorten } from '../base/printable.ts';
+import { truthOf } from '../base/truth.ts';
 import { nearest } from './nearest.ts';
 
 /**
@@ -18,6 +19,8 @@ export interface Finding {
   readonly allowed: string;
   /** Why, where `allowed` does not say it. */
   readonly note?: string;
+  /** The known key that an unknown one resembles. */
+  readonly meant?: string;
 }
 
 /** The position of a field in the document, and the function that takes its findings. */
@@ -188,9 +191,8 @@ export function choice<T extends string>(...values: readonly T[]): Field<T> {
 /** True and false in every form that Patroni takes. */
 export const bool: Field<boolean> = described<boolean>(
   (value, place) => {
-    const word = isScalar(value) ? String(value).toLowerCase() : '';
-    if (['true', 'on', 'yes', '1'].includes(word)) return true;
-    if (['false', 'off', 'no', '0'].includes(word)) return false;
+    const truth = truthOf(value);
+    if (truth !== null) return truth;
     return refuse(place, isAbsent(value) ? 'missing' : 'value', value, 'true or false (also on/off, yes/no, 1/0)');
   },
   { allowed: 'true or false' },
@@ -255,7 +257,7 @@ export function object<T extends object>(shape: Shape<T>, unknownKeys: UnknownKe
         path: child(place, key).path,
         found: null,
         allowed: names.join(', '),
-        ...(near === null ? {} : { note: `did you mean ${near}?` }),
+        ...(near === null ? {} : { meant: near, note: `did you mean ${near}?` }),
       });
     }
     return flawed ? wrong : (found as T);

@@ -17,7 +17,8 @@ export function problemsOf(findings: readonly Finding[], wording: Wording): read
   const sorted = [...findings].sort((a, b) => Number(isMistake(b)) - Number(isMistake(a)));
   const problems = sorted.slice(0, mostListed).map((finding) => problemOf(finding, wording));
   const more = findings.length - problems.length;
-  if (more > 0) problems.push({ code: 'config_more', severity: 'error', what: `and ${more} more mistakes`, fix: null });
+  const severity = findings.some(isMistake) ? 'error' : 'warning';
+  if (more > 0) problems.push({ code: 'config_more', severity, what: `and ${more} more mistakes`, fix: null });
   return problems;
 }
 

@@ -1,3 +1,4 @@
+import type { Problem } from './problem.ts';
 import type { DeclaredSlot } from './slot.ts';
 
 /** What promotes and demotes: slotkeeper, something else, or a Patroni that owns the scope's keys. */
@@ -120,6 +121,17 @@ export interface DynamicConfig {
   /** What a Patroni with this configuration does to logical slots; null = no Patroni uses it. */
   readonly patroni: PatroniSlots | null;
 }
+
+export interface DecodedConfig {
+  /** Null = the text is invalid, and `problems` has an error. */
+  readonly config: DynamicConfig | null;
+  readonly problems: readonly Problem[];
+  /** The JSON text of `config`, if misspelled keys were replaced. */
+  readonly text?: string;
+}
+
+/** Reads the value of the key `config`. With the text `lastGood`, settings under a misspelled key keep their values from it. */
+export type ConfigDecoder = (raw: string, lastGood?: string) => DecodedConfig;
 
 export interface PatroniSlots {
   /** It drops logical slots on standbys that it does not know. */

@@ -13,7 +13,7 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
   if (view.self.ha !== 'manage') return [];
   const { settings } = look;
   const problems: Problem[] = [];
-  const configured = { ...configOf(view).lead.postgresql.parameters, ...view.self.managed?.parameters };
+  const configured = { ...configOf(view)?.lead.postgresql.parameters, ...view.self.managed?.parameters };
   const switchedOff = (name: 'fsync' | 'full_page_writes', consequence: string): void => {
     // The configuration asks for it, as for a test cluster. Only other changes are reported.
     if (configured[name] === 'off') return;
@@ -36,7 +36,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
   const problems: Problem[] = [];
   const { synchronousCommit } = settings;
   const isWeak = synchronousCommit !== null && !['on', 'remote_apply'].includes(synchronousCommit);
-  if (configOf(view).lead.synchronousMode && isWeak) {
+  if (configOf(view)?.lead.synchronousMode === true && isWeak) {
     problems.push({
       code: 'synchronous_commit',
       severity: 'error',
@@ -54,7 +54,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
     });
   }
   if (isLongAlone(view)) {
-    const { synchronousModeStrict } = configOf(view).lead;
+    const synchronousModeStrict = configOf(view)?.lead.synchronousModeStrict === true;
     const consequence = synchronousModeStrict
       ? 'every commit waits for one'
       : 'commits are acknowledged without one, and no standby may take over before there is one';
@@ -69,7 +69,9 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
           : `PostgreSQL can not wait for ${nameless.join(', ')}: use names of at most 63 ASCII characters`,
     });
   }
-  if (!settings.logsHints && clusterPostgresOf(view).usePgRewind && !pendingRestart.has('wal_log_hints')) {
+  const config = configOf(view);
+  const isRewound = config !== null && clusterPostgresOf(view, config).usePgRewind;
+  if (!settings.logsHints && isRewound && !pendingRestart.has('wal_log_hints')) {
     problems.push({
       code: 'not_rewindable',
       severity: 'warning',

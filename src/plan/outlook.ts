@@ -1,6 +1,6 @@
 import { onceForEach } from '../base/once.ts';
+import { configIn, isPausedIn, timesIn } from '../cluster/config.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
-import { defaultConfig } from '../domain/default-config.ts';
 import type { Bid } from '../domain/lead.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import { sentenceOf, type Reason } from '../domain/reason.ts';
@@ -110,8 +110,7 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
       status?.extras != null ? null : leader === null ? noLeader : ({ code: 'primary_status_unknown' } as const),
   };
   const isManaged = promotesItself(keys);
-  const config = keys.config?.value ?? defaultConfig;
-  if (isManaged && config.pause) return { ...nobody(keys, { code: 'paused' }), ...known };
+  if (isManaged && isPausedIn(keys)) return { ...nobody(keys, { code: 'paused' }), ...known };
   const sites = favouredSites(keys);
   const rivals = standbys
     .flatMap(({ name, key, unfit }) => (unfit === null && key.value !== null ? [rivalOf(keys, name, key.value)] : []))
@@ -120,7 +119,7 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   const first = asked ?? rivals[0];
   const returning = isManaged ? standbys.filter(({ key }) => isRestarting(key)).map(({ name }) => name) : [];
   // If nobody leads, the time has already begun.
-  const afterHostLossMs = leader === null ? null : config.ttl * 1_000;
+  const afterHostLossMs = leader === null ? null : timesIn(keys).ttl * 1_000;
   const times = isManaged ? { takesOverMs: bidsMs, afterHostLossMs } : {};
   if (first === undefined) {
     const [successor = null, ...orElse] = returning;
@@ -131,7 +130,7 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   const isOpen = isManaged && asked === undefined;
   const equals = rivals.slice(1).filter(({ bid }) => bid.position === everything);
   const orElse = isOpen ? equals.map(({ name }) => name) : [];
-  const isAwaited = first.bid.unreadySlots > 0 && config.lead.promotionGuard === 'prefer';
+  const isAwaited = first.bid.unreadySlots > 0 && configIn(keys)?.lead.promotionGuard === 'prefer';
   return {
     ...nobody(keys, null),
     ...known,
@@ -222,11 +221,14 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
   const slot = member.extras?.primarySlotName ?? slotNameFromMemberName(name);
   const positions = [status.slots.get(slot), member.receiveLsn, member.xlogLocation].map((lsn) => lsn ?? 0n);
   const furthest = positions.reduce((most, lsn) => (lsn > most ? lsn : most));
-  const { synchronousMode, maximumLagOnFailoverBytes } = (keys.config?.value ?? defaultConfig).lead;
+  const lead = configIn(keys)?.lead;
   const lacks = status.optime - furthest;
   // Commits that a synchronous standby lacks were never acknowledged. A standby that lacks more than is allowed does not take
   // over.
-  const most = promotesItself(keys) ? BigInt(synchronousMode ? 0 : maximumLagOnFailoverBytes) : lacks;
+  const most =
+    promotesItself(keys) && lead !== undefined
+      ? BigInt(lead.synchronousMode ? 0 : lead.maximumLagOnFailoverBytes)
+      : lacks;
   const lost = lacks < most ? lacks : most;
   return lost > muchBytes ? lost : null;
 }

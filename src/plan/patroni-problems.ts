@@ -9,7 +9,9 @@ import type { View } from '../view/view.ts';
 
 /** Problems that a Patroni in this cluster causes for copies of logical slots. */
 export function patroniProblems(view: View): readonly Problem[] {
-  const { patroni, failoverSlots } = configOf(view);
+  const config = configOf(view);
+  if (config === null) return [];
+  const { patroni, failoverSlots } = config;
   const look = freshLook(view.local);
   if (look === null) return [];
   if (patroni === null) return leftByPatroni(view, look);
@@ -41,6 +43,7 @@ export function patroniProblems(view: View): readonly Problem[] {
  */
 function leftByPatroni(view: View, look: ServerLook): readonly Problem[] {
   const config = configOf(view);
+  if (config === null) return [];
   const { keys } = view.consul;
   // Below 16 only declared slots are followed, which are never ignored.
   if (look.role !== 'primary' || majorOf(look.versionNum) < templatesSince || keys === null || hasPatroni(keys))

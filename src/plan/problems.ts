@@ -1,3 +1,4 @@
+import { configProblems } from './config-problems.ts';
 import { patroniProblems } from './patroni-problems.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import { heartbeat } from '../domain/heartbeat.ts';
@@ -26,7 +27,6 @@ import { templateDatabase, templateFor, templateIn } from '../view/slots/templat
 import { protectingCommand, unprotectedSlots } from '../view/slots/unprotected.ts';
 import type { View, Memory } from '../view/view.ts';
 import { durabilityProblems } from './durability-problems.ts';
-import { clusterPostgresOf } from './lead/cluster-postgres.ts';
 import { leadProblems } from './lead/problems.ts';
 import { isTakenByAnother, severalPrimaries } from './leadership.ts';
 import { provenPrimaries, whichToStop } from './split.ts';
@@ -90,21 +90,7 @@ function clusterProblems(view: View): Problem[] {
     });
   }
   if (view.consul.keys !== null) problems.push(...unreadableKeys(view.consul.keys));
-  const config = view.consul.keys?.config ?? null;
-  if (config?.problem != null) {
-    const consequence =
-      view.config === null ? 'no slot is changed until it is right' : 'the last good one stays in force';
-    const isUsed = config.value !== null;
-    problems.push({
-      code: 'config_invalid',
-      severity: isUsed ? 'warning' : 'error',
-      what: isUsed
-        ? `the cluster configuration is in force, but for values that had to be put right: ${config.problem}`
-        : `the cluster configuration is wrong, ${consequence}: ${config.problem}`,
-      fix: 'correct it with `slotkeeper edit-config`',
-    });
-  }
-  problems.push(...patroniProblems(view));
+  problems.push(...configProblems(view), ...patroniProblems(view));
   const initialize = view.consul.keys?.initialize?.value ?? null;
   const identifier = view.local.look?.systemIdentifier ?? null;
   if (initialize !== null && identifier !== null && initialize !== '' && initialize !== identifier) {
@@ -195,7 +181,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
     });
   }
   const usesTemplates =
-    majorOf(look.versionNum) >= templatesSince && configOf(view).failoverSlots.method !== 'file_copy';
+    majorOf(look.versionNum) >= templatesSince && configOf(view)?.failoverSlots.method !== 'file_copy';
   if (!privileges.logStandbySnapshot && usesTemplates) {
     problems.push({
       code: 'privilege_log_snapshot',
@@ -228,7 +214,7 @@ function standbyProblems(view: View, look: ServerLook): Problem[] {
   if (followed.length === 0 && !needsFeedback(view)) return [];
   const problems: Problem[] = [];
   // With `ha: manage`, slotkeeper sets `primary_slot_name` itself, unless `use_slots` is off.
-  const isOurs = view.self.ha === 'manage' && clusterPostgresOf(view).useSlots;
+  const isOurs = hasMemberSlots(view);
   if (look.settings.primarySlotName === '' && needsFeedback(view) && !isOurs) {
     const name = slotNameFromMemberName(view.self.name);
     const byHand = `\`slotkeeper edit-config --set slots.${name}.type=physical\`, then on this standby: \`ALTER SYSTEM SET primary_slot_name = '${name}'; SELECT pg_reload_conf();\``;
@@ -321,7 +307,7 @@ function ownSlotProblems(view: View, look: ServerLook): Problem[] {
 function idleSlotProblems(view: View, look: ServerLook): Problem[] {
   // The agent handles members' slots itself: at once if the member streams elsewhere, later if the member is gone.
   const isOurs = (name: string): boolean =>
-    hasMemberSlots(view) && wantedPhysicalSlots(view).has(name) && !configOf(view).slots.has(name);
+    hasMemberSlots(view) && wantedPhysicalSlots(view).has(name) && configOf(view)?.slots.has(name) === false;
   return physicalSlots(look)
     .filter(
       (slot) =>

@@ -8,7 +8,7 @@ import type { SlotVerdict } from '../domain/slot.ts';
 import { patroniFormatVersion } from '../domain/version.ts';
 import { statusTokens } from '../view/memory.ts';
 import { isOutdated } from '../view/restored.ts';
-import { configOf, freshLook, holdsLeader, ownUpstream, sessionId } from '../view/select.ts';
+import { freshLook, holdsLeader, isPaused, ownUpstream, sessionId, timesOf } from '../view/select.ts';
 import { needsFeedback } from '../view/slots/feedback.ts';
 import { nativeWantsSnapshot } from '../view/slots/native.ts';
 import { closedBecause } from '../view/slots/positions.ts';
@@ -53,7 +53,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
     pendingRestart: view.memory.lead.configured.pendingRestart.size > 0,
     pendingRestartReason: view.memory.lead.configured.pendingRestart,
     scheduledRestart: view.memory.requests.scheduled?.request ?? null,
-    pause: configOf(view).pause,
+    pause: isPaused(view),
     slots: new Map(view.verdicts.map((verdict) => [verdict.slot, toldVerdict(verdict)])),
     extras: {
       agentVersion: self.agentVersion,
@@ -119,7 +119,7 @@ export function planMember(view: View, member: Member): readonly Intent[] {
   if (before !== null) {
     if (equal(before, withoutDrift(before, member))) return [];
     const { memberWrittenAtMs, movedAtMs } = view.memory;
-    const isTime = view.nowMs - (memberWrittenAtMs ?? -Infinity) >= configOf(view).loopWait * 1_000;
+    const isTime = view.nowMs - (memberWrittenAtMs ?? -Infinity) >= timesOf(view).loopWait * 1_000;
     // Once slots are at rest, their final positions are written once.
     const isAtRest = movedAtMs !== null && view.nowMs - movedAtMs >= restMs;
     const isOldPosition = isAtRest && !equal(logicalPositions(before), logicalPositions(member));
@@ -242,7 +242,7 @@ function isDue(view: View, change: StatusChange): boolean {
     case 'details':
       return sinceMs >= 5_000;
     case 'optime':
-      return sinceMs >= configOf(view).loopWait * 1_000;
+      return sinceMs >= timesOf(view).loopWait * 1_000;
   }
 }
 

@@ -1,7 +1,7 @@
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
+import { configIn } from '../cluster/config.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
-import { defaultConfig } from '../domain/default-config.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { slotNameFromMemberName } from '../domain/slot.ts';
 import { currentStatus, downstreamOf } from '../view/select.ts';
@@ -58,11 +58,14 @@ function whoRestarts({ restartTurn, members }: ClusterKeys, name: string): strin
   return down?.[0] ?? null;
 }
 
-function commitsWait({ config, sync }: ClusterKeys, name: string): readonly string[] {
-  const { synchronousMode, synchronousModeStrict } = (config?.value ?? defaultConfig).lead;
-  const standbys = sync?.value?.standbys ?? [];
-  if (!synchronousMode || !standbys.includes(name)) return [];
-  return [synchronousModeStrict && standbys.length === 1 ? 'nobody can commit meanwhile' : 'commits wait for a moment'];
+function commitsWait(keys: ClusterKeys, name: string): readonly string[] {
+  const lead = configIn(keys)?.lead;
+  const standbys = keys.sync?.value?.standbys ?? [];
+  if (lead?.synchronousMode === false || !standbys.includes(name)) return [];
+  if (lead === undefined) return ['commits may wait until it is back'];
+  return [
+    lead.synchronousModeStrict && standbys.length === 1 ? 'nobody can commit meanwhile' : 'commits wait for a moment',
+  ];
 }
 
 function failoverCosts(keys: ClusterKeys, name: string): readonly string[] {
@@ -85,8 +88,13 @@ function othersWait(keys: ClusterKeys, name: string): readonly string[] {
   const below = downstreamOf(keys, name);
   const gate = currentStatus(keys)?.extras?.gate ?? null;
   const isAwaited = gate?.enforcedBy != null && gate.slots.includes(slotNameFromMemberName(name));
-  const graceSeconds = (keys.config?.value ?? defaultConfig).failoverSlots.standbySlotsGraceSeconds;
-  const howLong = graceSeconds < 0 ? 'until it is back' : `for up to ${graceSeconds} s`;
+  const graceSeconds = configIn(keys)?.failoverSlots.standbySlotsGraceSeconds;
+  const howLong =
+    graceSeconds === undefined
+      ? 'for an unknown time'
+      : graceSeconds < 0
+        ? 'until it is back'
+        : `for up to ${graceSeconds} s`;
   return [
     ...(below.length === 0 ? [] : [`${listed(below)} ${below.length === 1 ? 'gets' : 'get'} nothing meanwhile`]),
     ...(isAwaited ? [`consumers wait for it ${howLong}`] : []),

@@ -1,7 +1,7 @@
 import { leaderName } from '../domain/cluster.ts';
 import { acceptanceOf } from '../view/lead/acceptance.ts';
 import { agreedTerm, leadingTerm } from '../view/lead/lease.ts';
-import { configOf } from '../view/select.ts';
+import { configOf, isPaused } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 
 /**
@@ -14,10 +14,9 @@ export type Writing = 'free' | 'patroni' | 'lease' | 'agreement' | 'over' | 'pri
 /** Null = Consul answers. */
 export function writingWithoutConsul(view: View): Writing | null {
   const { self, consul } = view;
-  const { pause, patroni } = configOf(view);
   if (consul.contact.kind === 'good') return null;
-  if (patroni !== null) return 'patroni';
-  if (self.ha !== 'manage' || pause) return 'free';
+  if (configOf(view)?.patroni != null) return 'patroni';
+  if (self.ha !== 'manage' || isPaused(view)) return 'free';
   if (consul.keys === null || leaderName(consul.keys) !== self.name)
     return acceptanceOf(view) === null ? 'primary' : 'agreement';
   if (agreedTerm(view) !== null) return 'agreement';

@@ -1,5 +1,5 @@
+import { timesIn } from '../cluster/config.ts';
 import { type Action, type Done, isDone, type Outcome } from '../domain/action.ts';
-import { defaultConfig } from '../domain/default-config.ts';
 import { codeOf, sentenceOf, withoutNumbers } from '../domain/reason.ts';
 import { isTemplateName } from '../domain/template.ts';
 import type { Plan } from '../plan/plan.ts';
@@ -177,7 +177,7 @@ function isToldOtherwise(
       return local.contact.kind === 'broken';
     case 'leader':
       // If the leader has died, another member has taken over by then.
-      return ageMs < (config ?? defaultConfig).ttl * 1_000;
+      return ageMs < (config ?? timesIn(null)).ttl * 1_000;
     case 'problem':
       return true;
     case null:

@@ -4,7 +4,7 @@ import { versionText } from '../domain/version.ts';
 import { saidHold } from '../plan/intent.ts';
 import type { Plan, Turn } from '../plan/plan.ts';
 import { leadDeadlineMs, leadingTerm } from '../view/lead/lease.ts';
-import { configOf, freshLook, isUnconfirmed } from '../view/select.ts';
+import { freshLook, isPaused, isUnconfirmed } from '../view/select.ts';
 import type { Contact, View, SessionState } from '../view/view.ts';
 import { isToldByLeader } from './echo.ts';
 import type { AgentEvent } from './event.ts';
@@ -61,7 +61,7 @@ function serverEvents(before: View | null, next: View): AgentEvent[] {
   if (next.local.contact.kind === 'broken' && (change !== null || isOtherTrouble)) {
     const { why, sinceMs } = next.local.contact;
     // In a pause operators stop servers themselves.
-    const isOurs = next.self.ha === 'manage' && !configOf(next).pause;
+    const isOurs = next.self.ha === 'manage' && !isPaused(next);
     const isUnexpected = trouble === 'not_running' && isOurs && !isOwn && freshLook((before ?? next).local) !== null;
     events.push({ kind: 'server_unreachable', trouble, why, ageMs: next.nowMs - sinceMs, isOwn, isUnexpected });
   }

@@ -49,7 +49,7 @@ function presentMembers({ members }: ClusterKeys): readonly string[] {
 }
 
 function candidates(view: View, keys: ClusterKeys, others: readonly string[]): readonly string[] {
-  const { synchronousMode } = configOf(view).lead;
+  const synchronousMode = configOf(view)?.lead.synchronousMode !== false;
   const synchronous = synchronousMode ? (keys.sync?.value?.standbys ?? []) : others;
   const isOut = (name: string): boolean => keys.members.get(name)?.value?.tags.nofailover === true;
   return others.filter((name) => synchronous.includes(name) && !isOut(name));

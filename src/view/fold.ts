@@ -1,10 +1,12 @@
 import type { Action, ActionKind, Outcome } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
+import type { ConfigDecoder } from '../domain/config.ts';
 import type { DiskState } from '../domain/disk.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { AgentRequest } from '../domain/request.ts';
 import type { ServerLook } from '../domain/server.ts';
+import { withLastGoodConfig } from './last-good-config.ts';
 import { failsafeAfterRequest } from './lead/failsafe.ts';
 import {
   leadAfterDisk,
@@ -53,6 +55,7 @@ export function initialView(self: Self, nowMs: number, nowWallMs: number): View 
     consul: { contact: { kind: 'never' }, keys: null },
     session: { kind: 'none', why: 'not created yet' },
     config: null,
+    configText: null,
     local: {
       contact: { kind: 'never' },
       trouble: null,
@@ -73,22 +76,25 @@ export function initialView(self: Self, nowMs: number, nowWallMs: number): View 
   };
 }
 
-/** The view after one more observation. Pure and total. */
-export function fold(view: View, observation: Observation): View {
+/** The view after one more observation. Pure and total. Without `decodeConfig`, a misspelled key rejects a whole configuration. */
+export function fold(view: View, observation: Observation, decodeConfig: ConfigDecoder | null = null): View {
   // Both clocks must be of one moment, otherwise they would seem to drift apart.
   const { atMs, wallMs } = observation;
   const timed: View = atMs < view.nowMs ? view : { ...view, nowMs: atMs, nowWallMs: wallMs };
-  const known = rememberClusterSlots(view, rememberLead(view, learn(timed, observation)));
+  const known = rememberClusterSlots(view, rememberLead(view, learn(timed, observation, decodeConfig)));
   const learnt = rememberRequests(rememberGate(rememberNative(remember(known))));
   return withStanding({ ...learnt, verdicts: verdictsOf(learnt) });
 }
 
-function learn(view: View, observation: Observation): View {
+function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder | null): View {
   switch (observation.kind) {
     case 'tick':
       return view;
-    case 'keys':
-      return withKeys(view, observation.keys);
+    case 'keys': {
+      const next = withKeys(view, observation.keys);
+      const isUnchanged = next.consul.keys?.config === view.consul.keys?.config;
+      return isUnchanged ? next : withLastGoodConfig(next, decodeConfig);
+    }
     case 'consul_contact':
       return { ...view, consul: { ...view.consul, contact: good(view.nowMs) } };
     case 'consul_trouble':
@@ -117,7 +123,9 @@ function learn(view: View, observation: Observation): View {
     case 'notes': {
       const memory = { ...view.memory, lead: leadAfterNotes(view, observation.notes) };
       // What was read from Consul takes precedence over the notes on disk.
-      return { ...view, config: view.config ?? observation.config, memory };
+      const { config, notes } = observation;
+      if (view.config !== null || config === null) return { ...view, memory };
+      return withLastGoodConfig({ ...view, config, configText: notes.configText, memory }, decodeConfig);
     }
     case 'ledger':
       return {
@@ -155,8 +163,6 @@ function withKeys(view: View, read: ClusterKeys): View {
     failures: isSameConfig(view.consul.keys, keys) ? view.failures : withoutRefusedSlots(view.failures),
     consul: { contact: good(view.nowMs), keys },
     memory: { ...memoryAfterKeys(view, keys), restored },
-    // If the configuration is unreadable or deleted, the last good one stays in force.
-    config: keys.config?.value ?? view.config,
     unconfirmed: filtered(view.unconfirmed, (entry) => entry.index === null || (entry.index > keys.index && !isVoid)),
   };
 }

@@ -355,7 +355,7 @@ function unfollowed(view: View, look: ServerLook): View {
 function withWaits(view: View, look: ServerLook): View {
   const before = view.memory.uncreated;
   const uncreated = new Map<string, number>();
-  for (const [name, declared] of configOf(view).slots) {
+  for (const [name, declared] of configOf(view)?.slots ?? []) {
     if (declared.type === 'logical' && findSlot(look, name) === undefined)
       uncreated.set(name, before.get(name) ?? view.nowMs);
   }

@@ -1,8 +1,8 @@
 import { onceForEach } from '../base/once.ts';
+import { configIn, isPausedIn, timesIn, type ClusterTimes, type ConfigSources } from '../cluster/config.ts';
 import type { ClusterKeys, Key, LogicalSlotReport, Member, Status } from '../domain/cluster.ts';
 import { leaderName } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
-import { defaultConfig } from '../domain/default-config.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
 import type { ServerLook } from '../domain/server.ts';
 import type { LogicalSlot, PhysicalSlot, Slot } from '../domain/slot.ts';
@@ -11,11 +11,23 @@ import { isTemplateName } from '../domain/template.ts';
 import { toldPosition } from './lead/acceptance.ts';
 import type { Failure, LocalView, SessionState, View } from './view.ts';
 
-/** The cluster's configuration; while it has none, the one that a bootstrap here would write. */
-export function configOf(view: View): DynamicConfig {
-  if (view.config !== null) return view.config;
-  const isThereNone = view.consul.keys?.config === null;
-  return (isThereNone ? view.self.managed?.bootstrapConfig : null) ?? defaultConfig;
+function configSources({ config, self, memory }: View): ConfigSources {
+  const mayBeSaved = self.ha === 'manage' && memory.lead.data.savedConfig?.text !== null;
+  return { lastGood: config, bootstrap: self.managed?.bootstrapConfig ?? null, mayBeSaved };
+}
+
+/** The cluster configuration in force; null = unknown, which never permits a change. */
+export function configOf(view: View): DynamicConfig | null {
+  return view.config ?? configIn(view.consul.keys, configSources(view));
+}
+
+/** Whether the cluster is known to be paused. */
+export function isPaused(view: View): boolean {
+  return isPausedIn(view.consul.keys, configSources(view));
+}
+
+export function timesOf(view: View): ClusterTimes {
+  return timesIn(view.consul.keys, configSources(view));
 }
 
 /**
@@ -23,7 +35,7 @@ export function configOf(view: View): DynamicConfig {
  * servers and publish as soon as they can; in other modes they save looks and writes.
  */
 export function reportsPromptly(view: View): boolean {
-  return configOf(view).lead.synchronousMode;
+  return configOf(view)?.lead.synchronousMode === true;
 }
 
 /** The newest look, only while the server answers. */
@@ -96,9 +108,11 @@ export function findSlot(look: ServerLook, name: string): Slot | undefined {
 
 /**
  * Whether `ignore_slots` covers the slot. Declared slots are never ignored: nobody would follow them, so each failover would
- * re-create them without the changes before. Next to a Patroni, `ignore_slots` usually matches every logical slot.
+ * re-create them without the changes before. Next to a Patroni, `ignore_slots` usually matches every logical slot. An unknown
+ * configuration may cover any slot.
  */
-export function isIgnored(config: Pick<DynamicConfig, 'ignoreSlots' | 'slots'>, slot: NamedSlot): boolean {
+export function isIgnored(config: Pick<DynamicConfig, 'ignoreSlots' | 'slots'> | null, slot: NamedSlot): boolean {
+  if (config === null) return true;
   if (config.slots.get(slot.name)?.type === slot.type) return false;
   return config.ignoreSlots.some(
     (matcher) =>

@@ -379,6 +379,8 @@ export interface View {
   readonly session: SessionState;
   /** The last good cluster configuration; null = none was read since the agent started. */
   readonly config: DynamicConfig | null;
+  /** Its JSON text. */
+  readonly configText: string | null;
   readonly local: LocalView;
   /** What this agent remembers about its server; null = not read from disk yet. */
   readonly ledger: Ledger | null;

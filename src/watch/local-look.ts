@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.ts';
-import type { DecodeConfig } from '../consul/codec.ts';
+import { parseConfigDocument } from '../domain/config-document.ts';
+import type { ConfigDecoder } from '../domain/config.ts';
 import { describeError } from '../base/errors.ts';
 import type { Ledger } from '../domain/local.ts';
 import type { Problem } from '../domain/problem.ts';
@@ -24,7 +25,7 @@ export interface LocalPlace {
   /** Null = slotkeeper does not manage the server. */
   readonly managed: ManagedServer | null;
   readonly clock: Clock;
-  readonly decodeConfig: DecodeConfig;
+  readonly decodeConfig: ConfigDecoder;
 }
 
 export type Emit = (news: LocalNews) => void;
@@ -115,9 +116,10 @@ async function readNotes(
   const read = await answerOf(clock, stop, 'read what is noted beside the data', (signal) => managed.recall(signal));
   remembered.notesAreRead = read.ok;
   if (read.ok) {
-    const { configText } = read.value;
-    const { config } = configText === null ? { config: null } : decodeConfig(configText);
-    emit({ kind: 'notes', notes: { ...read.value, configText: config === null ? null : configText }, config });
+    // An invalid copy still proves that the cluster has a configuration. A misspelled key in it had no effect when it was saved.
+    const configText = parseConfigDocument(read.value.configText) === null ? null : read.value.configText;
+    const config = configText === null ? null : decodeConfig(configText, configText).config;
+    emit({ kind: 'notes', notes: { ...read.value, configText }, config });
   }
   const what = read.ok ? '' : describeError(read.error);
   emit({

@@ -1,6 +1,6 @@
 import type { CatalogNode, SessionSpec } from '../consul/port.ts';
 import { managedTtlSeconds } from '../domain/lead.ts';
-import { configOf } from '../view/select.ts';
+import { timesOf } from '../view/select.ts';
 import type { Self, View } from '../view/view.ts';
 
 /** Whose session it is, and what ends it besides its TTL. */
@@ -15,11 +15,11 @@ export interface SessionTies {
 /** What an agent asks of its Consul session. */
 export function sessionSpec({ self, sessionChecks, sessionNode }: SessionTies, view: View): SessionSpec {
   const common = { name: `${self.scope}-${self.name}`, ...(sessionNode === null ? {} : { node: sessionNode }) };
-  if (self.ha === 'manage') return { ...common, ...managedSpec(sessionChecks, configOf(view).ttl) };
+  if (self.ha === 'manage') return { ...common, ...managedSpec(sessionChecks, timesOf(view).ttl) };
   return {
     ...common,
     // Consul doubles a session's TTL before it acts on it, so half of the configured one is asked for, as Patroni does.
-    ttlSeconds: Math.max(1, Math.floor(configOf(view).ttl / 2)),
+    ttlSeconds: Math.max(1, Math.floor(timesOf(view).ttl / 2)),
     // Here the leader key guards no writes, so a successor need not wait for a predecessor to fence itself.
     lockDelaySeconds: 0,
     behavior: 'delete',

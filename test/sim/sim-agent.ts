@@ -48,7 +48,7 @@ export function agentSettings(name: string, tags: Partial<Tags>): AgentSettings 
       tlsSkipVerify: false,
       tlsServerName: null,
     },
-    decodeConfig: decodeDynamicConfig,
+    decodeConfig: (raw, lastGood) => decodeDynamicConfig(raw, null, lastGood),
     sessionChecks: [],
     sessionNode: null,
   };

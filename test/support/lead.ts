@@ -7,6 +7,7 @@ import type { ManagedSelf, ServerPlan } from '../../src/domain/managed.ts';
 import type { ServerLook } from '../../src/domain/server.ts';
 import { wantedServerPlan } from '../../src/plan/lead/server-plan.ts';
 import { noLeadMemory } from '../../src/view/lead/lead-memory.ts';
+import { configOf } from '../../src/view/select.ts';
 import { verdictsOf } from '../../src/view/slots/verdict.ts';
 import type { DataMemory } from '../../src/view/lead/data-memory.ts';
 import type { ConfiguredMemory, LeadMemory, LocalView, Self, Vacancy, View } from '../../src/view/view.ts';
@@ -164,7 +165,10 @@ export function managed(name: string, pieces: Pieces = {}): View {
     ...pieces.view,
   };
   const known = withLead(view, usualLead);
-  const whole = withLead(known, joined({ configured: { plan: wantedServerPlan(known) } }, pieces.lead));
+  const whole = withLead(
+    known,
+    joined({ configured: { plan: wantedServerPlan(known, configOf(known) ?? defaultConfig) } }, pieces.lead),
+  );
   return { ...whole, verdicts: verdictsOf(whole) };
 }
 
@@ -198,4 +202,9 @@ export function aDisk(
     switches: [],
     ...over,
   };
+}
+
+/** Calls a planner that takes a known configuration with that of the View. */
+export function withConfig<T>(planner: (view: View, config: DynamicConfig) => T, view: View): T {
+  return planner(view, configOf(view)!);
 }

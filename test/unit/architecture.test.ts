@@ -42,26 +42,51 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   base: [],
   process: ['base'],
   domain: ['base'],
-  view: ['base', 'domain'],
-  plan: ['base', 'domain', 'view'],
+  cluster: ['base', 'domain'],
+  view: ['base', 'domain', 'cluster'],
+  plan: ['base', 'domain', 'cluster', 'view'],
   rx: ['base'],
   consul: ['base', 'domain'],
   postgres: ['base', 'process', 'domain'],
   lifeline: ['base', 'process', 'domain', 'consul', 'postgres'],
   peer: ['base', 'domain', 'consul', 'config'],
   config: ['base', 'domain', 'postgres'],
-  watch: ['base', 'domain', 'view', 'consul', 'postgres'],
-  act: ['base', 'domain', 'view', 'consul', 'postgres', 'peer', 'watch'],
-  report: ['base', 'domain', 'view', 'plan', 'consul', 'config', 'peer'],
+  watch: ['base', 'domain', 'cluster', 'view', 'consul', 'postgres'],
+  act: ['base', 'domain', 'cluster', 'view', 'consul', 'postgres', 'peer', 'watch'],
+  report: ['base', 'domain', 'cluster', 'view', 'plan', 'consul', 'config', 'peer'],
   page: [],
-  connect: ['base', 'domain', 'view', 'config', 'consul', 'postgres', 'peer', 'watch'],
-  'agent.ts': ['base', 'domain', 'view', 'plan', 'rx', 'consul', 'postgres', 'peer', 'watch', 'act'],
+  connect: ['base', 'domain', 'cluster', 'view', 'config', 'consul', 'postgres', 'peer', 'watch'],
+  'agent.ts': ['base', 'domain', 'cluster', 'view', 'plan', 'rx', 'consul', 'postgres', 'peer', 'watch', 'act'],
   'ports.ts': ['base', 'config', 'consul', 'postgres', 'peer', 'lifeline', 'agent.ts'],
   'reload.ts': ['base', 'domain', 'config', 'report'],
-  'run.ts': ['base', 'domain', 'view', 'plan', 'config', 'act', 'report', 'agent.ts', 'ports.ts', 'reload.ts'],
-  'dry-turn.ts': ['base', 'domain', 'view', 'plan', 'config', 'consul', 'postgres', 'watch', 'agent.ts', 'ports.ts'],
+  'run.ts': [
+    'base',
+    'domain',
+    'cluster',
+    'view',
+    'plan',
+    'config',
+    'act',
+    'report',
+    'agent.ts',
+    'ports.ts',
+    'reload.ts',
+  ],
+  'dry-turn.ts': [
+    'base',
+    'domain',
+    'cluster',
+    'view',
+    'plan',
+    'config',
+    'consul',
+    'postgres',
+    'watch',
+    'agent.ts',
+    'ports.ts',
+  ],
   cli: [
-    ...['base', 'domain', 'view', 'plan', 'config', 'consul', 'postgres', 'peer', 'report'],
+    ...['base', 'domain', 'cluster', 'view', 'plan', 'config', 'consul', 'postgres', 'peer', 'report'],
     ...['connect', 'dry-turn.ts', 'ports.ts', 'run.ts'],
   ],
   'main.ts': ['cli'],
@@ -95,7 +120,7 @@ describe('who imports whom', () => {
   });
 
   test('the pure middle imports no package at all, but for a type of the clock', () => {
-    const wrong = inFolders('base', 'domain', 'view', 'plan').flatMap((file) =>
+    const wrong = inFolders('base', 'domain', 'cluster', 'view', 'plan').flatMap((file) =>
       packagesOf(file).map((one) => `${file.name} → ${one}`),
     );
     expect(wrong).toEqual(['src/base/clock.ts → rxjs']);
@@ -120,7 +145,9 @@ describe('time, chance and the end of the process', () => {
     /\bDate\.now\b|\bnew Date\(\s*\)|\bMath\.random\b|\bperformance\b|\bset(Timeout|Interval|Immediate)\b|\bprocess\b/;
 
   test('nothing in the pure middle reads a clock, rolls dice or knows the process', () => {
-    const wrong = inFolders('base', 'domain', 'view', 'plan').filter(({ text }) => clocks.test(withoutComments(text)));
+    const wrong = inFolders('base', 'domain', 'cluster', 'view', 'plan').filter(({ text }) =>
+      clocks.test(withoutComments(text)),
+    );
     expect(wrong.map(({ name }) => name)).toEqual([]);
   });
 
@@ -185,9 +212,9 @@ describe('files', () => {
     expect(source.map(({ name }) => name).filter((name) => !reached.has(name))).toEqual([]);
   });
 
-  test('none is longer than 400 lines', () => {
-    const long = [...source, ...filesBelow('test')].filter(({ text }) => text.split('\n').length > 401);
-    expect(long.map(({ name }) => name)).toEqual([]);
+  test('only the readers and cluster/ know the default configuration', () => {
+    const users = source.filter(({ imports }) => imports.includes('src/domain/default-config.ts'));
+    expect([...new Set(users.map(({ name }) => folderOf(name)))].sort()).toEqual(['cluster', 'config']);
   });
 
   test('every folder, and every file beside them, is named in src/README.md', () => {

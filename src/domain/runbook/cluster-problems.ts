@@ -125,9 +125,16 @@ const correctTheFile = "Correct the file or the cluster's configuration at the p
 export const configProblems = {
   config_invalid: {
     means: "The cluster's configuration in Consul has a mistake.",
-    byItself: 'The last good one stays in force. An agent that has never read a good one changes no slot.',
+    byItself:
+      'A setting under a misspelled key keeps its last good value. After any other error, all settings but `pause` do. An agent that has never read a valid configuration changes no slot.',
     toDo: 'Correct it with `slotkeeper edit-config`.',
     over: '`slotkeeper show-config` names no mistake.',
+  },
+  config_unknown: {
+    means: 'The cluster configuration is invalid, and this member has no valid earlier one.',
+    byItself:
+      'A running server keeps its settings, and a primary continues to lead. The server is not started or promoted. Fencing and `pause` still work.',
+    toDo: 'Run `slotkeeper show-config` to see the errors, and correct them with `slotkeeper edit-config`.',
   },
   agent_file: {
     means: "The agent's file was read again and has a mistake.",

@@ -1,11 +1,11 @@
 import type { ClusterPostgresConfig } from '../../domain/config.ts';
-import { configOf } from '../../view/select.ts';
+import type { DynamicConfig } from '../../domain/config.ts';
 import type { View } from '../../view/view.ts';
 
 /** The `postgresql` section that applies to this server: the agent's file overrules the cluster's configuration. */
-export function clusterPostgresOf(view: View): ClusterPostgresConfig {
-  const cluster = configOf(view).lead.postgresql;
-  const own = view.self.managed;
+export function clusterPostgresOf({ self }: View, config: DynamicConfig): ClusterPostgresConfig {
+  const cluster = config.lead.postgresql;
+  const own = self.managed;
   return {
     ...cluster,
     hba: own?.hba ?? cluster.hba,

@@ -3,6 +3,7 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
+import { configOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -20,7 +21,9 @@ export type Remedy = { readonly kind: 'rewind' | 'remove' } | { readonly kind: '
 const again: BackoffPolicy = { firstMs: 10_000, factor: 2, maxMs: 600_000 };
 
 export function remedyFor(view: View, disk: Cluster, { isAmbiguous }: Diverged): Remedy {
-  const { usePgRewind, removeDataOnRewindFailure, removeDataOnDivergedTimelines } = clusterPostgresOf(view);
+  const config = configOf(view);
+  if (config === null) return { kind: 'nothing', why: { code: 'no_config' } };
+  const { usePgRewind, removeDataOnRewindFailure, removeDataOnDivergedTimelines } = clusterPostgresOf(view, config);
   // pg_rewind relies on the timelines, which are not reliable here.
   if (isAmbiguous) return { kind: 'remove' };
   const canRewind = usePgRewind && disk.control.isRewindable;
@@ -31,7 +34,9 @@ export function remedyFor(view: View, disk: Cluster, { isAmbiguous }: Diverged):
 
 /** Whether the configuration allows any repair of diverged data. */
 export function isMendable(view: View): boolean {
-  const { usePgRewind, removeDataOnDivergedTimelines } = clusterPostgresOf(view);
+  const config = configOf(view);
+  if (config === null) return false;
+  const { usePgRewind, removeDataOnDivergedTimelines } = clusterPostgresOf(view, config);
   return usePgRewind || removeDataOnDivergedTimelines;
 }
 

@@ -63,7 +63,9 @@ export function planFailsafe(view: View): readonly Intent[] {
 /** The TTL of the session that is not being renewed while a primary here leads; null = there is nothing to ask. */
 function ttlAtStake(view: View): number | null {
   const { session } = view;
-  const { pause, lead } = configOf(view);
+  const config = configOf(view);
+  if (config === null) return null;
+  const { pause, lead } = config;
   if (!lead.failsafeMode || pause || standbyClusterOf(view) !== null || freshLook(view.local)?.role !== 'primary')
     return null;
   if (session.kind === 'none') return view.memory.lead.failsafe.agreement?.ttlSeconds ?? null;

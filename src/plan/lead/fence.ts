@@ -3,7 +3,7 @@ import { lifelineGraceMs } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { leadingTerm, mayWrite, usualLeaseMs } from '../../view/lead/lease.ts';
 import { ledElsewhere } from '../../view/lead/takeover.ts';
-import { configOf, freshLook } from '../../view/select.ts';
+import { configOf, freshLook, isPaused } from '../../view/select.ts';
 import type { View, Running } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -34,7 +34,9 @@ export function planFence(view: View): readonly Intent[] {
  * Patroni, only in synchronous mode: otherwise standbys may still be receiving acknowledged commits.
  */
 export function planLateStop(view: View): readonly Intent[] {
-  const { primaryStopTimeout, synchronousMode } = configOf(view).lead;
+  const config = configOf(view);
+  if (config === null) return [];
+  const { primaryStopTimeout, synchronousMode } = config.lead;
   const stopping = view.running.get('server') ?? null;
   if (primaryStopTimeout <= 0 || !synchronousMode || stopping?.action.kind !== 'stop_server' || !mayWrite(view))
     return [];
@@ -50,7 +52,7 @@ function stopBecause(view: View): Reason | null {
   // Until somebody leads, the lock on `initialize` decides which server may accept writes.
   if (isMadeElsewhere(view) && isUnusedBootstrap(view)) return beingBootstrapped;
   if (isMaking(view.running) && !isInitializing(view)) return { code: 'initialize_lock_gone' };
-  if (configOf(view).pause) return null;
+  if (isPaused(view)) return null;
   // The server may be the primary of the scope that its data names. A wrong scope in the agent's file must not stop it.
   if (guard === null && ledElsewhere(view) !== null) return null;
   if (deposed?.why === 'lease') return { code: 'lease_over' };

@@ -1,3 +1,4 @@
+import { unknownConfigReason } from '../../cluster/config.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -6,7 +7,7 @@ import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { mayWrite } from '../../view/lead/lease.ts';
 import { unprovenWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
-import { configOf, freshLook } from '../../view/select.ts';
+import { configOf, freshLook, isPaused } from '../../view/select.ts';
 import type { View, ConsulView } from '../../view/view.ts';
 import { isTakenByAnother } from '../leadership.ts';
 import { refusalOf } from '../refusal.ts';
@@ -29,6 +30,7 @@ export function unfitBecause(view: View): Reason | null {
   const isLast = view.memory.lead.vacant !== null && isManualFailover(view);
   const why =
     refusalOf(view) ??
+    unconfigured(view) ??
     (isLast ? null : (conflictOfStandby(view) ?? unprovenWalBecause(view))) ??
     notTakenOverBecause(view) ??
     unlistedBecause(view) ??
@@ -63,9 +65,14 @@ function tagged({ self: { tags } }: View): Reason | null {
   return tags.nofailover || tags.failoverPriority <= 0 ? { code: 'tagged_nofailover' } : null;
 }
 
+/** Without the configuration it is not known whether commits must wait for a standby, or whether this site may accept writes. */
+function unconfigured(view: View): Reason | null {
+  return configOf(view) === null ? unknownConfigReason(view.consul.keys) : null;
+}
+
 function paused(view: View): Reason | null {
   const isNamed = requestedCandidate(view.consul) === view.self.name;
-  return configOf(view).pause && !isNamed ? { code: 'paused' } : null;
+  return isPaused(view) && !isNamed ? { code: 'paused' } : null;
 }
 
 /** Why its last promotion keeps this member from leading; null = none failed, or the others have had their turn since. */
@@ -93,7 +100,7 @@ function handedOver(view: View): Reason | null {
 /** What the cluster would lose if this member led: WAL, or slots. */
 function behind(view: View, look: ServerLook): Reason | null {
   if (isManualFailover(view)) return null;
-  const unready = configOf(view).lead.promotionGuard === 'require' ? unreadySlots(view) : 0;
+  const unready = configOf(view)?.lead.promotionGuard === 'require' ? unreadySlots(view) : 0;
   const cause = lacksBecause(view, look) ?? (unready > 0 ? { code: 'slots_required', unready } : null);
   return cause === null ? null : { code: 'lacks_data', cause, member: view.self.name };
 }
@@ -103,8 +110,10 @@ function behind(view: View, look: ServerLook): Reason | null {
  * because it may have taken the key after missing another leader's whole term.
  */
 export function lacksBecause(view: View, look: ServerLook): Reason | null {
+  const config = configOf(view);
+  if (config === null) return unconfigured(view);
   if (isManualFailover(view)) return null;
-  const { maximumLagOnFailoverBytes, checkTimeline } = configOf(view).lead;
+  const { maximumLagOnFailoverBytes, checkTimeline } = config.lead;
   const position = furthest(look);
   const lag = (view.memory.lastStatus?.optime ?? 0n) - position;
   // Commits that a synchronous standby lacks were never acknowledged.

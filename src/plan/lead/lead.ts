@@ -1,4 +1,4 @@
-import { freshLook, sessionId } from '../../view/select.ts';
+import { configOf, freshLook, sessionId } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -64,11 +64,12 @@ function planCandidacy(view: View): readonly Intent[] {
 function planLeading(view: View, session: string): readonly Intent[] {
   const release = planRelease(view);
   if (release.length > 0) return release;
+  const config = configOf(view);
   return [
     ...planTerms(view),
-    ...planSync(view),
+    ...(config === null ? [] : planSync(view, config)),
     ...planFailsafeKey(view),
-    ...planPromotion(view),
+    ...(config === null ? [] : planPromotion(view, config)),
     ...planTermRecord(view),
     ...planInitialize(view, session),
     ...planSwitchover(view),

@@ -7,7 +7,7 @@ import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { receivesNoWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
-import { answeredFailure, configOf, freshLook } from '../../view/select.ts';
+import { answeredFailure, freshLook, isPaused, timesOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { foreignBecause } from '../refusal.ts';
 import { planPrimaryAcquires } from './acquire.ts';
@@ -185,12 +185,12 @@ function vacancyProblems(view: View): readonly Problem[] {
   const what = `nobody leads, and this member does not: ${sentenceOf(held.hold.why)}`;
   const { scope, name } = view.self;
   const anyhow = `\`slotkeeper failover ${scope} --candidate ${name}\``;
-  const fix = configOf(view).pause ? `\`slotkeeper resume ${scope}\`, or ${anyhow}` : null;
+  const fix = isPaused(view) ? `\`slotkeeper resume ${scope}\`, or ${anyhow}` : null;
   return [{ code: 'no_leader', severity: 'error', what, fix }];
 }
 
 function pauseProblems(view: View): readonly Problem[] {
-  const isUnguarded = configOf(view).pause && mayWrite(view) && freshLook(view.local)?.role === 'primary';
+  const isUnguarded = isPaused(view) && mayWrite(view) && freshLook(view.local)?.role === 'primary';
   if (!isUnguarded || leadingTerm(view) !== null) return [];
   const what = 'the cluster is paused and this primary has no lease: nothing stops it when another one is promoted';
   return [{ code: 'unguarded', severity: 'warning', what, fix: '`slotkeeper resume`' }];
@@ -243,7 +243,7 @@ const saidWithinMs = 5_000;
  */
 function strangerProblems(view: View): readonly Problem[] {
   const { memberStreams } = view.memory.lead;
-  const strangeAfterMs = configOf(view).ttl * 1_000 + saidWithinMs;
+  const strangeAfterMs = timesOf(view).ttl * 1_000 + saidWithinMs;
   const strangers = (freshLook(view.local)?.replication ?? []).filter(({ applicationName, sinceWallMs }) => {
     const doubted = memberStreams.get(applicationName)?.doubted ?? null;
     return doubted?.sentSinceMs === sinceWallMs && view.nowMs - doubted.atMs >= strangeAfterMs;

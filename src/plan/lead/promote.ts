@@ -1,7 +1,7 @@
+import type { DynamicConfig } from '../../domain/config.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { boundBecause } from '../../view/lead/failsafe.ts';
 import { hasLeaseLeft, leadingTerm } from '../../view/lead/lease.ts';
-import { mayBeStandbyCluster, standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { freshLook, sessionId } from '../../view/select.ts';
 import { beyondAtPromotion } from '../../view/slots/positions.ts';
 import type { View } from '../../view/view.ts';
@@ -13,12 +13,12 @@ import { isSyncReady } from './sync-mode.ts';
 import { isListed } from './terms.ts';
 
 /** Promotes the standby of a leading agent. The executor asks Consul once more (L1). */
-export function planPromotion(view: View): readonly Intent[] {
+export function planPromotion(view: View, config: DynamicConfig): readonly Intent[] {
   const term = leadingTerm(view);
   const session = sessionId(view.session);
   if (term === null || session === null || freshLook(view.local)?.role !== 'standby') return [];
-  if (standbyClusterOf(view) !== null) return [];
-  const why = waitsToWrite(view, term) ?? behindOffer(view);
+  if (config.lead.standbyCluster !== null) return [];
+  const why = waitsToWrite(view, config, term) ?? behindOffer(view);
   return why === null
     ? [act({ kind: 'promote', session, term, newestTimeline: newestTaken(view), beyond: beyondAtPromotion(view) })]
     : [hold('promotion', why)];
@@ -39,13 +39,12 @@ function newestTaken(view: View): number {
 /**
  * What is still missing before the server may accept writes in this term: keys in Consul, or enough of the lease; null = nothing.
  */
-export function waitsToWrite(view: View, term: number): Reason | null {
-  return termWaits(view, term) ?? (isSyncReady(view) ? leaseWaits(view) : { code: 'sync_key_awaited' });
+export function waitsToWrite(view: View, config: DynamicConfig, term: number): Reason | null {
+  return termWaits(view, term) ?? (isSyncReady(view, config) ? leaseWaits(view) : { code: 'sync_key_awaited' });
 }
 
-/** Why nobody may write in this term yet; null = it is known to all, and of a cluster that may be written to. */
+/** Why nobody may write in this term yet; null = it is known to all. */
 export function termWaits(view: View, term: number): Reason | null {
-  if (mayBeStandbyCluster(view)) return { code: 'standby_cluster_unreadable' };
   return isListed(view, term) ? null : { code: 'term_not_listed', term };
 }
 

@@ -4,7 +4,7 @@ import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { boundInRace } from '../../view/lead/failsafe.ts';
 import { formerLeaderLives } from '../../view/lead/former-leader.ts';
 import { hasLeaseLeft, mayWrite, usualLeaseMs } from '../../view/lead/lease.ts';
-import { configOf, freshLook, holdsLeader, sessionId } from '../../view/select.ts';
+import { configOf, freshLook, holdsLeader, sessionId, timesOf } from '../../view/select.ts';
 import type { View, ConsulView, LocalView } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { hold } from '../intent.ts';
@@ -98,7 +98,7 @@ export function awaitsFormerLeader(view: View): Reason | null {
   const hasStreamed = streamedRun !== null && streamedRun === freshLook(view.local)?.startedAtWallMs;
   if (hasStreamed || synchronousMembers(view) !== null || requestedCandidate(view.consul) === view.self.name)
     return null;
-  const isEarly = view.nowMs - (vacant?.openSinceMs ?? view.nowMs) < configOf(view).ttl * 1_000;
+  const isEarly = view.nowMs - (vacant?.openSinceMs ?? view.nowMs) < timesOf(view).ttl * 1_000;
   return isEarly ? { code: 'former_awaited', leader } : null;
 }
 
@@ -138,7 +138,7 @@ function othersTurn(view: View, own: Bid): Reason | null {
   const turnsMs = before.length === 0 ? 0 : keyDelayMs(view) + bidsMs + before.length * turnMs;
   // If Consul refused the key to a Patroni, for example during a lock delay, it tries again after `loop_wait`.
   const patroniTurnMs = before.some((member) => isPatroni(view.consul, member))
-    ? keyDelayMs(view) + configOf(view).loopWait * 1_000 + patroniMs
+    ? keyDelayMs(view) + timesOf(view).loopWait * 1_000 + patroniMs
     : 0;
   const waitMs = Math.max(turnsMs, patroniTurnMs) + (isWorseThanWanted(view, own) ? guardMs : 0);
   if (sinceMs >= waitMs) return null;
@@ -161,7 +161,7 @@ function keyDelayMs(view: View): number {
 }
 
 function isWorseThanWanted(view: View, own: Bid): boolean {
-  return own.unreadySlots > 0 && configOf(view).lead.promotionGuard === 'prefer';
+  return own.unreadySlots > 0 && configOf(view)?.lead.promotionGuard === 'prefer';
 }
 
 /** The bids of all other live members for the race after that term; null = no bid yet. */

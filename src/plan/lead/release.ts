@@ -3,7 +3,7 @@ import type { ServerLook } from '../../domain/server.ts';
 import { leadingTerm, mayWrite } from '../../view/lead/lease.ts';
 import { startTimeoutSecondsOf } from '../../view/lead/requests.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { configOf, freshLook, holdsLeader, sessionId } from '../../view/select.ts';
+import { configOf, freshLook, holdsLeader, isPaused, sessionId } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -22,7 +22,7 @@ export function planRelease(view: View): readonly Intent[] {
   const why = releaseBecause(view);
   if (why === null) return [];
   // During a pause the server is not stopped. It takes the key again in a new term, and no other member races for it then.
-  if (mayWrite(view) && !configOf(view).pause) return [hold('leader key', { code: 'release_waits', cause: why })];
+  if (mayWrite(view) && !isPaused(view)) return [hold('leader key', { code: 'release_waits', cause: why })];
   const final = planFinalPosition(view);
   return final.length > 0 ? final : [act({ kind: 'release_leader', session })];
 }
@@ -40,7 +40,9 @@ export function releaseBecause(view: View): Reason | null {
   if (disk === null) return null;
   if (view.memory.lead.handover?.term === term) return { code: 'switchover' };
   if (disk.kind !== 'cluster') return leadsAloneBesideRemote(view) ? null : { code: 'no_data' };
-  if (configOf(view).pause) return null;
+  if (isPaused(view)) return null;
+  // This agent cannot start the server. Another member may know the configuration.
+  if (configOf(view) === null && view.memory.lead.data.savedConfig !== null) return { code: 'no_config' };
   const downMs = view.nowMs - (view.memory.lead.downSinceMs ?? view.nowMs);
   if (downMs >= startTimeoutSecondsOf(view) * 1_000) return { code: 'down_too_long' };
   return (view.failures.get('start_server')?.count ?? 0) >= mostStarts ? { code: 'server_unstartable' } : null;

@@ -5,7 +5,7 @@ import type { ServerLook } from '../../domain/server.ts';
 import { leadingTerm, mayWrite } from '../../view/lead/lease.ts';
 import { startTimeoutSecondsOf } from '../../view/lead/requests.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { configOf, freshLook } from '../../view/select.ts';
+import { freshLook, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -22,8 +22,7 @@ import { unusedBootstrap, isUnusedBootstrap } from './unused-bootstrap.ts';
 /** A primary that leads. */
 export function serve(view: View, plan: ServerPlan): readonly Intent[] {
   const why: Reason = { code: 'primary_in_standby_cluster' };
-  if (standbyClusterOf(view) !== null && !configOf(view).pause)
-    return [act({ kind: 'stop_server', mode: 'fast', why })];
+  if (standbyClusterOf(view) !== null && !isPaused(view)) return [act({ kind: 'stop_server', mode: 'fast', why })];
   // Completes a promotion that its agent did not survive, or that somebody else has started.
   const passing = planPositions(view);
   return passing.length > 0 ? passing : planConfiguration(view, plan);
@@ -32,7 +31,7 @@ export function serve(view: View, plan: ServerPlan): readonly Intent[] {
 /** A running standby: it gets the right upstream, and is stopped if its WAL has diverged. */
 export function stream(view: View, plan: ServerPlan): readonly Intent[] {
   const look = freshLook(view.local);
-  const why = look === null || configOf(view).pause ? null : stopBecause(view, look);
+  const why = look === null || isPaused(view) ? null : stopBecause(view, look);
   if (why !== null) return [act({ kind: 'stop_server', mode: 'fast', why })];
   const passing = leadingTerm(view) === null ? [] : planPositions(view);
   if (passing.length > 0) return passing;
@@ -62,7 +61,5 @@ export function giveUpStart(view: View): readonly Intent[] {
   const downMs = view.nowMs - (view.memory.lead.downSinceMs ?? view.nowMs);
   const isLate = downMs >= startTimeoutSecondsOf(view) * 1_000;
   const why: Reason = { code: 'start_timeout' };
-  return isLate && mayWrite(view) && !configOf(view).pause
-    ? [act({ kind: 'stop_server', mode: 'immediate', why })]
-    : [];
+  return isLate && mayWrite(view) && !isPaused(view) ? [act({ kind: 'stop_server', mode: 'immediate', why })] : [];
 }

@@ -1,6 +1,6 @@
 import { scopeToNote } from '../../view/lead/takeover.ts';
 import { isOutdated } from '../../view/restored.ts';
-import { configOf, freshLook } from '../../view/select.ts';
+import { freshLook, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act } from '../intent.ts';
@@ -11,7 +11,7 @@ import { isInitializing } from './upstream.ts';
 export function planSavedConfig(view: View): readonly Intent[] {
   const { keys } = view.consul;
   const { savedConfig } = view.memory.lead.data;
-  const text = keys?.config?.value == null ? null : keys.configText;
+  const text = keys?.config?.value == null ? view.configText : keys.configText;
   if (freshLook(view.local) === null || refusalOf(view) !== null || view.running.has('server')) return [];
   return text === null || savedConfig === null || savedConfig.text === text ? [] : [act({ kind: 'save_config', text })];
 }
@@ -37,7 +37,9 @@ export function missingConfig(view: View): string | null {
   const given = view.self.managed?.bootstrapDcs ?? null;
   // A cluster with a leader always has a configuration, so that a missing one is recognised as lost.
   if (isInitializing(view)) return given ?? '{}';
+  // The copy on disk may be older, or may not be written yet.
+  if (view.configText !== null) return view.configText;
   if (savedConfig === null || savedConfig.text !== null) return savedConfig?.text ?? null;
   // The agent's file does not say that the cluster is paused.
-  return configOf(view).pause ? null : given;
+  return isPaused(view) ? null : given;
 }

@@ -1,6 +1,7 @@
+import type { DynamicConfig } from '../../domain/config.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { configOf, freshLook, holdsLeader } from '../../view/select.ts';
+import { freshLook, holdsLeader, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { listedPlugins } from '../slots/output-plugins.ts';
 import { clusterPostgresOf } from './cluster-postgres.ts';
@@ -27,14 +28,14 @@ const least: Readonly<Record<string, number>> = { max_wal_senders: 3, max_replic
 const walKept: Readonly<Record<string, string>> = { wal_keep_size: '128MB' };
 
 /** Everything that PostgreSQL's configuration should contain now. */
-export function wantedServerPlan(view: View): ServerPlan {
-  const postgresql = clusterPostgresOf(view);
+export function wantedServerPlan(view: View, config: DynamicConfig): ServerPlan {
+  const postgresql = clusterPostgresOf(view, config);
   return {
-    parameters: wantedParameters(view),
+    parameters: wantedParameters(view, config),
     hba: postgresql.hba,
     ident: postgresql.ident,
     upstream: wantedUpstream(view),
-    synchronousStandbyNames: synchronousNames(view),
+    synchronousStandbyNames: synchronousNames(view, config),
     primarySinceWallMs: primarySinceWallMs(view),
   };
 }
@@ -42,16 +43,16 @@ export function wantedServerPlan(view: View): ServerPlan {
 /** During a pause operators start servers themselves. */
 function primarySinceWallMs(view: View): number | null {
   const look = freshLook(view.local);
-  return look?.role === 'primary' && !configOf(view).pause ? look.startedAtWallMs : null;
+  return look?.role === 'primary' && !isPaused(view) ? look.startedAtWallMs : null;
 }
 
 /**
  * Local settings overrule dynamic ones, and these overrule defaults. Exceptions are settings that members share, and those that
  * slotkeeper enforces.
  */
-function wantedParameters(view: View): Readonly<Record<string, string>> {
+function wantedParameters(view: View, config: DynamicConfig): Readonly<Record<string, string>> {
   const { managed, scope } = view.self;
-  const dynamic = clusterPostgresOf(view).parameters;
+  const dynamic = clusterPostgresOf(view, config).parameters;
   const isShared = (name: string): boolean => Object.hasOwn(sharedDefaults, name);
   const own = Object.entries(managed?.parameters ?? {}).filter(([name]) => !isShared(name));
   const shared = Object.entries({ ...sharedDefaults, ...dynamic }).filter(([name]) => isShared(name));
@@ -64,7 +65,7 @@ function wantedParameters(view: View): Readonly<Record<string, string>> {
     ...Object.fromEntries(shared.map(([name, value]) => [name, sharedValue(name, value)])),
     ...recovery,
     // After a crash PostgreSQL would restart itself as a standby (`primarySinceWallMs`). The agent restarts it instead.
-    ...(holdsLeader(view) && !configOf(view).pause ? { restart_after_crash: 'off' } : {}),
+    ...(holdsLeader(view) && !isPaused(view) ? { restart_after_crash: 'off' } : {}),
     ...(managed === null ? {} : { listen_addresses: managed.listen, port: String(managed.port) }),
     cluster_name: scope,
     hot_standby: 'on',

@@ -1,3 +1,5 @@
+import { unknownConfigReason } from '../../cluster/config.ts';
+import { configOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { hold } from '../intent.ts';
@@ -23,7 +25,10 @@ export function planServer(view: View): readonly Intent[] {
   const leadership = leadershipOf(view);
   // During a switchover, `switchover.ts` plans what happens to the server.
   if (leadership === 'handing_over') return [];
-  const plan = wantedServerPlan(view);
+  const config = configOf(view);
+  // Every further step writes settings or replaces data.
+  if (config === null) return [hold('server', unknownConfigReason(view.consul.keys))];
+  const plan = wantedServerPlan(view, config);
   const asked = planRequests(view, plan);
   // Without this, a server could be started on the data between two attempts to remove it.
   if (view.memory.requests.reinitialize?.step === 'remove') return asked;

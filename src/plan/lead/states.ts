@@ -2,7 +2,7 @@ import { onceForEach } from '../../base/once.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
 import { isServerAskedFor } from '../../view/lead/requests.ts';
-import { configOf, freshLook, holdsLeader } from '../../view/select.ts';
+import { freshLook, holdsLeader, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { isHandingOver } from './switchover.ts';
 
@@ -57,6 +57,6 @@ export function serverStateOf(view: View): ServerState {
   if (copyInterrupted) return 'in_copy';
   // The hand-over includes starting the former leader as a standby.
   const isAskedFor = isServerAskedFor(view) || view.memory.lead.handover !== null;
-  if (configOf(view).pause && !isAskedFor) return 'left_alone';
+  if (isPaused(view) && !isAskedFor) return 'left_alone';
   return disk.kind === 'cluster' ? 'stopped' : disk.kind;
 }

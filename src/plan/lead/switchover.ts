@@ -6,7 +6,7 @@ import { isUnready, slotNameFromMemberName } from '../../domain/slot.ts';
 import { readTimestamp } from '../../domain/timestamp.ts';
 import { leasedTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { configOf, freshLook, sessionId } from '../../view/select.ts';
+import { configOf, freshLook, isPaused, sessionId } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -132,7 +132,9 @@ function dueWallMs({ scheduledAt }: FailoverRequest): number | null {
 
 function obstacle(view: View, look: ServerLook, request: FailoverRequest): Reason | null {
   const { candidate, site } = request;
-  if (configOf(view).pause && (candidate === null || request.scheduledAt !== null)) {
+  // The server could not be started again.
+  if (configOf(view) === null) return { code: 'no_config' };
+  if (isPaused(view) && (candidate === null || request.scheduledAt !== null)) {
     return { code: candidate === null ? 'paused_without_candidate' : 'paused_with_time' };
   }
   if (candidate !== null) return unreadyBecause(view, look, candidate, request);
@@ -162,14 +164,14 @@ function unreadyBecause(view: View, look: ServerLook, name: string, request: Fai
 
 /** In synchronous mode only a manual failover, which names no leader, may choose a standby that is not synchronous. */
 function notSynchronous(view: View, name: string, { leader }: FailoverRequest): Reason | null {
-  if (!configOf(view).lead.synchronousMode || leader === null) return null;
+  if (configOf(view)?.lead.synchronousMode === false || leader === null) return null;
   return view.consul.keys?.sync?.value?.standbys.includes(name) === true
     ? null
     : { code: 'candidate_not_synchronous', member: name };
 }
 
 function unreadySlotsOf(view: View, name: string, { force }: FailoverRequest): Reason | null {
-  if (force || configOf(view).lead.promotionGuard === 'off') return null;
+  if (force || configOf(view)?.lead.promotionGuard === 'off') return null;
   const verdicts = [...(view.consul.keys?.members.get(name)?.value?.slots.values() ?? [])];
   const unready = verdicts.filter(isUnready).map(({ slot }) => slot);
   return unready.length === 0 ? null : { code: 'candidate_slots_unready', member: name, slots: unready.sort() };

@@ -1,11 +1,12 @@
 import type { Tags } from '../../domain/config.ts';
+import type { DynamicConfig } from '../../domain/config.ts';
 import type { SyncState } from '../../domain/lead.ts';
 import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
 import { namesToWaitFor, synchronousStandbys } from '../../domain/synchronous.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
 import { isOwnStream } from '../../view/lead/member-streams.ts';
 import { isOutdated } from '../../view/restored.ts';
-import { configOf, freshLook, sessionId } from '../../view/select.ts';
+import { freshLook, sessionId } from '../../view/select.ts';
 import type { View, Memory } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act } from '../intent.ts';
@@ -15,10 +16,10 @@ import { act } from '../intent.ts';
  * every acknowledged commit. It is added after PostgreSQL waits for it and it has caught up. It is removed before PostgreSQL
  * stops waiting for it.
  */
-export function planSync(view: View): readonly Intent[] {
+export function planSync(view: View, config: DynamicConfig): readonly Intent[] {
   const session = sessionId(view.session);
   if (session === null || leadingTerm(view) === null) return [];
-  const wanted = wantedSync(view);
+  const wanted = wantedSync(view, config);
   const before = view.consul.keys?.sync ?? null;
   const isSaid = before !== null && before.value !== null && wanted !== null && isSame(before.value, wanted);
   // A new write over the same version makes sure that no earlier one can still succeed.
@@ -28,16 +29,16 @@ export function planSync(view: View): readonly Intent[] {
 }
 
 /** Whether this leader may be promoted: the key must name it alone. Nobody else has its commits until standbys are synchronous. */
-export function isSyncReady(view: View): boolean {
-  if (!configOf(view).lead.synchronousMode) return true;
+export function isSyncReady(view: View, config: DynamicConfig): boolean {
+  if (!config.lead.synchronousMode) return true;
   const sync = view.consul.keys?.sync?.value ?? null;
   return sync !== null && sync.leader === view.self.name && sync.standbys.length === 0;
 }
 
 /** The next value of the key; null = it may stay as it is. */
-function wantedSync(view: View): SyncState | null {
+function wantedSync(view: View, config: DynamicConfig): SyncState | null {
   const sync = view.consul.keys?.sync?.value ?? null;
-  if (!configOf(view).lead.synchronousMode) {
+  if (!config.lead.synchronousMode) {
     const isEmpty = sync === null || (sync.leader === null && sync.standbys.length === 0);
     return isEmpty && view.memory.lead.syncAttempted === null && !isOutdated(view, 'sync')
       ? null
@@ -47,7 +48,7 @@ function wantedSync(view: View): SyncState | null {
   const look = freshLook(view.local);
   if (look === null) return sync?.leader === view.self.name ? null : alone;
   if (look.role === 'standby' || sync?.leader !== view.self.name) return alone;
-  const wanted = wantedStandbys(view, look);
+  const wanted = wantedStandbys(view, config, look);
   const isReady = (name: string): boolean => hasEveryCommit(view, look, name);
   const ready = wanted.filter(isReady);
   // A standby that will be replaced but still streams stays listed until its successor has all acknowledged changes.
@@ -56,7 +57,7 @@ function wantedSync(view: View): SyncState | null {
   // In strict mode commits wait for the last listed standby. It still has every commit when it comes back, and may lead.
   const isToStay = (name: string): boolean =>
     hasCaughtUp(view.memory, name) && view.consul.keys?.members.get(name)?.value?.tags.nosync !== true;
-  const last = standbys.length === 0 && configOf(view).lead.synchronousModeStrict ? sync.standbys.filter(isToStay) : [];
+  const last = standbys.length === 0 && config.lead.synchronousModeStrict ? sync.standbys.filter(isToStay) : [];
   return { leader: view.self.name, standbys: [...standbys, ...last] };
 }
 
@@ -77,13 +78,13 @@ function hasCaughtUp(memory: Memory, name: string): boolean {
  * `synchronous_standby_names`: all standbys that are, may be, or will be in the key `sync`. Null = slotkeeper does not set it. In
  * strict mode a promoted server waits from its first commit on.
  */
-export function synchronousNames(view: View): string | null {
-  const { synchronousMode, synchronousModeStrict } = configOf(view).lead;
+export function synchronousNames(view: View, config: DynamicConfig): string | null {
+  const { synchronousMode, synchronousModeStrict } = config.lead;
   const listed = [...listedStandbys(view), ...(view.memory.lead.syncAttempted?.standbys ?? [])];
   if (!synchronousMode && listed.length === 0) return null;
   const look = freshLook(view.local);
   const isLeading = leadingTerm(view) !== null && look?.role === 'primary';
-  const wanted = synchronousMode && isLeading ? wantedStandbys(view, look) : [];
+  const wanted = synchronousMode && isLeading ? wantedStandbys(view, config, look) : [];
   const names = [...new Set([...listed, ...wanted])].sort();
   // Commits wait for all of these standbys, because any of them may be elected.
   return names.length > 0 || (synchronousMode && synchronousModeStrict) ? namesToWaitFor(names) : '';
@@ -94,8 +95,8 @@ export function synchronousNames(view: View): string | null {
  * position. Never more than configured, and none that lags too far behind the furthest one. A single standby is compared with the
  * leader.
  */
-function wantedStandbys(view: View, look: ServerLook): readonly string[] {
-  const { synchronousNodeCount, maximumLagOnSyncnodeBytes } = configOf(view).lead;
+function wantedStandbys(view: View, config: DynamicConfig, look: ServerLook): readonly string[] {
+  const { synchronousNodeCount, maximumLagOnSyncnodeBytes } = config.lead;
   const listed = listedStandbys(view);
   const isAllowed = (row: ReplicationClient): boolean => {
     const key = view.consul.keys?.members.get(row.applicationName);

@@ -5,8 +5,8 @@ import type { Reason } from '../../domain/reason.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { addressOf, downstreamOf, holdsLeader, ownUpstream } from '../../view/select.ts';
+import { hasMemberSlots } from '../../view/slots/physical-slots.ts';
 import type { View, ConsulView } from '../../view/view.ts';
-import { clusterPostgresOf } from './cluster-postgres.ts';
 
 /** Used for the remote primary where a member's name is expected. */
 export const remoteName = 'standby_cluster';
@@ -16,7 +16,7 @@ export function upstreamAt(view: View, member: string): Upstream | null {
   const key = view.consul.keys?.members.get(member);
   const address = key === undefined ? null : addressOf(key);
   if (address === null) return null;
-  const slot = clusterPostgresOf(view).useSlots ? slotNameFromMemberName(view.self.name) : null;
+  const slot = hasMemberSlots(view) ? slotNameFromMemberName(view.self.name) : null;
   return { member, host: address.host, port: address.port, slot };
 }
 

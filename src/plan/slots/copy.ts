@@ -108,6 +108,7 @@ function notYet(view: View, look: ServerLook, slot: FollowedSlot): Reason | null
 /** Why no copy can be made now; null = it can. */
 function obstacleOf(view: View, look: ServerLook): Reason | null {
   const config = configOf(view);
+  if (config === null) return { code: 'no_config' };
   if (!mayRestartFor(view, look)) return { code: 'restart_forbidden' };
   if (config.pause) return { code: 'paused' };
   // The leader and the turn may have changed since Consul last answered.

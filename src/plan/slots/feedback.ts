@@ -1,7 +1,7 @@
 import type { ServerLook } from '../../domain/server.ts';
 import type { Xid } from '../../domain/xid.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
-import { configOf, followedSlots, freshLook } from '../../view/select.ts';
+import { followedSlots, freshLook, isPaused } from '../../view/select.ts';
 import { ownLink } from '../../view/slots/chain.ts';
 import { needsFeedback } from '../../view/slots/feedback.ts';
 import { mayRestartFor } from '../../view/slots/method.ts';
@@ -67,7 +67,7 @@ function isFeedbackLate({ nowMs, memory }: View, look: ServerLook): boolean {
  * would have to wait for its consumer, perhaps forever.
  */
 function isHeldUpBy(view: View, look: ServerLook, protectedFrom: Xid): boolean {
-  if (configOf(view).pause || !mayRestartFor(view, look)) return false;
+  if (isPaused(view) || !mayRestartFor(view, look)) return false;
   if (view.nowMs - (view.memory.feedbackRenewedAtMs ?? -Infinity) < renewEveryMs) return false;
   const isOlder = (xmin: Xid | null): boolean => xmin !== null && xidPrecedes(xmin, protectedFrom);
   return (

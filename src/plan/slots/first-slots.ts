@@ -18,7 +18,7 @@ export function slotsBeforeStart(view: View, disk: Extract<DiskState, { kind: 'c
   if (keys === null || url === null || !disk.isCopy || excludedBecause(view) !== null) return null;
   if (view.memory.lead.data.hasTriedSlots || view.failures.has('bring_slots')) return null;
   const version = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.serverVersionNum ?? null;
-  const isByFile = configOf(view).failoverSlots.method === 'file_copy';
+  const isByFile = configOf(view)?.failoverSlots.method === 'file_copy';
   if (version === null || (majorOf(version) >= templatesSince && !isByFile)) return null;
   const slots = (followedSlots(view) ?? [])
     .filter(({ report }) => report.invalidation === null)

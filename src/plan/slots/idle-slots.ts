@@ -48,8 +48,9 @@ export function lacksRecordToMove(view: View, look: ServerLook): boolean {
 }
 
 function movable(view: View, look: ServerLook): readonly LogicalSlot[] {
-  const { moveIdleSlots, method } = configOf(view).failoverSlots;
-  if (view.config === null || view.ledger === null || method === 'file_copy') return [];
+  if (view.config === null) return [];
+  const { moveIdleSlots, method } = view.config.failoverSlots;
+  if (view.ledger === null || method === 'file_copy') return [];
   const { unread } = view.memory.native;
   // A slot that will get the `failover` mark gets it first.
   return followedOnPrimary(view, look)
@@ -66,7 +67,7 @@ function moveIdle(view: View, look: ServerLook, slot: LogicalSlot): readonly Int
   if (look.privileges.logStandbySnapshot && !isFlushedSince(view, move.sinceMs)) return [];
   const { waiting } = move;
   const { name, database, plugin } = slot;
-  const from = configOf(view).failoverSlots.moveIdleSlots ? undefined : view.memory.native.unread.get(name);
+  const from = configOf(view)?.failoverSlots.moveIdleSlots === true ? undefined : view.memory.native.unread.get(name);
   return [
     act({ kind: 'move_idle_slot', slot: name, database, plugin, waiting, ...(from === undefined ? {} : { from }) }),
   ];

@@ -87,6 +87,7 @@ function dropOrphan(view: View, slot: Slot): Intent {
 /** Why a blocking slot is left to an operator; null = the agent drops it. */
 export function keptOrphanBecause(view: View, slot: Slot): Reason | null {
   if (slot.type === 'physical') return { code: 'is_physical' };
+  if (configOf(view) === null) return { code: 'no_config' };
   if (isIgnored(configOf(view), slot)) return { code: 'ignored' };
   const { look } = view.local;
   if (look !== null && isConsumersOwn(view.ledger, look, slot)) return { code: 'made_by_consumer' };

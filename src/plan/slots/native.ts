@@ -78,7 +78,7 @@ export function isSynchronisedHere(view: View, look: ServerLook): boolean {
   if (!isNativePossible(view, look)) return false;
   if (look.settings.syncReplicationSlots === true && logicalSlots(look).some((slot) => slot.synced)) return true;
   if (excludedBecause(view) !== null) return false;
-  return configOf(view).failoverSlots.method === 'native' || nativeSlots(view, look).length > 0;
+  return configOf(view)?.failoverSlots.method === 'native' || nativeSlots(view, look).length > 0;
 }
 
 /** Sets the first missing setting. One at a time, because they share a lane, and each change is observed before the next. */

@@ -61,5 +61,7 @@ function isListedByUs(view: View, plugin: string): boolean {
 }
 
 function declaredPlugins(view: View): readonly string[] {
-  return [...configOf(view).slots.values()].flatMap((slot) => (slot.type === 'logical' ? slot.plugin : [])).sort();
+  return [...(configOf(view)?.slots.values() ?? [])]
+    .flatMap((slot) => (slot.type === 'logical' ? slot.plugin : []))
+    .sort();
 }

@@ -59,7 +59,7 @@ function createLogical(
   declared: Extract<DeclaredSlot, { type: 'logical' }>,
 ): Intent {
   const lost = wantedLost(view, look).get(name);
-  if (lost !== undefined && !configOf(view).failoverSlots.recreateLost) {
+  if (lost !== undefined && configOf(view)?.failoverSlots.recreateLost !== true) {
     return hold(`slot ${name}`, { code: 'loss_would_be_hidden', why: lost.why, from: lost.from });
   }
   // Once the slot exists again, only `slot_history` shows the loss, so the record comes first.
@@ -96,7 +96,7 @@ function createLogical(
 function replaceLost(view: View, look: ServerLook, slot: LogicalSlot): readonly Intent[] {
   const lost = wantedLost(view, look).get(slot.name);
   if (lost === undefined || invalidationOf(slot) === null) return [];
-  if (!configOf(view).failoverSlots.recreateLost) {
+  if (configOf(view)?.failoverSlots.recreateLost !== true) {
     return [hold(`slot ${slot.name}`, { code: 'lost_for_consumer', why: lost.why, from: lost.from })];
   }
   if (!isLossRecorded(view.memory, slot.name, lost.from))
@@ -112,7 +112,7 @@ function withoutTemplate(
   name: string,
   { database }: Extract<DeclaredSlot, { type: 'logical' }>,
 ): readonly string[] {
-  const { method } = configOf(view).failoverSlots;
+  const method = configOf(view)?.failoverSlots.method;
   if (majorOf(look.versionNum) < templatesSince || method === 'file_copy') return [];
   const sinceMs = view.memory.uncreated.get(name) ?? view.nowMs;
   // That transaction delays the slot as well as the templates. A template waits for one more generation of transactions than a
@@ -216,6 +216,7 @@ function creationFailed(name: string, message: string): Problem {
  */
 function dropUndeclared(view: View, look: ServerLook): Intent[] {
   const config = configOf(view);
+  if (config === null) return [];
   const filter = config.failoverSlots.synchronizeSlotNames ?? [];
   const intents: Intent[] = [];
   for (const slot of look.slots) {

@@ -15,7 +15,7 @@ export function waitProblems(view: View, look: ServerLook): readonly Problem[] {
   if (look.role !== 'primary' || oldest === null) return [];
   const isLong = (sinceMs: number): boolean => view.nowMs - sinceMs >= usualMs;
   const here = logicalSlots(look)
-    .filter(({ name, confirmedFlushLsn }) => confirmedFlushLsn === null && configOf(view).slots.has(name))
+    .filter(({ name, confirmedFlushLsn }) => confirmedFlushLsn === null && configOf(view)?.slots.has(name) === true)
     .filter(({ name }) => isLong(view.running.get(`slot:${name}`)?.sinceMs ?? -Infinity))
     .map(({ name }) => `the slot ${name}`);
   const elsewhere = isLong(view.memory.awaitingSnapshot.sinceMs) ? membersWaiting(view) : [];

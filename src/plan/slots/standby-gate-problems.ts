@@ -106,7 +106,9 @@ function shortage(view: View, look: ServerLook, slots: ReadonlyMap<string, GateS
 
 /** Standbys that make consumers wait, by the list in force, even if the agent may not change it now. */
 function waits(view: View, look: ServerLook, slots: ReadonlyMap<string, GateSlotMemory>): Problem[] {
-  const { standbySlotsGraceSeconds: grace } = configOf(view).failoverSlots;
+  const config = configOf(view);
+  if (config === null) return [];
+  const { standbySlotsGraceSeconds: grace } = config.failoverSlots;
   const patientForMs = (grace === -1 ? timeoutMs : grace * 1_000) + settlesWithinMs;
   const listed = [...slots].filter(([name]) => listedSlots(look).includes(name));
   const missing = listed.filter(([, slot]) => slot.out?.isFelt === true);
@@ -128,7 +130,7 @@ function wayOn(view: View, asked: number, inService: number): string {
   // Without the leader key the agent changes nothing, whatever the configuration says.
   if (!mayPublish(view)) return "`ALTER SYSTEM SET synchronized_standby_slots = ''; SELECT pg_reload_conf();`";
   // In strict synchronous mode, commits wait for the same standbys.
-  const isStrict = configOf(view).lead.synchronousModeStrict && listedAsSynchronous(view).size > 0;
+  const isStrict = configOf(view)?.lead.synchronousModeStrict === true && listedAsSynchronous(view).size > 0;
   if (isStrict) return '`slotkeeper edit-config --set synchronous_mode_strict=false`';
   const change = asked === -1 ? 'standby_slots_grace=10' : `standby_slots_min_confirmed=${inService}`;
   return `\`slotkeeper edit-config --set failover_slots.${change}\``;
@@ -151,7 +153,8 @@ function unknownNames(look: ServerLook, slots: ReadonlyMap<string, GateSlotMemor
 }
 
 function requiredCount(view: View): number {
-  return configOf(view).failoverSlots.standbySlotsMinConfirmed;
+  // While it is unknown, every listed standby may be required.
+  return configOf(view)?.failoverSlots.standbySlotsMinConfirmed ?? -1;
 }
 
 function describe(slots: readonly (readonly [string, GateSlotMemory])[]): string {

@@ -88,7 +88,8 @@ export function gateReport(view: View): GateReport | null {
  * `sync`, then those in service.
  */
 export function wantedSlots(view: View, look: ServerLook): readonly string[] {
-  const required = configOf(view).failoverSlots.standbySlotsMinConfirmed;
+  const required = configOf(view)?.failoverSlots.standbySlotsMinConfirmed;
+  if (required === undefined) return listedSlots(look);
   const listable = [...(view.memory.gate.slots ?? [])].filter(([, slot]) => slot.isListable);
   if (required === -1) return namesOf(listable.filter(([, slot]) => slot.isCounted));
   if (required === 0) return [];
@@ -123,7 +124,7 @@ function byRank(look: ServerLook): (a: Entry, b: Entry) => number {
 
 /** Whether slotkeeper manages the gate's settings, on the primary and on every standby. */
 function isAsked(view: View): boolean {
-  return configOf(view).failoverSlots.standbySlotNames !== null;
+  return configOf(view)?.failoverSlots.standbySlotNames != null;
 }
 
 /** The changes of settings that the gate needs here; empty also while that is not known yet. */
@@ -145,8 +146,8 @@ function gateChanges(view: View, look: ServerLook): readonly SettingChange[] {
   }
   if (!isSameSet(extension.standbySlotNames, names))
     changes.push(listOf('pg_failover_slots.standby_slot_names', names));
-  const required = configOf(view).failoverSlots.standbySlotsMinConfirmed;
-  if (extension.standbySlotsMinConfirmed !== required) {
+  const required = configOf(view)?.failoverSlots.standbySlotsMinConfirmed;
+  if (required !== undefined && extension.standbySlotsMinConfirmed !== required) {
     changes.push({ name: 'pg_failover_slots.standby_slots_min_confirmed', value: String(required) });
   }
   return changes;

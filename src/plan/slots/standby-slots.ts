@@ -119,7 +119,7 @@ function inTheWay(look: ServerLook, followed: FollowedSlot): readonly Intent[] {
 function endReader(view: View, { name }: FollowedSlot): readonly Intent[] {
   const reader = view.memory.slots.get(name)?.reader ?? null;
   const isDue = reader?.isThere === true && view.nowMs - reader.sinceMs >= readerTimeoutMs;
-  return isDue && !configOf(view).pause ? [act({ kind: 'end_reader', slot: name })] : [];
+  return isDue && configOf(view)?.pause === false ? [act({ kind: 'end_reader', slot: name })] : [];
 }
 
 /**
@@ -165,8 +165,8 @@ function advance(view: View, look: ServerLook, followed: FollowedSlot): readonly
  * created here for themselves stay, since nobody else has their position.
  */
 function dropLeftovers(view: View, look: ServerLook, followed: readonly FollowedSlot[]): readonly Intent[] {
-  const config = configOf(view);
-  if (view.config === null || !config.failoverSlots.dropExtraSlots) return [];
+  const { config } = view;
+  if (config === null || !config.failoverSlots.dropExtraSlots) return [];
   // The followed slots may have changed since Consul last answered.
   if (view.consul.contact.kind !== 'good') return [hold('leftover slots', { code: 'consul_silent' })];
   const names = new Set(followed.map((slot) => slot.name));

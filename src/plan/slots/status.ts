@@ -40,13 +40,14 @@ const lostShownMs = 24 * 60 * 60 * 1_000;
  * reports the conflict.
  */
 export function followedOnPrimary(view: View, look: ServerLook): readonly LogicalSlot[] {
-  const config = configOf(view);
+  const { config } = view;
   return logicalSlots(look).filter((slot) => {
-    if (isTransient(slot) || isTemplateName(slot.name) || isIgnored(config, slot)) return false;
+    if (isTransient(slot) || isTemplateName(slot.name)) return false;
     if (slot.confirmedFlushLsn === null) return false;
     // Without a configuration the followed slots stay the same. Otherwise standbys would drop them.
     const wasFollowed = view.memory.lastStatus?.extras?.logical.has(slot.name) === true;
-    if (view.config === null) return wasFollowed;
+    if (config === null) return wasFollowed;
+    if (isIgnored(config, slot)) return false;
     const declared = config.slots.get(slot.name);
     if (declared?.type === 'logical' || (declared !== undefined && wasFollowed)) return true;
     const { synchronizeSlotNames: terms } = config.failoverSlots;
@@ -108,11 +109,15 @@ function isToldOfRemote(view: View, look: ServerLook): boolean {
 
 /** The positions of declared physical slots, and of member slots where these are kept, so that standbys can advance theirs. */
 function physicalPositions(view: View, look: ServerLook, end: Lsn): ReadonlyMap<string, Lsn> {
-  const { slots, lead } = configOf(view);
-  const isOfMembers = hasMemberSlots(view) && lead.memberSlotsTtl > 0;
+  const config = configOf(view);
+  const isOfMembers = hasMemberSlots(view) && config?.lead.memberSlotsTtl !== 0;
   const positions = new Map<string, Lsn>();
   for (const slot of physicalSlots(look)) {
-    const isDeclared = slots.get(slot.name)?.type === 'physical';
+    // Without a configuration the published slots stay the same, so that their copies continue to advance.
+    const isDeclared =
+      config === null
+        ? view.memory.lastStatus?.slots.has(slot.name) === true
+        : config.slots.get(slot.name)?.type === 'physical';
     const isPublished = isDeclared || (isOfMembers && wantedPhysicalSlots(view).has(slot.name));
     if (isPublished && slot.restartLsn !== null) positions.set(slot.name, slot.restartLsn);
   }
@@ -168,9 +173,9 @@ export function wantedLost(view: View, look: ServerLook): ReadonlyMap<string, Lo
   if (before === null) return view.consul.keys?.status == null ? lostSinceLedger(view, look) : new Map();
   const lost = new Map<string, LostSlot>();
   const beginning = beginningOf(view.local, look);
-  const config = configOf(view);
+  const { config } = view;
   const present = usableSlots(view, look);
-  const isDeclared = (name: string): boolean => view.config === null || config.slots.get(name)?.type === 'logical';
+  const isDeclared = (name: string): boolean => config === null || config.slots.get(name)?.type === 'logical';
   const isSameServer = isOfSameServer(view, look, before);
   const had = before.extras?.logical.keys() ?? [...before.slots.keys()].filter(isDeclared);
   for (const name of had) {
@@ -225,7 +230,7 @@ function usableSlots(view: View, look: ServerLook): ReadonlySet<string> {
 function lostSinceLedger(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> {
   const lost = new Map<string, LostSlot>();
   if (look.role === 'standby') return lost;
-  const { ignoreSlots } = configOf(view);
+  const ignoreSlots = configOf(view)?.ignoreSlots ?? [];
   const isIgnoredName = (name: string): boolean => ignoreSlots.some((matcher) => matcher.name === name);
   for (const [name, slot] of view.ledger?.slots ?? []) {
     const from = slot.incarnation ?? slot.firstRestartLsn;

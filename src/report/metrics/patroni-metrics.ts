@@ -1,6 +1,6 @@
 import { leaderName } from '../../domain/cluster.ts';
 import { isFailsafeActive } from '../../view/lead/failsafe.ts';
-import { configOf, freshLook } from '../../view/select.ts';
+import { freshLook, isPaused } from '../../view/select.ts';
 import { ageMs } from '../rest/member-status.ts';
 import { isPrimary, isStandbyLeader, isSynchronous, replicationState } from '../rest/health-answers.ts';
 import { single, type Metric } from './metric.ts';
@@ -141,7 +141,7 @@ export const patroniMetrics: readonly Metric[] = [
     '1 while PostgreSQL waits for a restart.',
     ({ plan }) => plan.member.pendingRestart,
   ),
-  single('gauge', 'patroni_is_paused', '1 while cluster management is paused.', ({ view }) => configOf(view).pause),
+  single('gauge', 'patroni_is_paused', '1 while cluster management is paused.', ({ view }) => isPaused(view)),
   single(
     'gauge',
     'patroni_postgres_state',

@@ -1,4 +1,5 @@
 import { listed } from '../../base/listed.ts';
+import { isPausedIn } from '../../cluster/config.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { isHarmless, outlookOf, type StandbyOutlook } from '../../plan/outlook.ts';
 import { restartAdviceNow, type RestartAdvice } from '../../plan/restart-advice.ts';
@@ -28,7 +29,7 @@ export function actionsIn({ self, consul, access }: Seen): readonly Action[] {
 function commands(self: string, keys: ClusterKeys, { may, why }: RestartAdvice): readonly Action[] {
   const cost = why === null ? '' : ` Now: ${why}.`;
   const leader = leaderName(keys);
-  const isPaused = keys.config?.value?.pause === true;
+  const isPaused = isPausedIn(keys);
   const { standbys } = outlookOf(keys);
   return [
     ...(leader === null || standbys.length === 0

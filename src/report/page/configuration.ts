@@ -1,5 +1,5 @@
 import type { ClusterKeys } from '../../domain/cluster.ts';
-import { parseConfigDocument } from '../rest/config-document.ts';
+import { parseConfigDocument } from '../../domain/config-document.ts';
 import { html, type Html } from './html.ts';
 
 /** A changed setting that takes effect only after a restart. */

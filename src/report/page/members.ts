@@ -1,6 +1,6 @@
 import { sizeText } from '../../base/size.ts';
+import { configIn } from '../../cluster/config.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
-import { defaultConfig } from '../../domain/default-config.ts';
 import { versionText } from '../../domain/version.ts';
 import { restartAdviceNow, sayRestart, type RestartAdvice } from '../../plan/restart-advice.ts';
 import { roleIn } from '../rest/cluster.ts';
@@ -68,7 +68,7 @@ export function troubleOf(
 export function membersSection({ seen, samples, gone }: Shown): Html {
   const { keys } = seen.consul;
   if (keys === null || keys.members.size === 0) return html`<p class="quiet">No member is known yet.</p>`;
-  const remote = (keys.config?.value ?? defaultConfig).lead.standbyCluster;
+  const remote = configIn(keys)?.lead.standbyCluster ?? null;
   const { lags } = sampleOf(keys, 0);
   const picture = { keys, samples, lags, self: seen.self.name, consul: seen.consul };
   const tree = html`<ul class="tree">
@@ -137,7 +137,7 @@ export function linkTo(name: string, member: Member | null): Html | string {
 
 function roleOf(keys: ClusterKeys, name: string): string {
   const key = keys.members.get(name);
-  const role = roleIn(keys, (keys.config?.value ?? defaultConfig).lead, name, key);
+  const role = roleIn(keys, configIn(keys), name, key);
   return role === 'replica' && key?.value?.role === 'primary' ? 'primary' : roleWords[role];
 }
 

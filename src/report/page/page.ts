@@ -1,4 +1,5 @@
 import { listed } from '../../base/listed.ts';
+import { isPausedIn } from '../../cluster/config.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
 import { alarmOf, outlookFrom } from '../../plan/outlook.ts';
@@ -61,7 +62,7 @@ const looks = { ok: 'good', warning: 'poor', critical: 'bad' };
 function topOf({ seen }: Shown): Html {
   const { self, consul, unledSinceMs } = seen;
   const leader = consul.keys === null ? null : leaderName(consul.keys);
-  const isPaused = consul.keys?.config?.value?.pause === true;
+  const isPaused = isPausedIn(consul.keys);
   const { contact } = consul;
   const silentSince = contact.kind === 'broken' ? timeAt(seen, contact.sinceMs) : null;
   const last = consul.keys === null ? null : failoversOf(consul.keys).find(({ isPromotion }) => isPromotion);

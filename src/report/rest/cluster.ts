@@ -1,9 +1,9 @@
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
-import type { LeadConfig } from '../../domain/config.ts';
+import type { DynamicConfig } from '../../domain/config.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
-import { configOf } from '../../view/select.ts';
+import { configOf, isPaused } from '../../view/select.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
 import { contactStatus } from './member-status.ts';
 import { isListed } from './health-answers.ts';
@@ -15,13 +15,13 @@ export function answerCluster({ turn: { view }, nowMs }: AnswerContext): Answer 
   const leader = leaderName(keys);
   const optime = keys.status?.value?.optime ?? keys.optimeLeader?.value ?? 0n;
   const names = [...keys.members.keys()].sort();
-  const { pause, lead } = configOf(view);
+  const config = configOf(view);
   return json(200, {
     members: names.map((name) => {
       const key = keys.members.get(name);
-      return memberToJson(name, key, roleIn(keys, lead, name, key), name === leader ? null : optime);
+      return memberToJson(name, key, roleIn(keys, config, name, key), name === leader ? null : optime);
     }),
-    ...(pause ? { pause: true } : {}),
+    ...(isPaused(view) ? { pause: true } : {}),
     ...scheduledSwitchover(keys),
     scope: view.self.scope,
     slotkeeper: { consul: contactStatus(contact, nowMs) },
@@ -31,13 +31,15 @@ export function answerCluster({ turn: { view }, nowMs }: AnswerContext): Answer 
 /** A member's role in the cluster, which may say more than the role in its key. */
 export function roleIn(
   keys: ClusterKeys,
-  { synchronousMode, standbyCluster }: LeadConfig,
+  config: DynamicConfig | null,
   name: string,
   key: Key<Member> | undefined,
 ): 'leader' | 'standby_leader' | 'sync_standby' | 'replica' {
   if (name === leaderName(keys))
-    return standbyCluster !== null || key?.value?.role === 'standby_leader' ? 'standby_leader' : 'leader';
-  return synchronousMode && isListed(keys.sync?.value ?? null, name) ? 'sync_standby' : 'replica';
+    return config?.lead.standbyCluster != null || key?.value?.role === 'standby_leader' ? 'standby_leader' : 'leader';
+  return config?.lead.synchronousMode !== false && isListed(keys.sync?.value ?? null, name)
+    ? 'sync_standby'
+    : 'replica';
 }
 
 /** `scheduled_switchover`, if an operator has scheduled one. */

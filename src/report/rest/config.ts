@@ -5,7 +5,7 @@ import type { ConsulPort, TxnOperation } from '../../consul/port.ts';
 import { redact } from '../redact.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
 import { nothingRead } from './cluster.ts';
-import { parseConfigDocument, patchConfigDocument, type ConfigDocument } from './config-document.ts';
+import { parseConfigDocument, patchConfigDocument, type ConfigDocument } from '../../domain/config-document.ts';
 
 /** Where the configuration is written. */
 export interface ConfigStore {

@@ -13,7 +13,7 @@ const isOff = refusal(502, 'failsafe_mode is off');
 
 /** `GET /failsafe`: the members that must all agree before the leader may go on without Consul; 502 if failsafe mode is off. */
 export function answerFailsafe({ turn: { view } }: AnswerContext): Answer {
-  if (!configOf(view).lead.failsafeMode) return isOff;
+  if (configOf(view)?.lead.failsafeMode !== true) return isOff;
   return json(200, Object.fromEntries(view.consul.keys?.failsafe?.value ?? []));
 }
 

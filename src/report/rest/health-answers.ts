@@ -4,11 +4,12 @@ import { sentenceOf } from '../../domain/reason.ts';
 import { replicationStateOf } from '../../domain/server.ts';
 import { agreedTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs } from '../../view/lead/lease.ts';
 import { receivesNoWalBecause } from '../../view/lead/receives-no-wal.ts';
-import { configOf, freshLook, holdsLeader } from '../../view/select.ts';
+import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
+import { configOf, freshLook, holdsLeader, isPaused, timesOf } from '../../view/select.ts';
 import { closedBecause } from '../../view/slots/positions.ts';
 import type { View, LocalView, Self, ConsulView } from '../../view/view.ts';
 import type { AnswerContext } from './answer.ts';
-import { parseConfigDocument } from './config-document.ts';
+import { parseConfigDocument } from '../../domain/config-document.ts';
 
 /** The result of a health check: `yes`, or the reason for a person who sees it fail. */
 export type HealthAnswer = { readonly kind: 'yes' } | { readonly kind: 'no'; readonly why: string };
@@ -44,7 +45,7 @@ export function isPrimary(moment: AnswerContext): HealthAnswer {
 /** Whether this member leads a standby cluster: it holds the leader key, and follows the other cluster's primary. */
 export function isStandbyLeader(moment: AnswerContext): HealthAnswer {
   const { view } = moment.turn;
-  if (configOf(view).lead.standbyCluster === null) return no('this is no standby cluster');
+  if (standbyClusterOf(view) === null) return no('this is no standby cluster');
   const running = runs(moment);
   if (running.kind === 'no') return running;
   if (freshLook(view.local)?.role !== 'standby') return no('PostgreSQL is not in recovery');
@@ -53,7 +54,7 @@ export function isStandbyLeader(moment: AnswerContext): HealthAnswer {
 
 function leads(moment: AnswerContext): HealthAnswer {
   const { view } = moment.turn;
-  return configOf(view).pause && view.consul.contact.kind !== 'good' ? yes : holdsLease(moment);
+  return isPaused(view) && view.consul.contact.kind !== 'good' ? yes : holdsLease(moment);
 }
 
 export function holdsLease({ turn: { view }, nowMs }: AnswerContext): HealthAnswer {
@@ -111,7 +112,7 @@ export function isListed(sync: SyncState | null, name: string): boolean {
 
 /** Whether this standby is a synchronous one by the key `sync`, so that it has every transaction that was acknowledged. */
 export function isSynchronous({ turn: { view } }: AnswerContext): HealthAnswer {
-  if (!configOf(view).lead.synchronousMode) return no('synchronous_mode is off');
+  if (configOf(view)?.lead.synchronousMode === false) return no('synchronous_mode is off');
   if (view.consul.contact.kind !== 'good') return no('Consul does not answer: who is synchronous is not known');
   return isListed(view.consul.keys?.sync?.value ?? null, view.self.name)
     ? yes
@@ -149,8 +150,8 @@ export function isReady(moment: AnswerContext, query: URLSearchParams): HealthAn
 
 /** Whether the agent's loop still runs, by Patroni's limits: `ttl` on a primary, twice that on a standby. */
 export function isAlive({ turn: { view }, turnAtMs, nowMs }: AnswerContext): HealthAnswer {
-  const { ttl, pause } = configOf(view);
-  if (pause) return yes;
+  const { ttl } = timesOf(view);
+  if (isPaused(view)) return yes;
   const mostMs = ttl * 1_000 * (view.local.look?.role === 'primary' ? 1 : 2);
   return nowMs - turnAtMs < mostMs
     ? yes

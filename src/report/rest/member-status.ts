@@ -5,7 +5,7 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { checkStateOf } from '../../domain/check.ts';
 import { isFailsafeActive } from '../../view/lead/failsafe.ts';
-import { configOf, freshLook } from '../../view/select.ts';
+import { freshLook, isPaused } from '../../view/select.ts';
 import type { Contact, LocalView, SessionState } from '../../view/view.ts';
 import { plain } from '../plain.ts';
 import { redact } from '../redact.ts';
@@ -25,7 +25,7 @@ export function memberStatus(moment: AnswerContext): Readonly<Record<string, unk
     ...(look === null ? {} : serverStatus(view.local, look)),
     role: plan.member.role,
     ...(isSynchronous(moment).kind === 'yes' && look?.role === 'standby' ? { sync_standby: true } : {}),
-    ...(configOf(view).pause ? { pause: true } : {}),
+    ...(isPaused(view) ? { pause: true } : {}),
     ...(keys === null || leaderName(keys) === null ? { cluster_unlocked: true } : {}),
     ...(isFailsafeActive(view) ? { failsafe_mode_is_active: true } : {}),
     dcs_last_seen: Math.floor(

@@ -2,7 +2,7 @@ import { sentenceOf } from '../../domain/reason.ts';
 import type { RestartRequest } from '../../domain/lead.ts';
 import type { RequestOutcome } from '../../domain/request.ts';
 import { versionNumberOf } from '../../domain/version.ts';
-import { configOf } from '../../view/select.ts';
+import { isPaused, timesOf } from '../../view/select.ts';
 import { redact } from '../redact.ts';
 import type { Answer, AnswerContext } from './answer.ts';
 import { readCommand, sentence, type CommandTools } from './command.ts';
@@ -27,15 +27,16 @@ type Read =
 export async function postRestart(tools: CommandTools, moment: AnswerContext, body: string): Promise<Answer> {
   const command = readCommand(body, true);
   if (command.kind === 'refused') return command.answer;
-  const { pause, lead } = configOf(moment.turn.view);
-  if (pause && 'schedule' in command.fields) return sentence(500, "Can't schedule restart in the paused state");
+  const { view } = moment.turn;
+  if (isPaused(view) && 'schedule' in command.fields)
+    return sentence(500, "Can't schedule restart in the paused state");
   const read = readRestart(command.fields, moment.nowWallMs);
   if (read.kind === 'refused') return sentence(read.status, read.why);
   const { restart } = read;
   const id = tools.nextId();
   tools.ask({ kind: 'restart', id, restart });
   const isScheduled = restart.scheduledAt !== null;
-  const timeoutMs = isScheduled ? takenDownMs : restartLimitMs(restart.timeoutSeconds ?? lead.primaryStartTimeout);
+  const timeoutMs = isScheduled ? takenDownMs : restartLimitMs(restart.timeoutSeconds ?? timesOf(view).startWait);
   let heldBack: string | null = null;
   const outcome = await tools.following.until((now) => {
     const held = now.turn.plan.holds.find(({ subject }) => subject === 'restart');

@@ -1,3 +1,4 @@
+import { isPausedIn } from '../../cluster/config.ts';
 import type { ClusterKeys, Key, Member } from '../../domain/cluster.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
@@ -16,10 +17,10 @@ export interface SwitchoverAsked {
 export function impossibleBecause(
   { action, leader, candidate, site }: SwitchoverAsked,
   keys: ClusterKeys,
-  config: DynamicConfig,
+  config: DynamicConfig | null,
 ): string | null {
   const present = leaderName(keys);
-  const { synchronousMode } = config.lead;
+  const synchronousMode = config?.lead.synchronousMode ?? keys.sync?.value?.leader != null;
   const isSync = (name: string): boolean => isListed(keys.sync?.value ?? null, name);
   if (leader !== null && leader !== present) return 'leader name does not match';
   if (candidate !== null && action === 'switchover' && synchronousMode && !isSync(candidate))
@@ -38,7 +39,7 @@ export function impossibleBecause(
       : `${action} is not possible: cluster does not have members except leader`;
   }
   // While nobody leads, a server may be stopped until an operator decides. The failover starts it.
-  const startsServer = action === 'failover' && present === null && !config.pause;
+  const startsServer = action === 'failover' && present === null && !(config?.pause ?? isPausedIn(keys));
   return others.some((name) => canLead(keys.members.get(name), startsServer ? ['running', 'stopped'] : ['running']))
     ? null
     : `${action} is not possible: no good candidates have been found`;

@@ -2,7 +2,7 @@ import { describeError } from '../../base/errors.ts';
 import { encodeFailover } from '../../consul/codec/lead.ts';
 import type { TxnOperation } from '../../consul/port.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
-import { configOf } from '../../view/select.ts';
+import { configOf, isPaused, timesOf } from '../../view/select.ts';
 import { redact } from '../redact.ts';
 import { refusal, type Answer, type AnswerContext } from './answer.ts';
 import { nothingRead } from './cluster.ts';
@@ -30,7 +30,7 @@ export async function postSwitchover(
   const candidate = nameIn(fields['candidate']) ?? nameIn(fields['member']);
   // As in Patroni, the site does not matter if a candidate is named.
   const site = path === 'switchover' && candidate === null ? nameIn(fields['site']) : null;
-  const { pause } = configOf(view);
+  const pause = isPaused(view);
   const given = fields['scheduled_at'] ?? null;
   const schedule = given === null || given === '' ? null : scheduleOf(given, path, pause, moment.nowWallMs);
   // A failover that names the present leader is a switchover.
@@ -57,7 +57,7 @@ export async function postSwitchover(
     return sentence(503, `failed to write failover key into DCS: ${redact(written.why)}`);
   if (written.kind === 'refused') return sentence(503, 'failed to write failover key into DCS');
   if (schedule !== null) return sentence(202, `${titled(action)} scheduled`);
-  const timeoutMs = Math.max(10, configOf(view).loopWait) * 2_000;
+  const timeoutMs = Math.max(10, timesOf(view).loopWait) * 2_000;
   const before = leaderName(keys);
   let heldBack: string | null = null;
   const answer = await tools.following.until((now) => {

@@ -3,7 +3,7 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { FailsafeCall, FailsafeMemory } from '../../domain/failsafe.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { AgentRequest } from '../../domain/request.ts';
-import { configOf, freshLook, hasBidSinceVacant, isUnconfirmed } from '../select.ts';
+import { freshLook, hasBidSinceVacant, isUnconfirmed, timesOf } from '../select.ts';
 import type { View } from '../view.ts';
 import { acceptanceOf } from './acceptance.ts';
 import { heldTerm, leadingTerm, leasedTerm, leaseDeadlineMs, mayWrite, promisedUntilMs } from './lease.ts';
@@ -74,7 +74,7 @@ export function boundByEarlierRun(view: View): Reason | null {
  */
 function acceptanceMs(view: View, bindsMs: number | null): number {
   const ownTtlMs = view.session.kind === 'held' ? view.session.ttlSeconds * 1_000 : 0;
-  return bindsMs ?? Math.max(configOf(view).ttl * 1_000, ownTtlMs);
+  return bindsMs ?? Math.max(timesOf(view).ttl * 1_000, ownTtlMs);
 }
 
 /** Why this member does not agree that the asking leader goes on; null = it agrees. */

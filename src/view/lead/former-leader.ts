@@ -1,5 +1,5 @@
 import type { Reason } from '../../domain/reason.ts';
-import { configOf, freshLook, hasBidSinceVacant, ownUpstream } from '../select.ts';
+import { configOf, freshLook, hasBidSinceVacant, isPaused, ownUpstream } from '../select.ts';
 import type { View } from '../view.ts';
 import { boundByEarlierRun } from './failsafe.ts';
 import { usualLeaseMs } from './lease.ts';
@@ -26,8 +26,8 @@ export function formerLeaderLives(view: View): Reason | null {
     return { code: 'former_may_write_restored', leader: former };
   const bound = boundByEarlierRun(view);
   if (bound !== null) return bound;
-  const isPaused = configOf(view).pause && view.consul.keys?.failover?.value?.force !== true;
-  if (isPaused) return { code: 'former_may_write_paused', leader: former };
+  const isHeldByPause = isPaused(view) && view.consul.keys?.failover?.value?.force !== true;
+  if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
   // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the
   // former leader.
   const isStreaming =
@@ -37,7 +37,7 @@ export function formerLeaderLives(view: View): Reason | null {
   // During a pause, or if its Patroni is dead, nothing stops the former leader when its lease ends. It may accept writes for any
   // time. In synchronous mode it acknowledges none of them once its standbys have left it.
   const isUnstopped = pausedUntilMs !== null || lastLeader?.isPatroni === true;
-  const isUnending = isUnstopped && !configOf(view).lead.synchronousMode;
+  const isUnending = isUnstopped && configOf(view)?.lead.synchronousMode !== true;
   if (isStreaming && isUnending && lastLeader?.isPatroni === true)
     return { code: 'former_streams_without_patroni', leader: former };
   if (isStreaming && (isEarly || isUnending)) return { code: 'former_streams', leader: former };

@@ -5,7 +5,7 @@ import type { DiskState, NotesOnDisk } from '../../domain/disk.ts';
 import { deadlineAfterJump, lifelineGraceMs, noTerm } from '../../domain/lead.ts';
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { configOf, freshLook, sessionId } from '../select.ts';
+import { freshLook, isPaused, sessionId } from '../select.ts';
 import type { ConfiguredMemory, LeadMemory, View, Memory } from '../view.ts';
 import { type DataMemory, newData } from './data-memory.ts';
 import { failsafeAfterOutcome, failsafeAfterStart, noFailsafe, withoutIdleAgreement } from './failsafe.ts';
@@ -281,7 +281,7 @@ export function withGuard(view: View): View {
   // The leader of a standby cluster accepts no writes, so there is nothing to fence.
   const isWritten = standbyClusterOf(view) === null || mayWrite(view);
   // During a pause nothing stops a server, so that people can work on Consul. This gives up a guarantee (N6).
-  const { pause } = configOf(view);
+  const pause = isPaused(view);
   const isLeading = isWritten && !pause && term !== null && deadlineMs !== null && session !== null;
   const kept = mayWrite(view) && !pause ? lead.guard : null;
   const making = isWritten ? guardOfMaking(view) : null;

@@ -1,7 +1,7 @@
 import { letsWrite } from '../../domain/action.ts';
 import type { Guard } from '../../domain/lead.ts';
 import { deadlineAfterJump, leaseSeconds, managedTtlSeconds } from '../../domain/lead.ts';
-import { configOf, sessionId } from '../select.ts';
+import { sessionId, timesOf } from '../select.ts';
 import type { Memory, View } from '../view.ts';
 
 /** A leader gives up this long before its lease ends. This covers the time for fencing, and the drift between two clocks. */
@@ -36,7 +36,7 @@ export function promisedUntilMs({ memory }: View, askedAtMs: number, ttlSeconds:
  */
 export function usualLeaseMs(view: View): number {
   const { session } = view;
-  return leaseMs(session.kind === 'held' ? session.ttlSeconds : managedTtlSeconds(configOf(view).ttl));
+  return leaseMs(session.kind === 'held' ? session.ttlSeconds : managedTtlSeconds(timesOf(view).ttl));
 }
 
 /** The term of the leader key while our present session holds it, as last read; null = it does not. */

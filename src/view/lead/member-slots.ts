@@ -8,8 +8,9 @@ import type { LeadMemory, View, ConsulView } from '../view.ts';
  * member's key is gone. Declared slots are kept anyway.
  */
 export function retainedSlots(view: View): readonly string[] {
-  if (view.self.ha !== 'manage') return view.memory.lastStatus?.retainSlots ?? [];
-  const { slots, lead } = configOf(view);
+  const config = configOf(view);
+  if (view.self.ha !== 'manage' || config === null) return view.memory.lastStatus?.retainSlots ?? [];
+  const { slots, lead } = config;
   if (!hasMemberSlots(view) || lead.memberSlotsTtl === 0) return [];
   const own = view.self.tags.nostream ? [] : [slotNameFromMemberName(view.self.name)];
   return [...new Set([...view.memory.lead.memberSlots.keys(), ...own])]
@@ -23,7 +24,7 @@ export function retainedSlots(view: View): readonly string[] {
  */
 export function memberSlotsAfter(view: View): LeadMemory['memberSlots'] {
   const before = view.memory.lead.memberSlots;
-  const keptMs = configOf(view).lead.memberSlotsTtl * 1_000;
+  const keptMs = (configOf(view)?.lead.memberSlotsTtl ?? Infinity) * 1_000;
   const own = slotNameFromMemberName(view.self.name);
   // A new leader measures the time anew, since the list comes from another leader or an earlier run.
   const isOthers = before.size === 0 || !holdsLeader(view);

@@ -1,6 +1,6 @@
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { MemberStream, ReplicationClient, ServerLook } from '../../domain/server.ts';
-import { configOf } from '../select.ts';
+import { timesOf } from '../select.ts';
 import type { View } from '../view.ts';
 
 export function memberStreamsAfter(view: View, look: ServerLook): ReadonlyMap<string, MemberStream> {
@@ -20,7 +20,7 @@ export function memberStreamsAfter(view: View, look: ServerLook): ReadonlyMap<st
     const isHeard = view.consul.contact.kind === 'good' && receivedSinceMs !== null;
     const atMs = isHeard && doubted?.sentSinceMs === sentSinceMs ? doubted.atMs : view.nowMs;
     // The key of a dead member keeps its last report for as long as the session lives.
-    const isNews = receivedSinceMs !== own?.receivedSinceMs || view.nowMs - atMs >= configOf(view).ttl * 1_000;
+    const isNews = receivedSinceMs !== own?.receivedSinceMs || view.nowMs - atMs >= timesOf(view).ttl * 1_000;
     const isOwn = receivedSinceMs !== null && receivedSinceMs > 0 && isNews;
     streams.set(
       name,

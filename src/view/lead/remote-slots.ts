@@ -54,13 +54,13 @@ const unheard: RemoteReport = { end: 0n, atWallMs: 0, timeline: null, catalogXmi
 export function toldRemoteSlots(view: View, look: ServerLook): RemoteReports {
   const read = validAnswer(view, look);
   const before = view.memory.lastStatus;
-  if (read === null) {
+  const config = configOf(view);
+  if (read === null || config === null) {
     const { logical = new Map(), templateLsn = null, ceiling = null, remote = unheard } = before?.extras ?? {};
     const positions = new Map([...(before?.slots ?? [])].filter(([name]) => logical.has(name)));
     return { logical, templateLsn, ceiling, positions, remote: nowOf(view, remote), links: null };
   }
   const { slots, links } = read;
-  const config = configOf(view);
   const consumed = slots.logical.filter((slot) => isFollowed(config, slot));
   const made = consumed.filter(({ confirmedFlushLsn }) => confirmedFlushLsn !== null);
   const starts = consumed.flatMap((slot) => (slot.confirmedFlushLsn === null ? (slot.restartLsn ?? []) : []));

@@ -5,7 +5,7 @@ import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import type { AgentRequest, RequestOutcome } from '../../domain/request.ts';
 import { readTimestamp } from '../../domain/timestamp.ts';
 import { versionNumberOf } from '../../domain/version.ts';
-import { configOf, freshLook, holdsLeader } from '../select.ts';
+import { configOf, freshLook, holdsLeader, isPaused, timesOf } from '../select.ts';
 import type { RequestMemory, View } from '../view.ts';
 import { objectionTo } from './failsafe.ts';
 
@@ -43,6 +43,7 @@ export function requestsAfterRequest(view: View, request: AgentRequest): Request
         : answer({ kind: 'done' }, { scheduled: null });
     case 'restart': {
       const { restart } = request;
+      if (configOf(view) === null) return refuse(sentenceOf({ code: 'no_config' }));
       if (restart.scheduledAt !== null) {
         if (requests.scheduled !== null) return refuse('Another restart is already scheduled');
         const serverStartedAtWallMs = view.local.look?.startedAtWallMs ?? null;
@@ -121,11 +122,11 @@ function withDueRestart(view: View, requests: RequestMemory): RequestMemory {
   const isVoid = serverStartedAtWallMs !== null && startedAtWallMs !== serverStartedAtWallMs;
   const atWallMs = request.scheduledAt === null ? null : (readTimestamp(request.scheduledAt)?.atWallMs ?? null);
   if (isVoid || atWallMs === null) return { ...requests, scheduled: null };
-  const { pause, loopWait } = configOf(view);
+  const { loopWait } = timesOf(view);
   if (view.nowWallMs < atWallMs) return requests;
   // As in Patroni, a restart that is long overdue is dropped, because it would come at an unexpected time.
   if (view.nowWallMs > atWallMs + loopWait * 1_500) return { ...requests, scheduled: null };
-  if (pause || busyWith(view) !== null) return requests;
+  if (isPaused(view) || busyWith(view) !== null) return requests;
   if (unfitFor(view, request)) return { ...requests, scheduled: null };
   return { ...requests, scheduled: null, restart: asked(null, request, view.nowMs) };
 }
@@ -151,7 +152,7 @@ function withRestarted(view: View, requests: RequestMemory): RequestMemory {
 
 /** How long a leader's server may be down before another member takes over (`primary_start_timeout`). */
 export function startTimeoutSecondsOf(view: View): number {
-  return view.memory.requests.startTimeoutSeconds ?? configOf(view).lead.primaryStartTimeout;
+  return view.memory.requests.startTimeoutSeconds ?? configOf(view)?.lead.primaryStartTimeout ?? Infinity;
 }
 
 /** If the data is gone, only the copy is left to do. The copy is done when a server runs on it. */
@@ -184,7 +185,7 @@ function withoutExpired(view: View, requests: RequestMemory): RequestMemory {
 }
 
 function startTimeoutMs(view: View, { timeoutSeconds }: RestartRequest): number {
-  return (timeoutSeconds ?? configOf(view).lead.primaryStartTimeout) * 1_000;
+  return (timeoutSeconds ?? timesOf(view).startWait) * 1_000;
 }
 
 /** Whether an operator has asked for a restart or a fresh copy. This is done during a pause, too. */
@@ -196,6 +197,7 @@ export function isServerAskedFor({ memory: { requests } }: View): boolean {
 export function cannotReinitialize(view: View): Reason | null {
   const { keys } = view.consul;
   if (keys === null || leaderName(keys) === null) return { code: 'reinitialize_without_leader' };
+  if (configOf(view) === null) return { code: 'no_config' };
   return leaderName(keys) === view.self.name ? { code: 'reinitialize_leader' } : null;
 }
 

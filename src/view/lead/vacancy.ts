@@ -1,6 +1,6 @@
 import { equal } from '../../base/equal.ts';
 import { leaderName } from '../../domain/cluster.ts';
-import { configOf } from '../select.ts';
+import { isPaused } from '../select.ts';
 import type { Vacancy, View } from '../view.ts';
 import { boundInRace } from './failsafe.ts';
 import { formerLeaderLives } from './former-leader.ts';
@@ -38,6 +38,6 @@ function withVacant(view: View, vacant: Vacancy | null): View {
 
 function pausedUntil(view: View): number | null {
   const pausedUntilMs = view.memory.lead.vacant?.pausedUntilMs ?? null;
-  if (configOf(view).pause) return Infinity;
+  if (isPaused(view)) return Infinity;
   return pausedUntilMs === Infinity ? view.nowMs : pausedUntilMs;
 }

@@ -8,7 +8,9 @@ import { nativeSince } from './method.ts';
 /** Whether this primary should mark the slot with `failover`, for PostgreSQL's own synchronisation. */
 export function isToBeMarked(view: View, look: ServerLook, name: string): boolean {
   if (majorOf(look.versionNum) < nativeSince) return false;
-  const { slots, failoverSlots } = configOf(view);
+  const config = configOf(view);
+  if (config === null) return false;
+  const { slots, failoverSlots } = config;
   const declared = slots.get(name);
   const isDeclared = declared?.type === 'logical' && declared.failover === true;
   return failoverSlots.method === 'native' || isDeclared || view.memory.native.marked.includes(name);

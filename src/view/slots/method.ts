@@ -30,7 +30,7 @@ export function methodOf(view: View, look: ServerLook, followed: FollowedSlot): 
 
 /** The same for many slots, so that what they share is computed once. */
 export function methodsOf(view: View, look: ServerLook): (followed: FollowedSlot) => Method {
-  const wanted = configOf(view).failoverSlots.method;
+  const wanted = configOf(view)?.failoverSlots.method;
   if (wanted === 'file_copy' || majorOf(look.versionNum) < templatesSince) return () => 'file_copy';
   const isNative = isNativePossible(view, look) && (wanted !== 'template' || isSyncOn(look));
   return ({ report }) => {
@@ -86,7 +86,9 @@ function isSyncOn(look: ServerLook): boolean {
 
 /** Whether a standby may be restarted to get this slot (`failover_slots.restart`). */
 export function mayRestartFor(view: View, look: ServerLook): boolean {
-  const { restart, method } = configOf(view).failoverSlots;
+  const config = configOf(view);
+  if (config === null) return false;
+  const { restart, method } = config.failoverSlots;
   const isOnlyWay = method === 'file_copy' || majorOf(look.versionNum) < templatesSince;
   return restart === null ? isOnlyWay : restart === 'allow';
 }

@@ -18,7 +18,7 @@ export type SlotUse = 'here' | 'elsewhere' | 'unknown';
 export const wantedPhysicalSlots = onceForEach((view: View): ReadonlyMap<string, SlotUse> => {
   const wanted = new Map<string, SlotUse>();
   const isLast = view.self.tags.nofailover && freshLook(view.local)?.role !== 'primary';
-  const isKept = configOf(view).lead.memberSlotsTtl > 0;
+  const isKept = configOf(view)?.lead.memberSlotsTtl !== 0;
   if (hasMemberSlots(view)) {
     for (const [slot, use] of membersSlots(view)) {
       if (use === 'here' || (isKept && !isLast)) wanted.set(slot, use);
@@ -26,7 +26,7 @@ export const wantedPhysicalSlots = onceForEach((view: View): ReadonlyMap<string,
     for (const slot of view.memory.lead.memberSlots.keys())
       if (isKept && !isLast && !wanted.has(slot)) wanted.set(slot, 'unknown');
   }
-  for (const [slot, { type }] of configOf(view).slots)
+  for (const [slot, { type }] of configOf(view)?.slots ?? [])
     if (type === 'physical' && !isLast && !wanted.has(slot)) wanted.set(slot, 'unknown');
   wanted.delete(slotNameFromMemberName(view.self.name));
   wanted.delete(view.local.look?.settings.primarySlotName ?? '');
@@ -37,7 +37,9 @@ export const wantedPhysicalSlots = onceForEach((view: View): ReadonlyMap<string,
 
 /** Whether members stream through slots that slotkeeper makes. */
 export function hasMemberSlots(view: View): boolean {
-  return view.self.ha === 'manage' && (view.self.managed?.useSlots ?? configOf(view).lead.postgresql.useSlots);
+  return (
+    view.self.ha === 'manage' && (view.self.managed?.useSlots ?? configOf(view)?.lead.postgresql.useSlots) === true
+  );
 }
 
 /** The slots of the present members that stream. Two members can share a slot name; then `here` wins. */

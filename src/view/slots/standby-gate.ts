@@ -52,7 +52,7 @@ export function listedSlots(look: ServerLook): readonly string[] {
 }
 
 function slotsOf(view: View, look: ServerLook): GateMemory['slots'] {
-  const wanted = configOf(view).failoverSlots.standbySlotNames;
+  const wanted = configOf(view)?.failoverSlots.standbySlotNames ?? null;
   if (look.role !== 'primary' || wanted === null || view.consul.keys === null) return null;
   const asked = wanted === 'all' ? everyStandby(view, look) : wanted.flatMap((name) => slotByName(view, look, name));
   return new Map(asked.map((slot) => [slot.name, stateOf(view, look, slot)]));
@@ -166,7 +166,9 @@ function owedBy(view: View, end: Lsn, confirmed: Lsn, before: GateSlotMemory['ow
 /** Why the slot is out of service, judged by one look; null = it is in service. */
 function outBecause(view: View, slot: PhysicalSlot, lagBytes: bigint, wasCounted: boolean): string | null {
   if (!slot.active) return 'nobody streams through it';
-  const { standbySlotsMaxLagBytes } = configOf(view).failoverSlots;
+  const config = configOf(view);
+  if (config === null) return null;
+  const { standbySlotsMaxLagBytes } = config.failoverSlots;
   // To return, a slot must get below half the limit. Otherwise one near the limit would leave and return all the time.
   const bound = BigInt(standbySlotsMaxLagBytes) / (wasCounted ? 1n : 2n);
   return lagBytes > bound ? `it is too far behind (standby_slots_max_lag is ${standbySlotsMaxLagBytes} bytes)` : null;
@@ -182,6 +184,8 @@ function isTrusted(memory: Memory, look: ServerLook, name: string): boolean {
 }
 
 function isInGrace(view: View, sinceMs: number): boolean {
-  const { standbySlotsGraceSeconds } = configOf(view).failoverSlots;
+  const config = configOf(view);
+  if (config === null) return true;
+  const { standbySlotsGraceSeconds } = config.failoverSlots;
   return standbySlotsGraceSeconds === -1 || view.nowMs - sinceMs < standbySlotsGraceSeconds * 1_000;
 }

@@ -20,7 +20,9 @@ const keptForMs = 10 * 60_000;
  * the slot's WAL and catalog rows (FACTS 3).
  */
 export function templateDatabase(view: View, look: ServerLook): string | null {
-  const { failoverSlots } = configOf(view);
+  const config = configOf(view);
+  if (config === null) return null;
+  const { failoverSlots } = config;
   if (look.role !== 'standby' || majorOf(look.versionNum) < templatesSince) return null;
   if (failoverSlots.method === 'file_copy' || excludedBecause(view) !== null) return null;
   const here = templateSlots(look)
@@ -38,7 +40,9 @@ const usualDatabase = 'postgres';
 
 /** Whether a followed or declared slot can be copied from a template. */
 export function isTemplateWanted(view: View, look: ServerLook): boolean {
-  const { slots, failoverSlots } = configOf(view);
+  const config = configOf(view);
+  if (config === null) return false;
+  const { slots, failoverSlots } = config;
   const isThere = (database: string): boolean => look.databases.includes(database);
   const method = methodsOf(view, look);
   return (

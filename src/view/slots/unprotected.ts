@@ -3,7 +3,7 @@ import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
-import { configOf, currentStatus, isIgnored, isTransient, logicalSlots } from '../select.ts';
+import { currentStatus, isIgnored, isTransient, logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
 import { templatesSince } from './method.ts';
 
@@ -17,8 +17,8 @@ export function isFollowedUnasked({ failoverSlots }: DynamicConfig, look: Server
  * failover loses them. Where operators have set a filter, the other slots are left out on purpose.
  */
 export function unprotectedSlots(view: View, look: ServerLook): readonly LogicalSlot[] {
-  const config = configOf(view);
-  if (look.role !== 'primary' || view.config === null) return [];
+  const { config } = view;
+  if (look.role !== 'primary' || config === null) return [];
   if (config.failoverSlots.synchronizeSlotNames !== null || isFollowedUnasked(config, look)) return [];
   // Standbys keep a slot while `status` lists it.
   const followed = currentStatus(view.consul.keys)?.extras?.logical;

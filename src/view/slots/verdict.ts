@@ -49,7 +49,7 @@ function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
   const status = currentStatus(view.consul.keys);
   const lost: ReadonlyMap<string, LostSlot> = status?.extras?.lost ?? new Map<string, LostSlot>();
   const names = new Set([...(status?.extras?.logical.keys() ?? []), ...lost.keys()]);
-  for (const [name, declared] of config.slots) if (declared.type === 'logical') names.add(name);
+  for (const [name, declared] of config?.slots ?? []) if (declared.type === 'logical') names.add(name);
   const verdicts: SlotVerdict[] = [];
   for (const name of names) {
     const slot = findSlot(look, name);

@@ -25,7 +25,7 @@ import { guardOf, promisedUntilMs } from '../../../src/view/lead/lease.ts';
 import { notTakenOverBecause } from '../../../src/view/lead/takeover.ts';
 import type { Observation } from '../../../src/view/observation.ts';
 import { afterRestore } from '../../../src/view/restored.ts';
-import { configOf, holdsLeader } from '../../../src/view/select.ts';
+import { holdsLeader } from '../../../src/view/select.ts';
 import type { LeadMemory, View } from '../../../src/view/view.ts';
 import { sessionSpec } from '../../../src/watch/session-spec.ts';
 import { keepSession } from '../../../src/watch/session.ts';
@@ -60,7 +60,7 @@ function withLead(view: View, changes: Partial<LeadMemory>): View {
 function withoutPause(view: View): View {
   const before = view.memory.lead.vacant;
   const vacant = before && { ...before, pausedUntilMs: null };
-  return { ...withLead(view, { vacant }), config: { ...configOf(view), pause: false } };
+  return { ...withLead(view, { vacant }), config: view.config === null ? null : { ...view.config, pause: false } };
 }
 
 /** The same plan, in which every action of that kind says something else. */
@@ -244,7 +244,10 @@ export const leadMutants: readonly LeadMutant[] = [
     scene: 'leadersThatNeverMet',
     finds: ['divergence'],
     breaks: () => {
-      replace(planPromotion, (real) => (view) => withAction(real(view), 'promote', { newestTimeline: 1 }));
+      replace(
+        planPromotion,
+        (real) => (view, config) => withAction(real(view, config), 'promote', { newestTimeline: 1 }),
+      );
     },
   },
   {
@@ -310,7 +313,7 @@ export const leadMutants: readonly LeadMutant[] = [
     breaks: () => {
       replace(
         synchronousNames,
-        (real) => (view) => real(withLead(withKeys(view, { sync: null }), { syncAttempted: null })),
+        (real) => (view, config) => real(withLead(withKeys(view, { sync: null }), { syncAttempted: null }), config),
       );
     },
   },
@@ -332,7 +335,7 @@ export const leadMutants: readonly LeadMutant[] = [
     scene: 'listedWithoutAnAnswer',
     finds: ['lost write'],
     breaks: () => {
-      replace(synchronousNames, (real) => (view) => real(withLead(view, { syncAttempted: null })));
+      replace(synchronousNames, (real) => (view, config) => real(withLead(view, { syncAttempted: null }), config));
     },
   },
   {
@@ -380,7 +383,7 @@ export const leadMutants: readonly LeadMutant[] = [
     scene: 'formerLeaderStartedByItsUnit',
     finds: ['two primaries', 'lost write', 'divergence'],
     breaks: () => {
-      replace(wantedServerPlan, (real) => (view) => ({ ...real(view), primarySinceWallMs: null }));
+      replace(wantedServerPlan, (real) => (view, config) => ({ ...real(view, config), primarySinceWallMs: null }));
     },
   },
   {

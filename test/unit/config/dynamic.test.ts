@@ -49,7 +49,8 @@ describe('the cluster configuration', () => {
       postgresql: { parameters: { work_mem: 7 } },
       own: [],
     });
-    expect(problems).toEqual([]);
+    expect(problems).toMatchObject([{ code: 'config_unused', severity: 'warning' }]);
+    expect(problems[0]?.what).toContain('own is not used');
     expect(config).not.toBeNull();
   });
 

@@ -73,7 +73,7 @@ describe('watching the local server', () => {
       server,
       managed: null,
       clock: systemClock,
-      decodeConfig: decodeDynamicConfig,
+      decodeConfig: (raw, lastGood) => decodeDynamicConfig(raw, null, lastGood),
       pace$: pace$.pipe(
         map((pace) => (typeof pace === 'number' ? { afterMs: pace, atLatestMs: pace, glance: null } : pace)),
       ),

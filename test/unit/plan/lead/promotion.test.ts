@@ -57,9 +57,9 @@ describe('a promotion', () => {
     };
     const named = unreadable('{"ttl": "soon", "standby_cluster": {"host": "far.test"}}');
     expect(kindsOf(named)).not.toContain('promote');
-    expect(holdOf(named, 'promotion')).toContain('two sites');
+    expect(holdOf(named, 'server')).toContain('two sites');
     for (const text of ['{"ttl": "soon"}', '{"ttl": "soon", "standby_cluster": null}'])
-      expect(kindsOf(unreadable(text))).toContain('promote');
+      expect(kindsOf(unreadable(text))).not.toContain('promote');
     expect(kindsOf({ ...named, config: leadConfig({}) })).toContain('promote');
   });
 

@@ -86,7 +86,7 @@ describe('a configuration that Consul has lost', () => {
 
   test('counts for an agent that has read no other', () => {
     const notes = { term: null, isUnled: false, ledUnder: null, configText: text };
-    const unread = managed('beta', { view: { config: null } });
+    const unread = managed('beta', { view: { config: null }, keys: managedKeys({ config: null }) });
     expect(after(unread, [{ kind: 'notes', notes, config }]).config).toBe(config);
     expect(after(managed('beta'), [{ kind: 'notes', notes, config }]).config).not.toBe(config);
   });

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { leadProblems } from '../../../../src/plan/lead/problems.ts';
 import { wantedServerPlan } from '../../../../src/plan/lead/server-plan.ts';
-import { down, leadConfig, managed, vacantKeys, withLead } from '../../../support/lead.ts';
+import { down, leadConfig, managed, vacantKeys, withConfig, withLead } from '../../../support/lead.ts';
 import { after, done, kindsOf, later } from '../../../support/situations.ts';
 
 describe('where a standby streams from', () => {
   test('an agent that has just been started learns from its server, while nobody leads', () => {
     const view = managed('beta', { keys: vacantKeys(), lead: { configured: { plan: null } } });
-    expect(wantedServerPlan(view).upstream).toEqual({
+    expect(withConfig(wantedServerPlan, view).upstream).toEqual({
       member: 'alpha.test',
       host: 'alpha.test',
       port: 5432,
@@ -18,7 +18,7 @@ describe('where a standby streams from', () => {
 
 test('a server that follows another upstream is still to be told what else has changed', () => {
   const view = managed('beta');
-  const plan = wantedServerPlan(view);
+  const plan = withConfig(wantedServerPlan, view);
   const told = withLead(view, {
     configured: { plan: { ...plan, upstream: null, synchronousStandbyNames: '1 ("beta")' } },
   });
@@ -31,7 +31,8 @@ test('a server that follows another upstream is still to be told what else has c
 function dynamic(parameters: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   const { postgresql } = leadConfig({}).lead;
   const config = leadConfig({ postgresql: { ...postgresql, parameters } });
-  return wantedServerPlan(managed('gamma', { config, local: { ...down({ kind: 'empty' }), look: null } })).parameters;
+  return withConfig(wantedServerPlan, managed('gamma', { config, local: { ...down({ kind: 'empty' }), look: null } }))
+    .parameters;
 }
 
 test('an orderly stop has no limit after which standbys lack the last commits', () => {
@@ -52,7 +53,7 @@ describe('WAL that is kept', () => {
 
 test('settings that a standby could not have as planned wait for a restart', () => {
   const view = managed('beta');
-  const start = { kind: 'start_server', plan: wantedServerPlan(view), term: null } as const;
+  const start = { kind: 'start_server', plan: withConfig(wantedServerPlan, view), term: null } as const;
   const started = after(view, [
     done<'start_server'>(start, new Map([['max_connections', { from: '200', to: '100' }]])),
   ]);
@@ -63,7 +64,7 @@ test('settings that a standby could not have as planned wait for a restart', () 
 describe('a primary’s data is marked as a standby’s', () => {
   test('while it runs', () => {
     const view = managed('alpha');
-    const plan = wantedServerPlan(view);
+    const plan = withConfig(wantedServerPlan, view);
     expect(plan.primarySinceWallMs).toBe(view.local.look?.startedAtWallMs);
     expect(plan.parameters).toMatchObject({ restart_after_crash: 'off' });
     expect(kindsOf(view)).not.toContain('configure_server');
@@ -71,14 +72,14 @@ describe('a primary’s data is marked as a standby’s', () => {
 
   test('also after it was started again, or promoted', () => {
     const restarted = managed('alpha', {
-      lead: { configured: { plan: { ...wantedServerPlan(managed('alpha')), primarySinceWallMs: 1 } } },
+      lead: { configured: { plan: { ...withConfig(wantedServerPlan, managed('alpha')), primarySinceWallMs: 1 } } },
     });
     expect(kindsOf(restarted)).toContain('configure_server');
-    expect(wantedServerPlan(managed('beta')).primarySinceWallMs).toBeNull();
+    expect(withConfig(wantedServerPlan, managed('beta')).primarySinceWallMs).toBeNull();
   });
 
   test('but in a pause, when operators start servers themselves', () => {
-    const plan = wantedServerPlan(managed('alpha', { config: leadConfig({}, { pause: true }) }));
+    const plan = withConfig(wantedServerPlan, managed('alpha', { config: leadConfig({}, { pause: true }) }));
     expect(plan.primarySinceWallMs).toBeNull();
     expect(plan.parameters).not.toHaveProperty('restart_after_crash');
   });

@@ -130,7 +130,7 @@ describe('where there is no data', () => {
       createReplicaMethods: ['restore'],
     };
     const self = { managed: aManagedSelf({ bootstrapConfig: leadConfig({ standbyCluster }) }) };
-    const view = empty(ours, { self, view: { config: null } });
+    const view = empty(ours, { self, view: { config: null }, lead: { data: { savedConfig: { text: null } } } });
     expect(actionsOf(view, 'clone')).toMatchObject([
       { url: 'postgres://far.test:5433/postgres', methods: ['restore'] },
     ]);

@@ -4,7 +4,17 @@ import type { StandbyClusterConfig } from '../../../../src/domain/config.ts';
 import { wantedServerPlan } from '../../../../src/plan/lead/server-plan.ts';
 import { wantedStatus } from '../../../../src/plan/slots/status.ts';
 import type { View } from '../../../../src/view/view.ts';
-import { aDisk, aRequest, down, leadConfig, managed, managedKeys, membersKey, term } from '../../../support/lead.ts';
+import {
+  aDisk,
+  aRequest,
+  down,
+  leadConfig,
+  managed,
+  managedKeys,
+  membersKey,
+  term,
+  withConfig,
+} from '../../../support/lead.ts';
 import { actionsOf, holdOf, kindsOf } from '../../../support/situations.ts';
 import {
   aKey,
@@ -74,9 +84,9 @@ describe('the leader of a standby cluster', () => {
   });
 
   test('has the recovery settings that the others have not', () => {
-    expect(wantedServerPlan(leading()).parameters).toMatchObject({ restore_command: 'cp /wal/%f %p' });
+    expect(withConfig(wantedServerPlan, leading()).parameters).toMatchObject({ restore_command: 'cp /wal/%f %p' });
     const replica = managed('gamma', { keys: managedKeys({ leader: ledBy('beta') }), config: standbyCluster });
-    expect(wantedServerPlan(replica).parameters).not.toHaveProperty('restore_command');
+    expect(withConfig(wantedServerPlan, replica).parameters).not.toHaveProperty('restore_command');
   });
 
   test('hands over without stopping its server', () => {
@@ -106,6 +116,6 @@ describe('an unreadable configuration that names a remote primary', () => {
     expect(holdOf(crashed(configText), 'server')).toContain('two sites');
     expect(kindsOf({ ...crashed(configText), config: leadConfig({}) })).toContain('start_server');
     for (const text of ['{"ttl": "soon"}', '{"ttl": "soon", "standby_cluster": null}'])
-      expect(kindsOf(crashed(text))).toContain('start_server');
+      expect(kindsOf(crashed(text))).not.toContain('start_server');
   });
 });

@@ -6,7 +6,15 @@ import { wantedServerPlan } from '../../../../src/plan/lead/server-plan.ts';
 import { synchronousNames } from '../../../../src/plan/lead/sync-mode.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import type { View } from '../../../../src/view/view.ts';
-import { leadConfig, managed, managedKeys, memberKeyOf, membersKey, withLead } from '../../../support/lead.ts';
+import {
+  leadConfig,
+  managed,
+  managedKeys,
+  memberKeyOf,
+  membersKey,
+  withConfig,
+  withLead,
+} from '../../../support/lead.ts';
 import { actionsOf, after, failed, kindsOf, later } from '../../../support/situations.ts';
 import { aKey, aPrimaryLook, nowMs } from '../../../support/turns.ts';
 
@@ -49,7 +57,9 @@ function alpha({
       configured: { atMs: nowMs - 60_000, isSeen: true },
     },
   });
-  return withLead(view, { configured: { plan: { ...wantedServerPlan(view), synchronousStandbyNames: names } } });
+  return withLead(view, {
+    configured: { plan: { ...withConfig(wantedServerPlan, view), synchronousStandbyNames: names } },
+  });
 }
 const problemCodes = (view: View): readonly string[] => plan(view).problems.map(({ code }) => code);
 const published = (view: View): readonly string[] | undefined => actionsOf(view, 'publish_sync')[0]?.sync.standbys;
@@ -57,7 +67,7 @@ const beta: SyncState = { leader: 'alpha', standbys: ['beta'] };
 
 describe('a standby becomes synchronous', () => {
   test('first PostgreSQL waits for it', () => {
-    expect(synchronousNames(alpha({}))).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, alpha({}))).toBe('1 ("beta")');
     expect(kindsOf(alpha({}))).toContain('configure_server');
     expect(published(alpha({}))).toBeUndefined();
   });
@@ -69,16 +79,16 @@ describe('a standby becomes synchronous', () => {
   });
 
   test('not one that is tagged nosync, does not stream, or is not known', () => {
-    expect(synchronousNames(alpha({ rows: [{ state: 'catchup' }] }))).toBe('');
-    expect(synchronousNames(alpha({ rows: [{ applicationName: 'tool' }] }))).toBe('');
+    expect(withConfig(synchronousNames, alpha({ rows: [{ state: 'catchup' }] }))).toBe('');
+    expect(withConfig(synchronousNames, alpha({ rows: [{ applicationName: 'tool' }] }))).toBe('');
   });
 
   test('never more than are asked for; whoever is one stays one', () => {
     const rows = [{ applicationName: 'gamma', replayLsn: 0x5000n }, { replayLsn: 0x4000n }];
-    expect(synchronousNames(alpha({ rows }))).toBe('1 ("gamma")');
-    expect(synchronousNames(alpha({ rows, sync: beta }))).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, alpha({ rows }))).toBe('1 ("gamma")');
+    expect(withConfig(synchronousNames, alpha({ rows, sync: beta }))).toBe('1 ("beta")');
     const two = leadConfig({ synchronousMode: true, synchronousNodeCount: 2 });
-    expect(synchronousNames(alpha({ rows, config: two }))).toBe('2 ("beta","gamma")');
+    expect(withConfig(synchronousNames, alpha({ rows, config: two }))).toBe('2 ("beta","gamma")');
   });
 });
 
@@ -94,9 +104,9 @@ describe('a write of the key whose answer is lost', () => {
     ]);
 
   test('may have come about: PostgreSQL waits for whom it would list, also when that one goes', () => {
-    expect(synchronousNames(lost())).toBe('2 ("beta","gamma")');
+    expect(withConfig(synchronousNames, lost())).toBe('2 ("beta","gamma")');
     const off = { ...lost(), config: leadConfig({}) };
-    expect(synchronousNames(off)).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, off)).toBe('1 ("beta")');
     expect(published(later(off, 7_000))).toEqual([]);
   });
 
@@ -108,7 +118,7 @@ describe('a write of the key whose answer is lost', () => {
     const newer = { ...keys!, sync: { ...keys!.sync!, modifyIndex: 900 } };
     const settled = { ...after(lost(), [{ kind: 'keys', keys: newer }]), config: on };
     expect(settled.memory.lead.syncAttempted).toBeNull();
-    expect(synchronousNames(settled)).toBe('1 ("gamma")');
+    expect(withConfig(synchronousNames, settled)).toBe('1 ("gamma")');
     expect(published(later(settled, 7_000))).toBeUndefined();
   });
 });
@@ -122,22 +132,24 @@ describe('sync_priority', () => {
   };
 
   test('the higher one becomes synchronous, also in the place of another, which stays until it has everything', () => {
-    expect(synchronousNames(alpha({ rows: both }))).toBe('1 ("beta")');
-    expect(synchronousNames(withTags(alpha({ rows: both }), 'gamma', { sync_priority: 2 }))).toBe('1 ("gamma")');
+    expect(withConfig(synchronousNames, alpha({ rows: both }))).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, withTags(alpha({ rows: both }), 'gamma', { sync_priority: 2 }))).toBe(
+      '1 ("gamma")',
+    );
     const replaced = withTags(alpha({ sync: beta, rows: both, names: '1 ("beta")' }), 'gamma', { sync_priority: 2 });
-    expect(synchronousNames(replaced)).toBe('2 ("beta","gamma")');
+    expect(withConfig(synchronousNames, replaced)).toBe('2 ("beta","gamma")');
     expect(published(replaced)).toBeUndefined();
     const ready = alpha({ sync: beta, rows: both, names: '2 ("beta","gamma")', since: [['gamma', 0n]] });
     expect(published(withTags(ready, 'gamma', { sync_priority: 2 }))).toEqual(['gamma']);
   });
 
   test('0 is never synchronous', () => {
-    expect(synchronousNames(withTags(alpha({}), 'beta', { sync_priority: 0 }))).toBe('');
+    expect(withConfig(synchronousNames, withTags(alpha({}), 'beta', { sync_priority: 0 }))).toBe('');
   });
 
   test('whoever can not be elected comes last all the same', () => {
     const tagged = withTags(alpha({ rows: both }), 'gamma', { sync_priority: 9, nofailover: true });
-    expect(synchronousNames(tagged)).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, tagged)).toBe('1 ("beta")');
   });
 });
 
@@ -145,19 +157,19 @@ describe('a standby is synchronous no longer', () => {
   test('first it goes out of the key, then PostgreSQL stops to wait for it', () => {
     const gone = { sync: beta, rows: [], names: '1 ("beta")' };
     expect(published(alpha(gone))).toEqual([]);
-    expect(synchronousNames(alpha(gone))).toBe('1 ("beta")');
-    expect(synchronousNames(alpha({ ...gone, sync: { leader: 'alpha', standbys: [] } }))).toBe('');
+    expect(withConfig(synchronousNames, alpha(gone))).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, alpha({ ...gone, sync: { leader: 'alpha', standbys: [] } }))).toBe('');
   });
 
   test('when it falls too far behind another one, which has to be synchronous before it goes', () => {
     const config = leadConfig({ synchronousMode: true, maximumLagOnSyncnodeBytes: 0x100 });
     const gamma = { applicationName: 'gamma', replayLsn: 0x5000n };
     const behind = { sync: beta, rows: [{ replayLsn: 0x4e00n }, gamma], names: '2 ("beta","gamma")', config };
-    expect(synchronousNames(alpha(behind))).toBe('2 ("beta","gamma")');
+    expect(withConfig(synchronousNames, alpha(behind))).toBe('2 ("beta","gamma")');
     expect(published(alpha({ ...behind, since: [['gamma', 0x5001n]] }))).toBeUndefined();
     expect(published(alpha({ ...behind, since: [['gamma', 0n]] }))).toEqual(['gamma']);
     const replaced: SyncState = { leader: 'alpha', standbys: ['gamma'] };
-    expect(synchronousNames(alpha({ ...behind, sync: replaced }))).toBe('1 ("gamma")');
+    expect(withConfig(synchronousNames, alpha({ ...behind, sync: replaced }))).toBe('1 ("gamma")');
     expect(published(alpha({ ...behind, rows: [{ replayLsn: 0x4f00n }, gamma] }))).toBeUndefined();
     // Whoever does not stream any more keeps commits waiting: it is not kept.
     expect(published(alpha({ ...behind, rows: [gamma], since: [['gamma', 0x5001n]] }))).toEqual([]);
@@ -174,14 +186,14 @@ describe('a standby is synchronous no longer', () => {
   test('in strict mode commits then wait for a name that nobody can have', () => {
     const strict = leadConfig({ synchronousMode: true, synchronousModeStrict: true });
     // Not `*`, by which any WAL receiver confirms. PostgreSQL takes a tab out of every application name.
-    expect(synchronousNames(alpha({ rows: [], config: strict }))).toMatch(/^1 \(".*\t"\)$/);
+    expect(withConfig(synchronousNames, alpha({ rows: [], config: strict }))).toMatch(/^1 \(".*\t"\)$/);
   });
 
   test('in strict mode the last one stays in the key, for which commits wait: it may lead when it is back', () => {
     const config = leadConfig({ synchronousMode: true, synchronousModeStrict: true });
     const gone = { sync: beta, rows: [], names: '1 ("beta")', config } as const;
     expect(published(alpha(gone))).toBeUndefined();
-    expect(synchronousNames(alpha(gone))).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, alpha(gone))).toBe('1 ("beta")');
     expect(published(alpha({ ...gone, inForce: '', since: [['beta', 0x5000n]] }))).toEqual([]);
     const gamma = { applicationName: 'gamma' };
     const both = { ...gone, rows: [gamma], names: '2 ("beta","gamma")' };
@@ -191,15 +203,15 @@ describe('a standby is synchronous no longer', () => {
 
   test('a server that does not answer, or is started again, goes on to wait for whoever is in the key', () => {
     const view = alpha({ sync: beta });
-    expect(synchronousNames({ ...view, local: { ...view.local, look: null } })).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, { ...view, local: { ...view.local, look: null } })).toBe('1 ("beta")');
   });
 
   test('also when the mode is switched off: first the key', () => {
     const off = leadConfig({});
     const view = alpha({ sync: beta, config: off });
     expect(actionsOf(view, 'publish_sync')).toMatchObject([{ sync: { leader: null, standbys: [] } }]);
-    expect(synchronousNames(view)).toBe('1 ("beta")');
-    expect(synchronousNames(alpha({ sync: null, config: off }))).toBeNull();
+    expect(withConfig(synchronousNames, view)).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, alpha({ sync: null, config: off }))).toBeNull();
   });
 });
 
@@ -281,7 +293,7 @@ describe('another server that streams under the name of a standby, a copy of its
     expect(published(listed)).toBeUndefined();
     const gone = seen(listed, 2_000, 0);
     expect(published(gone)).toEqual([]);
-    expect(synchronousNames({ ...gone, consul: alpha({}).consul })).toBe('');
+    expect(withConfig(synchronousNames, { ...gone, consul: alpha({}).consul })).toBe('');
     expect(problemCodes(gone)).not.toContain('foreign_standby');
     // The word of an agent that has stopped stays in Consul for as long as its session may live.
     expect(problemCodes(seen(later(gone, 30_000), 2_000, 0))).not.toContain('foreign_standby');
@@ -298,12 +310,12 @@ describe('another server that streams under the name of a standby, a copy of its
 
   test('is told from the standby that has connected again, which says so', () => {
     const again = seen(seen(listed, 2_000, 900), 2_000, 1_900);
-    expect(synchronousNames(again)).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, again)).toBe('1 ("beta")');
     const settled = seen(seen(seen(again, 2_000, 1_900), 2_000, 1_900), 2_000, 1_900);
     expect(settled.memory.lead.synchronous?.get('beta')).not.toBeUndefined();
     expect(problemCodes(settled)).not.toContain('foreign_standby');
     // Two changes in a row may have been seen as one: what a living member goes on to say counts in the end.
-    expect(synchronousNames(seen(later(seen(listed, 2_000, 900), 30_000), 2_000, 900))).toBe('1 ("beta")');
+    expect(withConfig(synchronousNames, seen(later(seen(listed, 2_000, 900), 30_000), 2_000, 900))).toBe('1 ("beta")');
   });
 
   test('is not taken for one while the agent of that standby is gone, and for a while after it is back', () => {

@@ -4,7 +4,16 @@ import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
 import type { DiskState } from '../../../../src/domain/disk.ts';
 import { wantedServerPlan } from '../../../../src/plan/lead/server-plan.ts';
 import type { View } from '../../../../src/view/view.ts';
-import { aDisk, aTerm, down, leadConfig, type LeadPieces, managed, managedKeys } from '../../../support/lead.ts';
+import {
+  aDisk,
+  aTerm,
+  down,
+  leadConfig,
+  managed,
+  managedKeys,
+  type LeadPieces,
+  withConfig,
+} from '../../../support/lead.ts';
 import { actionsOf, after, done, holdOf, kindsOf } from '../../../support/situations.ts';
 import { aKey, aStandbyLook, nowMs, sessionOf } from '../../../support/turns.ts';
 
@@ -57,7 +66,10 @@ describe('L6.1: a bootstrap that ended after another member had made the cluster
     const making = (keys: ClusterKeys): View => {
       const empty = managed('gamma', { keys, local: down({ kind: 'empty' }) });
       return after(empty, [
-        { kind: 'started', action: { kind: 'bootstrap', session: sessionOf('gamma'), plan: wantedServerPlan(empty) } },
+        {
+          kind: 'started',
+          action: { kind: 'bootstrap', session: sessionOf('gamma'), plan: withConfig(wantedServerPlan, empty) },
+        },
       ]);
     };
     const modesOf = (view: View) => actionsOf(view, 'stop_server').map(({ mode }) => mode);
@@ -81,7 +93,7 @@ describe('L6.1: a bootstrap that ended after another member had made the cluster
 
 describe('that nobody has led with what was bootstrapped here', () => {
   const nothingThere = managed('gamma', { local: down({ kind: 'empty' }), keys: claimedBy('gamma') });
-  const plan = wantedServerPlan(nothingThere);
+  const plan = withConfig(wantedServerPlan, nothingThere);
   const bootstrapped = after(nothingThere, [done({ kind: 'bootstrap', session: sessionOf('gamma'), plan }, null)]);
   const isUnled = (view: View): boolean => view.memory.lead.data.isUnled;
   const begun = (action: Action): View => after(bootstrapped, [{ kind: 'started', action }]);

@@ -3,7 +3,7 @@ import type { ServerLook } from '../../../../src/domain/server.ts';
 import { wantedServerPlan } from '../../../../src/plan/lead/server-plan.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import type { View } from '../../../../src/view/view.ts';
-import { aManagedSelf, managed } from '../../../support/lead.ts';
+import { aManagedSelf, managed, withConfig } from '../../../support/lead.ts';
 import { aConfig, holdOf, kindsOf, withLook } from '../../../support/situations.ts';
 import { aLogicalReport, aLogicalSlot, aStandbyLook } from '../../../support/turns.ts';
 
@@ -65,7 +65,7 @@ describe('the list of a managed server', () => {
       local: { ...usual.local, look: { ...usual.local.look!, ...look } },
     };
     expect(problemsOf(view).filter(([code]) => code === 'output_plugin_refused')).toEqual([]);
-    return wantedServerPlan(view).parameters['output_plugin_libraries'];
+    return withConfig(wantedServerPlan, view).parameters['output_plugin_libraries'];
   };
 
   test('gets the plugins of declared slots', () => {

@@ -2,7 +2,7 @@
 export type ConfigDocument = Readonly<Record<string, unknown>>;
 
 /** No configuration is nested this deeply, and recursion over a deeper document could exhaust the stack. */
-const deepest = 64;
+export const deepest = 64;
 
 /** Null = not a JSON object, or one that is too deep to be a configuration. */
 export function parseConfigDocument(text: string | null): ConfigDocument | null {
@@ -35,7 +35,7 @@ function isObject(value: unknown): value is ConfigDocument {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-function isShallow(value: unknown, levels: number): boolean {
+export function isShallow(value: unknown, levels: number): boolean {
   if (typeof value !== 'object' || value === null) return true;
   return levels > 0 && Object.values(value).every((item) => isShallow(item, levels - 1));
 }

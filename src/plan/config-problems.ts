@@ -1,0 +1,28 @@
+import type { Problem } from '../domain/problem.ts';
+import { configOf } from '../view/select.ts';
+import type { View } from '../view/view.ts';
+
+const fix = 'correct it with `slotkeeper edit-config`';
+
+/** Errors and warnings in the cluster configuration, and what they mean for this member. */
+export function configProblems(view: View): readonly Problem[] {
+  const key = view.consul.keys?.config ?? null;
+  if (key?.problem == null) return [];
+  if (key.value !== null) {
+    const what = `the cluster configuration is in force, but has warnings: ${key.problem}`;
+    return [{ code: 'config_invalid', severity: 'warning', what, fix }];
+  }
+  const isUnknown = configOf(view) === null;
+  const consequence = isUnknown ? 'no slot is changed until it is right' : 'the last good values stay in force';
+  const what = `the cluster configuration is wrong, ${consequence}: ${key.problem}`;
+  const invalid: Problem = { code: 'config_invalid', severity: 'error', what, fix };
+  const isSavedCopyRead = view.self.ha === 'manage' && view.memory.lead.data.savedConfig !== null;
+  return isUnknown && isSavedCopyRead ? [invalid, unknown] : [invalid];
+}
+
+const unknown: Problem = {
+  code: 'config_unknown',
+  severity: 'error',
+  what: 'no valid cluster configuration is known, so this server is not reconfigured, started or promoted',
+  fix,
+};
