@@ -156,6 +156,13 @@ export interface MemberExtras {
   readonly candidacy: Candidacy | null;
   /** Why this leader has not yet done what the key `failover` asks; null = nothing is asked, or it is doing it. */
   readonly handoverWaits: string | null;
+  /**
+   * Before a handover the leader publishes a new number here, and every other member copies it as a sign of life. 0 = no roll
+   * call is open; absent = this agent does not answer roll calls.
+   */
+  readonly rollCall?: number;
+  /** The agent runs with `ha: observe`, so it never promotes its server. Older agents do not say so. */
+  readonly observes?: true;
   readonly problems: readonly string[];
 }
 

@@ -47,12 +47,16 @@ export interface Bid {
   readonly priority: number;
   /** Why it can't lead; null = it can. Such a member still makes a bid, so that nobody waits for it. */
   readonly unfit: string | null;
+  /** The reason code of `unfit`; older agents publish none. */
+  readonly unfitCode?: string;
 }
 
 /** What a member publishes about itself while another one leads. */
 export interface Candidacy {
   /** Why it could not take over; null = it could, or leads. */
   readonly unfit: string | null;
+  /** The reason code of `unfit`; older agents publish none. */
+  readonly unfitCode?: string;
 }
 
 /** The key `failover`, as Patroni and its tools write it: a request of an operator. */

@@ -143,17 +143,26 @@ export function readBid(object: JsonObject | null, complain: Complain): Bid | nu
     timeline,
     unreadySlots: countField(object, 'unready_slots', [0, largest], complain, place) ?? 0,
     priority: countField(object, 'priority', [0, largest], complain, place) ?? 1,
-    unfit: textField(object, 'unfit', complain, place),
+    ...readUnfit(object, complain, place),
   };
 }
 
 /** `slotkeeper.candidacy` of a member key. */
 export function readCandidacy(object: JsonObject | null, complain: Complain): Candidacy | null {
-  return object === null ? null : { unfit: textField(object, 'unfit', complain, 'slotkeeper.candidacy') };
+  return object === null ? null : readUnfit(object, complain, 'slotkeeper.candidacy');
+}
+
+function readUnfit(object: JsonObject, complain: Complain, place: string): Candidacy {
+  const unfitCode = textField(object, 'unfit_code', complain, place);
+  return { unfit: textField(object, 'unfit', complain, place), ...(unfitCode === null ? {} : { unfitCode }) };
+}
+
+export function candidacyToJson({ unfit, unfitCode }: Candidacy): JsonObject {
+  return withoutNulls({ unfit, unfit_code: unfitCode ?? null });
 }
 
 export function bidToJson(bid: Bid): JsonObject {
-  const { after, position, isProvisional, timeline, unreadySlots, priority, unfit } = bid;
+  const { after, position, isProvisional, timeline, unreadySlots, priority } = bid;
   return {
     after,
     position: lsnToJson(position),
@@ -161,7 +170,7 @@ export function bidToJson(bid: Bid): JsonObject {
     timeline,
     unready_slots: unreadySlots,
     priority,
-    ...withoutNulls({ unfit }),
+    ...candidacyToJson(bid),
   };
 }
 

@@ -2,7 +2,7 @@ import type { Member, MemberExtras, MemberRole } from '../../domain/cluster.ts';
 import { noTags, type Tags } from '../../domain/config.ts';
 import { tagsFrom } from '../../domain/tags.ts';
 import { splitLegacyUrl, withoutCredentials } from './connection-url.ts';
-import { bidToJson, readBid, readCandidacy } from './lead.ts';
+import { bidToJson, candidacyToJson, readBid, readCandidacy } from './lead.ts';
 import { readScheduledRestart, scheduledRestartToJson } from './restart.ts';
 import { pendingRestartToJson, readPendingRestart } from './pending-restart.ts';
 import {
@@ -162,6 +162,7 @@ function tagsToJson(tags: Tags): JsonObject {
 
 function readExtras(object: JsonObject, complain: Complain): MemberExtras {
   const place = 'slotkeeper';
+  const rollCall = countField(object, 'roll_call', [0, Number.MAX_SAFE_INTEGER], complain, place);
   return {
     agentVersion: textField(object, 'agent_version', complain, place) ?? 'unknown',
     serverVersionNum: countField(object, 'server_version_num', [0, 9_999_999], complain, place),
@@ -181,6 +182,8 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
     bid: readBid(objectField(object, 'bid', complain, place), complain),
     candidacy: readCandidacy(objectField(object, 'candidacy', complain, place), complain),
     handoverWaits: textField(object, 'handover_waits', complain, place),
+    ...(rollCall === null ? {} : { rollCall }),
+    ...(flagField(object, 'observes', complain, place) === true ? { observes: true } : {}),
     problems: readProblems(object, complain),
   };
 }
@@ -207,8 +210,10 @@ function extrasToJson(extras: MemberExtras): JsonObject {
     templates: mapToJson(extras.templates, lsnToJson),
     wants_snapshot: extras.wantsSnapshot,
     bid: extras.bid === null ? null : bidToJson(extras.bid),
-    candidacy: extras.candidacy === null ? null : withoutNulls({ unfit: extras.candidacy.unfit }),
+    candidacy: extras.candidacy === null ? null : candidacyToJson(extras.candidacy),
     handover_waits: extras.handoverWaits,
+    roll_call: extras.rollCall ?? null,
+    observes: extras.observes ?? null,
     problems: extras.problems,
   });
 }

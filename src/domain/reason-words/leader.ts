@@ -95,6 +95,9 @@ export const leaderReasons = {
   quorum_commit: ({ leader }: { readonly leader: string | null }) =>
     `${leader ?? '?'} led with quorum commit: this member may lack what was acknowledged`,
   not_synchronous: () => 'it is not synchronous',
+  sync_unreadable: () => 'the key sync cannot be read, so it may lack acknowledged commits',
+  watchdog_required: ({ message }: Message) => message,
+  shutdown_missed: ({ leader }: Leader) => `it lacks the last WAL of ${leader}, which can lead again`,
   superseded_wal: ({ timeline, end }: { readonly timeline: number; readonly end: Lsn }) =>
     `it has WAL on timeline ${timeline} after ${formatLsn(end)}, where a later leader left it`,
   starved: () => 'it receives nothing, and the leader has gone on writing',
@@ -124,6 +127,14 @@ export const leaderReasons = {
   nobody_at_site: ({ site }: { readonly site: string }) => `no other member is at the site ${site}`,
   none_ready: ({ causes }: { readonly causes: readonly Cause[] }, say: Say) => causes.map(say).join('; '),
   checkpoint_first: () => 'a checkpoint is written first',
+  request_unreadable: ({ message }: Message) => `the request is invalid: ${message}`,
+  request_spent: () => 'there has been an election since the request was due, and a request is attempted only once',
+  request_stale: () => 'its scheduled time passed more than a minute ago',
+  candidate_unreadable: ({ member }: Member) => `the member key of ${member} cannot be read`,
+  candidate_observes: ({ member }: Member) => `${member} runs with ha: observe and never promotes its server`,
+  candidate_unfit: ({ member, cause }: Member & { readonly cause: Cause }, say: Say) =>
+    `${member} cannot lead: ${say(cause)}`,
+  candidate_silent: ({ members }: Members) => `there is no sign of life from ${members.join(', ')}`,
   candidate_absent: ({ member }: Member) => `${member} is not there`,
   candidate_nofailover: ({ member }: Member) => `${member} is tagged nofailover`,
   candidate_down: ({ member, state }: { readonly member: string; readonly state: string }) =>

@@ -170,6 +170,19 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     byItself: 'A synchronous member takes over.',
     toDo: 'If none is left: `slotkeeper failover --candidate <member>`, which may lose commits.',
   },
+  sync_unreadable: {
+    means: 'The key `sync` is invalid, so it is unknown which standby has every commit.',
+    byItself: 'A leader rewrites the key. The last leader can still be elected.',
+    toDo: 'If the last leader is lost, run `slotkeeper failover --candidate` with the most advanced standby.',
+  },
+  watchdog_required: {
+    means: 'This member cannot lead, because its required watchdog is not usable.',
+    toDo: 'See `slotkeeper explain watchdog_unusable`.',
+  },
+  shutdown_missed: {
+    means: 'The stream to this standby broke during a switchover. Promoting it could lose commits.',
+    byItself: 'A member that has all WAL is elected, if necessary the former leader.',
+  },
   superseded_wal: {
     means: 'This member has WAL that a later leader did not build on. It does not lead with it.',
     byItself: noNeed,
@@ -229,6 +242,34 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     toDo: "Mend what is said of one of them. Where the lag grows, see PostgreSQL's log on that host.",
   },
   checkpoint_first: { means: 'The leader writes a checkpoint, so that it can stop quickly. That takes up to minutes.' },
+  request_unreadable: {
+    means: 'The key `failover` is invalid. The leader deletes it and keeps running.',
+    toDo: 'Correct the value, or use `slotkeeper switchover`.',
+  },
+  request_spent: {
+    means: "The requested member did not take over, or the leader's agent was restarted. The request is deleted.",
+    toDo: "Fix what the candidate's log reports, then repeat the request.",
+  },
+  request_stale: {
+    means: 'The scheduled time was long past when the leader first saw the request. The request is deleted.',
+    toDo: 'Check the date and the time zone, then repeat the request.',
+  },
+  candidate_unreadable: {
+    means: "The candidate's member key is invalid.",
+    byItself: 'Its agent rewrites the key.',
+  },
+  candidate_observes: {
+    means: "The candidate's agent does not manage its server.",
+    toDo: 'Set `ha: manage` there, or name another member.',
+  },
+  candidate_unfit: {
+    means: 'The candidate would not take over, so the primary keeps running.',
+    toDo: 'Fix the cause that the message names, or name another member.',
+  },
+  candidate_silent: {
+    means: "The candidate's agent or server does not respond, so the primary keeps running.",
+    toDo: 'Check that host, then repeat the request.',
+  },
   candidate_absent: { means: 'The candidate is not there.', toDo: 'Start its agent, or name another one.' },
   candidate_nofailover: { means: 'The candidate is tagged `nofailover`.', toDo: 'Name another one.' },
   candidate_down: { means: "The candidate's server does not run.", toDo: 'Start it, or name another one.' },

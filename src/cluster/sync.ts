@@ -1,0 +1,74 @@
+import type { ClusterKeys } from '../domain/cluster.ts';
+import type { DynamicConfig } from '../domain/config.ts';
+import type { SyncState } from '../domain/lead.ts';
+import type { Reason } from '../domain/reason.ts';
+
+type Keys = Pick<ClusterKeys, 'sync'> | null;
+
+/** What the key `sync` says about acknowledged commits. */
+export type Synchrony =
+  /** Nobody is promised to have them. */
+  | { readonly kind: 'off' }
+  /** The leader and each of the standbys have all of them. */
+  | { readonly kind: 'listed'; readonly leader: string; readonly standbys: readonly string[] }
+  /** Patroni's quorum commit: any single standby may lack some. */
+  | { readonly kind: 'quorum'; readonly leader: string; readonly standbys: readonly string[] }
+  /** The key, or a part of it, cannot be read. */
+  | { readonly kind: 'unknown' };
+
+/** The key counts unless the configuration is known and has synchronous mode off. */
+export function synchronyIn(keys: Keys, config: DynamicConfig | null = null): Synchrony {
+  if (config?.lead.synchronousMode === false || keys?.sync === null) return { kind: 'off' };
+  const state = stateIn(keys);
+  if (state === null) return { kind: 'unknown' };
+  const { leader, standbys, quorum = 0 } = state;
+  if (leader === null) return { kind: standbys.length === 0 ? 'off' : 'unknown' };
+  return { kind: quorum > 0 ? 'quorum' : 'listed', leader, standbys };
+}
+
+/** The leader that wrote the key; null = none, or unknown. */
+export function syncLeaderIn(keys: Keys): string | null {
+  return stateIn(keys)?.leader ?? null;
+}
+
+/** The standbys that are known to be listed under this leader. */
+export function standbysUnder(keys: Keys, leader: string | null): readonly string[] {
+  const state = stateIn(keys);
+  return leader !== null && state?.leader === leader ? state.standbys : [];
+}
+
+/** PostgreSQL compares the names of synchronous standbys without case. */
+export function isSyncStandby(keys: Keys, name: string): boolean {
+  return standbysUnder(keys, syncLeaderIn(keys)).some((standby) => standby.toLowerCase() === name.toLowerCase());
+}
+
+/** Whether the key is readable and names exactly these members. */
+export function syncSays(keys: Keys, { leader, standbys }: SyncState): boolean {
+  const state = stateIn(keys);
+  return state?.leader === leader && state.standbys.toSorted().join() === standbys.toSorted().join();
+}
+
+/** Whether others may rely on this member to have every acknowledged commit. */
+export function mayBeReliedOn(keys: Keys, name: string): boolean {
+  return synchronyIn(keys).kind === 'unknown' || syncLeaderIn(keys) === name || isSyncStandby(keys, name);
+}
+
+/** Why electing this member could lose a synchronous commit; null = it could not. */
+export function mayLackCommits(keys: ClusterKeys | null, config: DynamicConfig | null, name: string): Reason | null {
+  const synchrony = synchronyIn(keys, config);
+  switch (synchrony.kind) {
+    case 'off':
+      return null;
+    case 'unknown':
+      // The last leader has everything that it acknowledged.
+      return keys?.terms?.value?.at(-1)?.leader === name ? null : { code: 'sync_unreadable' };
+    case 'quorum':
+      return { code: 'quorum_commit', leader: synchrony.leader };
+    case 'listed':
+      return synchrony.leader === name || synchrony.standbys.includes(name) ? null : { code: 'not_synchronous' };
+  }
+}
+
+function stateIn(keys: Keys): SyncState | null {
+  return keys?.sync?.problem === null ? keys.sync.value : null;
+}
