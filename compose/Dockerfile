@@ -6,7 +6,7 @@ ARG POSTGRES_IMAGE=postgres:15-bookworm
 FROM ${NODE_IMAGE} AS build
 WORKDIR /slotkeeper
 COPY package.json package-lock.json .npmrc ./
-RUN npm ci --no-audit --no-fund
+RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY src ./src
 RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json && npm prune --omit=dev

@@ -17,6 +17,7 @@ import { dirname, join, relative } from 'node:path';
 import process from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { isInstalledElsewhere, undoGlobalLink } from './git-install.js';
 import { versionTable } from './version-report.js';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -46,6 +47,13 @@ const tasks = {
   async build() {
     await installDependencies();
     await build();
+  },
+
+  /** The only script that npm runs before it installs from a git URL or a directory. */
+  async prepare() {
+    if (!isInstalledElsewhere(root, process.env)) return;
+    undoGlobalLink(root, process.env);
+    await tasks.build();
   },
 
   /** What people install. Arguments: see scripts/package.ts. */
@@ -229,7 +237,9 @@ async function installDependencies() {
   // npm tells its scripts which npm it is; without npm, it is the one on PATH
   const { npm_execpath: npm } = process.env;
   const command = npm === undefined ? ['npm'] : [process.execPath, npm];
-  await run(command[0], [...command.slice(1), 'ci', '--no-audit', '--no-fund'], { explain: true });
+  // A calling npm passes on its options, such as --global and --omit=dev. Without --ignore-scripts, `prepare` would recurse.
+  const here = ['--global=false', '--location=project', '--include=dev', '--ignore-scripts'];
+  await run(command[0], [...command.slice(1), 'ci', ...here, '--no-audit', '--no-fund'], { explain: true });
 }
 
 /** npm keeps a copy of the lock file beside what it has installed: they have to name the same versions. */
