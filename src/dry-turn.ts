@@ -9,6 +9,7 @@ import { ServerError } from './postgres/port.ts';
 import { fold, initialView } from './view/fold.ts';
 import type { Observation } from './view/observation.ts';
 import type { View } from './view/view.ts';
+import { notesObservation } from './watch/local-look.ts';
 import { clampProblem, createSession, nodeProblem } from './watch/session-creation.ts';
 import { sessionSpec } from './watch/session-spec.ts';
 import { describeError } from './base/errors.ts';
@@ -43,6 +44,9 @@ export async function dryTurn(
     const read = await consul.readPrefix(names.prefix, { index: 0, waitMs: 0, signal });
     const { keys } = decodeKeys(names, read, decodeConfig);
     learn({ kind: 'keys', keys });
+    // Where the notes cannot be read, a missing or invalid configuration stays unknown.
+    const notes = await managed?.recall(signal).catch(() => null);
+    if (notes != null) learn(notesObservation(notes, decodeConfig));
     const id = keys.members.get(self.name)?.session ?? 'assumed';
     const { ttlSeconds } = sessionSpec(settings, view);
     const held = { kind: 'held', id, ttlSeconds, clampedFrom: null, renewedAtMs: now().atMs } as const;

@@ -1,3 +1,4 @@
+import { equal } from '../base/equal.ts';
 import { truthOf } from '../base/truth.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import { parseConfigDocument } from '../domain/config-document.ts';
@@ -80,7 +81,7 @@ export interface LastGood {
  * error leaves everything but an explicit `pause` unchanged, and so does deleting the key.
  */
 export function lastGoodAfter(before: LastGood, keys: ClusterKeys | null, decode: ConfigDecoder | null): LastGood {
-  if (keys?.config == null) return before;
+  if (keys?.config == null || isEmptied(before, keys)) return before;
   if (keys.config.value !== null) return { config: keys.config.value, configText: keys.configText };
   if (before.configText === null) return before;
   const corrected = decode?.(keys.configText ?? '', before.configText);
@@ -89,6 +90,17 @@ export function lastGoodAfter(before: LastGood, keys: ClusterKeys | null, decode
   if (pause === null || before.config === null || pause === before.config.pause) return before;
   const configText = JSON.stringify({ ...parseConfigDocument(before.configText), pause });
   return { config: { ...before.config, pause }, configText };
+}
+
+/**
+ * Whether `{}` has replaced a whole configuration that protects data, as after a failed script. Like Patroni, slotkeeper treats
+ * that as a lost key. Removing the only remaining setting is an ordinary change.
+ */
+export function isEmptied({ config, configText }: LastGood, keys: ClusterKeys | null): boolean {
+  if (config === null || !/^\s*\{\s*\}\s*$/.test(keys?.configText ?? '')) return false;
+  const { synchronousMode, standbyCluster, postgresql } = config.lead;
+  const protectsData = synchronousMode || standbyCluster !== null || !equal(postgresql, defaultConfig.lead.postgresql);
+  return protectsData && Object.keys(parseConfigDocument(configText) ?? {}).length > 1;
 }
 
 /** Why a step waits while the configuration is unknown. */

@@ -6,7 +6,7 @@ import type { DiskState } from '../domain/disk.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { AgentRequest } from '../domain/request.ts';
 import type { ServerLook } from '../domain/server.ts';
-import { withLastGoodConfig } from './last-good-config.ts';
+import { withLastGoodConfig, withSavedConfig } from './last-good-config.ts';
 import { failsafeAfterRequest } from './lead/failsafe.ts';
 import {
   leadAfterDisk,
@@ -122,10 +122,8 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
       return withDisk(view, observation.disk, observation.startedAtMs);
     case 'notes': {
       const memory = { ...view.memory, lead: leadAfterNotes(view, observation.notes) };
-      // What was read from Consul takes precedence over the notes on disk.
-      const { config, notes } = observation;
-      if (view.config !== null || config === null) return { ...view, memory };
-      return withLastGoodConfig({ ...view, config, configText: notes.configText, memory }, decodeConfig);
+      const saved = { config: observation.config, configText: observation.notes.configText };
+      return withSavedConfig({ ...view, memory }, saved, decodeConfig);
     }
     case 'ledger':
       return {

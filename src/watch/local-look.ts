@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import { parseConfigDocument } from '../domain/config-document.ts';
 import type { ConfigDecoder } from '../domain/config.ts';
 import { describeError } from '../base/errors.ts';
+import type { NotesOnDisk } from '../domain/disk.ts';
 import type { Ledger } from '../domain/local.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
@@ -105,6 +106,17 @@ export async function hasNews(
   return hasWritten || readableSlots !== known.length || (followsConsumers && hasMoved);
 }
 
+/** The notes beside the data, with the saved cluster configuration decoded. */
+export function notesObservation(
+  notes: NotesOnDisk,
+  decodeConfig: ConfigDecoder,
+): Extract<LocalNews, { kind: 'notes' }> {
+  // An invalid copy still proves that the cluster has a configuration. A misspelled key in it had no effect when it was saved.
+  const configText = parseConfigDocument(notes.configText) === null ? null : notes.configText;
+  const config = configText === null ? null : decodeConfig(configText, configText).config;
+  return { kind: 'notes', notes: { ...notes, configText }, config };
+}
+
 /** Only once: afterwards this agent itself knows what it has written. */
 async function readNotes(
   { managed, clock, decodeConfig }: LocalPlace,
@@ -115,12 +127,7 @@ async function readNotes(
   if (managed === null || remembered.notesAreRead) return;
   const read = await answerOf(clock, stop, 'read what is noted beside the data', (signal) => managed.recall(signal));
   remembered.notesAreRead = read.ok;
-  if (read.ok) {
-    // An invalid copy still proves that the cluster has a configuration. A misspelled key in it had no effect when it was saved.
-    const configText = parseConfigDocument(read.value.configText) === null ? null : read.value.configText;
-    const config = configText === null ? null : decodeConfig(configText, configText).config;
-    emit({ kind: 'notes', notes: { ...read.value, configText }, config });
-  }
+  if (read.ok) emit(notesObservation(read.value, decodeConfig));
   const what = read.ok ? '' : describeError(read.error);
   emit({
     kind: 'problem',

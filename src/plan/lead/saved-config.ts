@@ -1,3 +1,4 @@
+import { isEmptied } from '../../cluster/config.ts';
 import { scopeToNote } from '../../view/lead/takeover.ts';
 import { isOutdated } from '../../view/restored.ts';
 import { freshLook, isPaused } from '../../view/select.ts';
@@ -11,7 +12,7 @@ import { isInitializing } from './upstream.ts';
 export function planSavedConfig(view: View): readonly Intent[] {
   const { keys } = view.consul;
   const { savedConfig } = view.memory.lead.data;
-  const text = keys?.config?.value == null ? view.configText : keys.configText;
+  const text = keys?.config?.value == null || isEmptied(view, keys) ? view.configText : keys.configText;
   if (freshLook(view.local) === null || refusalOf(view) !== null || view.running.has('server')) return [];
   return text === null || savedConfig === null || savedConfig.text === text ? [] : [act({ kind: 'save_config', text })];
 }
@@ -32,7 +33,7 @@ export function planScopeRecord(view: View): readonly Intent[] {
 export function missingConfig(view: View): string | null {
   // After a restore of Consul, changes from after the snapshot still count.
   if (isOutdated(view, 'config')) return view.consul.keys?.configText ?? null;
-  if (view.consul.keys?.config !== null) return null;
+  if (view.consul.keys?.config !== null && !isEmptied(view, view.consul.keys)) return null;
   const { savedConfig } = view.memory.lead.data;
   const given = view.self.managed?.bootstrapDcs ?? null;
   // A cluster with a leader always has a configuration, so that a missing one is recognised as lost.
