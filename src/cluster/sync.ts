@@ -3,7 +3,7 @@ import type { DynamicConfig } from '../domain/config.ts';
 import type { SyncState } from '../domain/lead.ts';
 import type { Reason } from '../domain/reason.ts';
 
-type Keys = Pick<ClusterKeys, 'sync'> | null;
+type Keys = Pick<ClusterKeys, 'sync' | 'config'> | null;
 
 /** What the key `sync` says about acknowledged commits. */
 export type Synchrony =
@@ -16,9 +16,10 @@ export type Synchrony =
   /** The key, or a part of it, cannot be read. */
   | { readonly kind: 'unknown' };
 
-/** The key counts unless the configuration is known and has synchronous mode off. */
+/** Only a readable key `config` overrules the key: a last good configuration may date from before the mode was enabled. */
 export function synchronyIn(keys: Keys, config: DynamicConfig | null = null): Synchrony {
-  if (config?.lead.synchronousMode === false || keys?.sync === null) return { kind: 'off' };
+  const isOff = config?.lead.synchronousMode === false && keys?.config?.value != null;
+  if (isOff || keys?.sync === null) return { kind: 'off' };
   const state = stateIn(keys);
   if (state === null) return { kind: 'unknown' };
   const { leader, standbys, quorum = 0 } = state;

@@ -68,6 +68,8 @@ function nextLook(view: View): number | Pick<LookAgain, 'afterMs' | 'glance'> {
   if (contact.kind !== 'good') return look === null ? quietMs : settlingMs;
   if (look?.role === 'standby') return standbyMs(view);
   const { movedAtMs, walMovedAtMs, membersIndex } = view.memory;
+  // A handover waits for the candidate's confirmation.
+  if (view.nowMs - (view.memory.lead.request?.rollCall?.atMs ?? -Infinity) < quickForMs) return quickMs;
   // Standbys wait for proof that every link protects their slots. The next look gives it.
   if (membersIndex.proven !== membersIndex.next) return quickMs;
   if (movedAtMs !== null && view.nowMs - movedAtMs < quickForMs) return whileWriting(view, quickMs);

@@ -6,6 +6,7 @@ import { asTold, withoutNumbers } from '../domain/reason.ts';
 import { furthestOf, receivesSince, replicationStateOf } from '../domain/server.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import { patroniFormatVersion } from '../domain/version.ts';
+import { ownRollCall } from '../view/lead/handover.ts';
 import { statusTokens } from '../view/memory.ts';
 import { isOutdated } from '../view/restored.ts';
 import { freshLook, holdsLeader, isPaused, ownUpstream, sessionId, timesOf } from '../view/select.ts';
@@ -70,6 +71,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       bid: ownBid(view),
       candidacy: ownCandidacy(view),
       handoverWaits: waits === null ? null : sentenceOf(waits),
+      ...(self.ha === 'manage' ? { rollCall: ownRollCall(view) } : { observes: true }),
       wantsSnapshot: waitsForSnapshot(view) || nativeWantsSnapshot(view),
       problems,
     },

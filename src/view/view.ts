@@ -17,6 +17,7 @@ import type { ServiceState } from '../domain/service.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import type { Xid } from '../domain/xid.ts';
 import type { DataMemory } from './lead/data-memory.ts';
+import type { ReplacedSync, SeenRequest } from './lead/handover-memory.ts';
 
 /** This member, as the agent's configuration file describes it. A reload changes only the tags, the site and `managed`. */
 export interface Self {
@@ -275,7 +276,8 @@ export interface LeadMemory {
   /** The upstream that was last set here: the agent does not repeat a change that has no effect. */
   readonly followed: { readonly upstream: Upstream | null; readonly atMs: number } | null;
   /** The operator's request in the key `failover`, and since when it is there. */
-  readonly request: { readonly index: number; readonly sinceMs: number } | null;
+  readonly request: SeenRequest | null;
+  readonly replacedSync: ReplacedSync | null;
   /** When this standby last tried to take the leader key, and its timeline then. */
   readonly offered: { readonly timeline: number; readonly atMs: number } | null;
   /** The term in which the server was stopped to hand over the leadership. */

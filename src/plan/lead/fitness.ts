@@ -1,9 +1,12 @@
+import { isTaggedOut } from '../../cluster/candidates.ts';
 import { unknownConfigReason } from '../../cluster/config.ts';
+import { mayLackCommits, synchronyIn } from '../../cluster/sync.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isUnready } from '../../domain/slot.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
+import { dueRequest, isManualFailover } from '../../view/lead/handover.ts';
 import { mayWrite } from '../../view/lead/lease.ts';
 import { unprovenWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
@@ -11,6 +14,7 @@ import { configOf, freshLook, isPaused } from '../../view/select.ts';
 import type { View, ConsulView } from '../../view/view.ts';
 import { isTakenByAnother } from '../leadership.ts';
 import { refusalOf } from '../refusal.ts';
+import { haveAllDeclined } from './failed-handover.ts';
 import { newestTimeline } from './leader-timelines.ts';
 import { conflictOfStandby } from './history-relation.ts';
 
@@ -35,19 +39,15 @@ export function unfitBecause(view: View): Reason | null {
     notTakenOverBecause(view) ??
     unlistedBecause(view) ??
     tagged(view) ??
+    unguarded(view) ??
+    failedPromotion(view) ??
     paused(view);
-  return why ?? failedPromotion(view) ?? handedOver(view) ?? behind(view, look);
+  return why ?? handedOver(view) ?? behind(view, look);
 }
 
 /** The member that an operator's request names as the next leader; null = none. */
-export function requestedCandidate(consul: ConsulView): string | null {
-  return consul.keys?.failover?.value?.candidate ?? null;
-}
-
-/** A manual failover to this member: the request names no present leader, and the operator accepts the loss. */
-export function isManualFailover(view: View): boolean {
-  const request = view.consul.keys?.failover?.value ?? null;
-  return request !== null && request.leader === null && request.candidate === view.self.name;
+export function requestedCandidate(view: View): string | null {
+  return dueRequest(view)?.candidate ?? null;
 }
 
 /** A standby's position. What it has received counts, since the promotion replays it first. */
@@ -62,7 +62,7 @@ export function unreadySlots(view: View): number {
 }
 
 function tagged({ self: { tags } }: View): Reason | null {
-  return tags.nofailover || tags.failoverPriority <= 0 ? { code: 'tagged_nofailover' } : null;
+  return isTaggedOut(tags) ? { code: 'tagged_nofailover' } : null;
 }
 
 /** Without the configuration it is not known whether commits must wait for a standby, or whether this site may accept writes. */
@@ -70,8 +70,16 @@ function unconfigured(view: View): Reason | null {
   return configOf(view) === null ? unknownConfigReason(view.consul.keys) : null;
 }
 
+function unguarded({ reported }: View): Reason | null {
+  const problem = reported.get('watchdog_unusable');
+  return problem === undefined ? null : { code: 'watchdog_required', message: problem.what };
+}
+
+/** During a pause only the candidate may lead, or the leader that stopped for it in vain. */
 function paused(view: View): Reason | null {
-  const isNamed = requestedCandidate(view.consul) === view.self.name;
+  const isNamed =
+    requestedCandidate(view) === view.self.name ||
+    (dueRequest(view)?.leader === view.self.name && view.memory.lead.deposed?.why === 'released');
   return isPaused(view) && !isNamed ? { code: 'paused' } : null;
 }
 
@@ -91,10 +99,11 @@ export function behindOffer(view: View): Reason | null {
 }
 
 function handedOver(view: View): Reason | null {
-  const request = view.consul.keys?.failover?.value ?? null;
   const { vacant } = view.memory.lead;
   const isFresh = vacant !== null && view.nowMs - vacant.sinceMs < requestedForMs;
-  return isFresh && request !== null && request.leader === view.self.name ? { code: 'has_handed_over' } : null;
+  return isFresh && dueRequest(view)?.leader === view.self.name && !haveAllDeclined(view)
+    ? { code: 'has_handed_over' }
+    : null;
 }
 
 /** What the cluster would lose if this member led: WAL, or slots. */
@@ -117,7 +126,7 @@ export function lacksBecause(view: View, look: ServerLook): Reason | null {
   const position = furthest(look);
   const lag = (view.memory.lastStatus?.optime ?? 0n) - position;
   // Commits that a synchronous standby lacks were never acknowledged.
-  const mayBeLost = synchronousMembers(view) === null;
+  const mayBeLost = synchronyIn(view.consul.keys, view.config).kind === 'off';
   if (mayBeLost && Number(lag) > maximumLagOnFailoverBytes) {
     return { code: 'lags', bytes: lag, allowed: maximumLagOnFailoverBytes };
   }
@@ -125,25 +134,7 @@ export function lacksBecause(view: View, look: ServerLook): Reason | null {
   if (left !== null) return left;
   const newest = newestTimeline(view.consul);
   if (checkTimeline && look.timeline < newest) return { code: 'old_timeline', timeline: look.timeline, newest };
-  return outOfSync(view);
-}
-
-function outOfSync(view: View): Reason | null {
-  const members = synchronousMembers(view);
-  if (members === null) return null;
-  if ((view.consul.keys?.sync?.value?.quorum ?? 0) > 0) return { code: 'quorum_commit', leader: members[0] ?? null };
-  return members.includes(view.self.name) ? null : { code: 'not_synchronous' };
-}
-
-/**
- * Synchronous mode: the members that have every acknowledged commit; null = not known, or the mode is off. If the configuration
- * is unreadable, for example with `synchronous_mode: quorum`, the key counts. It names nobody while the mode is off.
- */
-export function synchronousMembers(view: View): readonly string[] | null {
-  const sync = view.consul.keys?.sync?.value ?? null;
-  const isOff = view.config !== null && !view.config.lead.synchronousMode;
-  if (isOff || sync === null || sync.leader === null) return null;
-  return [sync.leader, ...sync.standbys];
+  return mayLackCommits(view.consul.keys, view.config, view.self.name);
 }
 
 /** Whether this data has WAL that a later leader did not build on. Leading with it would undo that leader's writes. */

@@ -1,6 +1,8 @@
+import { reportOf } from '../../cluster/candidates.ts';
+import { synchronyIn } from '../../cluster/sync.ts';
 import type { ClusterKeys, Member } from '../../domain/cluster.ts';
 import type { Bid, Candidacy } from '../../domain/lead.ts';
-import { type Reason, sentenceOf } from '../../domain/reason.ts';
+import { type Reason } from '../../domain/reason.ts';
 import { boundInRace } from '../../view/lead/failsafe.ts';
 import { formerLeaderLives } from '../../view/lead/former-leader.ts';
 import { hasLeaseLeft, mayWrite, usualLeaseMs } from '../../view/lead/lease.ts';
@@ -9,14 +11,8 @@ import type { View, ConsulView, LocalView } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { hold } from '../intent.ts';
 import { acquireLeader } from '../leadership.ts';
-import {
-  furthest,
-  requestedCandidate,
-  requestedForMs,
-  synchronousMembers,
-  unfitBecause,
-  unreadySlots,
-} from './fitness.ts';
+import { missedShutdown } from './failed-handover.ts';
+import { furthest, requestedCandidate, requestedForMs, unfitBecause, unreadySlots } from './fitness.ts';
 
 /** How long members wait for bids, and how long each candidate waits for a better one. */
 export const bidsMs = 1_000;
@@ -45,7 +41,7 @@ export function ownBid(view: View): Bid | null {
     timeline: look?.timeline ?? 1,
     unreadySlots: unreadySlots(view),
     priority: view.self.tags.failoverPriority,
-    unfit: unfit === null ? null : sentenceOf(unfit),
+    ...reportOf(unfit),
   };
 }
 
@@ -53,7 +49,7 @@ export function ownBid(view: View): Bid | null {
 export function ownCandidacy(view: View): Candidacy | null {
   if (view.self.ha !== 'manage' || ownBid(view) !== null) return null;
   const unfit = holdsLeader(view) ? null : unfitBecause(view);
-  return { unfit: unfit === null ? null : sentenceOf(unfit) };
+  return reportOf(unfit);
 }
 
 /**
@@ -96,10 +92,12 @@ export function awaitsFormerLeader(view: View): Reason | null {
   // The former leader's server may have to start first.
   if (bid !== null && bid.unfit === null && !bid.isProvisional) return null;
   const hasStreamed = streamedRun !== null && streamedRun === freshLook(view.local)?.startedAtWallMs;
-  if (hasStreamed || synchronousMembers(view) !== null || requestedCandidate(view.consul) === view.self.name)
-    return null;
+  const own = ownBid(view);
+  const hasMissed = own !== null && missedShutdown(view, own);
+  const isSynchronous = synchronyIn(keys, configOf(view)).kind !== 'off';
+  if (!hasMissed && (hasStreamed || isSynchronous || requestedCandidate(view) === view.self.name)) return null;
   const isEarly = view.nowMs - (vacant?.openSinceMs ?? view.nowMs) < timesOf(view).ttl * 1_000;
-  return isEarly ? { code: 'former_awaited', leader } : null;
+  return isEarly ? { code: hasMissed ? 'shutdown_missed' : 'former_awaited', leader } : null;
 }
 
 export interface Rival {
@@ -112,12 +110,13 @@ export interface Rival {
 function othersTurn(view: View, own: Bid): Reason | null {
   const { name } = view.self;
   const sinceMs = view.nowMs - (view.memory.lead.vacant?.openSinceMs ?? view.nowMs);
-  const candidate = requestedCandidate(view.consul);
-  if (candidate === name) return null;
+  const candidate = requestedCandidate(view);
+  if (candidate === name && !missedShutdown(view, own)) return null;
   const others = otherMembers(view, own.after);
   const sites = view.consul.keys === null ? anySite : favouredSites(view.consul.keys);
   const named = others.get(candidate ?? '');
-  if (candidate !== null && named !== undefined && named?.unfit == null && sinceMs < requestedForMs) {
+  const mayTakeOver = named === null || (named?.unfit === null && !missedShutdown(view, named));
+  if (candidate !== null && mayTakeOver && sinceMs < requestedForMs) {
     return { code: 'candidate_asked', member: candidate };
   }
   const missing = [...others].filter(([, bid]) => bid?.isProvisional !== false).map(([member]) => member);

@@ -9,6 +9,7 @@ import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { refusalOf } from '../refusal.ts';
 import { leadsAloneBesideRemote } from './empty.ts';
+import { planSyncRestore } from './failed-handover.ts';
 import { behindOffer, failedPromotion, lacksBecause } from './fitness.ts';
 import { planFinalPosition } from './switchover.ts';
 
@@ -23,7 +24,7 @@ export function planRelease(view: View): readonly Intent[] {
   if (why === null) return [];
   // During a pause the server is not stopped. It takes the key again in a new term, and no other member races for it then.
   if (mayWrite(view) && !isPaused(view)) return [hold('leader key', { code: 'release_waits', cause: why })];
-  const final = planFinalPosition(view);
+  const final = [...planFinalPosition(view), ...planSyncRestore(view, session)];
   return final.length > 0 ? final : [act({ kind: 'release_leader', session })];
 }
 

@@ -1,6 +1,7 @@
 import { leaderName } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
+import { isManualFailover } from '../../view/lead/handover.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import type { View } from '../../view/view.ts';
@@ -9,7 +10,6 @@ import { act, hold } from '../intent.ts';
 import { foreignBecause } from '../refusal.ts';
 import { slotsBeforeStart } from '../slots/first-slots.ts';
 import { isMendable, planDiverged } from './diverged.ts';
-import { isManualFailover } from './fitness.ts';
 import { conflictWithoutLeader, relationOnDisk } from './history-relation.ts';
 import { leaseWaits, termWaits } from './promote.ts';
 import { releaseBecause } from './release.ts';

@@ -2,6 +2,7 @@ import type { Reason } from '../../domain/reason.ts';
 import { configOf, freshLook, hasBidSinceVacant, isPaused, ownUpstream } from '../select.ts';
 import type { View } from '../view.ts';
 import { boundByEarlierRun } from './failsafe.ts';
+import { dueRequest } from './handover.ts';
 import { usualLeaseMs } from './lease.ts';
 
 /**
@@ -18,7 +19,8 @@ export function formerLeaderLives(view: View): Reason | null {
   const former = lastLeader?.name ?? view.consul.keys?.terms?.value?.at(-1)?.leader ?? null;
   if (former === null || former === view.self.name) return null;
   const key = view.consul.keys?.members.get(former);
-  if (key?.session != null && key.value?.extras != null)
+  // An unreadable key whose session is alive may belong to a running agent.
+  if (key?.session != null && key.value?.extras !== null)
     return hasBidSinceVacant(view, former) ? null : { code: 'former_may_write', leader: former };
   const { restored } = view.memory;
   // The former leader's member key and session may be missing because the snapshot is older than they are.
@@ -26,7 +28,7 @@ export function formerLeaderLives(view: View): Reason | null {
     return { code: 'former_may_write_restored', leader: former };
   const bound = boundByEarlierRun(view);
   if (bound !== null) return bound;
-  const isHeldByPause = isPaused(view) && view.consul.keys?.failover?.value?.force !== true;
+  const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;
   if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
   // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the
   // former leader.

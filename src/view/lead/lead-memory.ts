@@ -9,6 +9,7 @@ import { freshLook, isPaused, sessionId } from '../select.ts';
 import type { ConfiguredMemory, LeadMemory, View, Memory } from '../view.ts';
 import { type DataMemory, newData } from './data-memory.ts';
 import { failsafeAfterOutcome, failsafeAfterStart, noFailsafe, withoutIdleAgreement } from './failsafe.ts';
+import { replacedSyncAfter, requestAfter } from './handover.ts';
 import { heldTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs, mayWrite, usualLeaseMs } from './lease.ts';
 import { memberSlotsAfter } from './member-slots.ts';
 import { memberStreamsAfter } from './member-streams.ts';
@@ -33,6 +34,7 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     streamedRun: null,
     followed: null,
     request: null,
+    replacedSync: null,
     offered: null,
     handover: null,
     checkpointedAtMs: null,
@@ -53,9 +55,10 @@ export function leadAfterStart(view: View, action: Action): LeadMemory {
     return { ...lead, deposed: { term, why: 'released' } };
   }
   if (action.kind === 'acquire_leader') return { ...lead, offered: offerOf(view) };
-  const isHandingOver = action.kind === 'stop_server' && action.mode === 'fast' && view.consul.keys?.failover != null;
+  const isHandingOver = action.kind === 'stop_server' && action.why.code === 'switchover';
   if (isHandingOver && term !== null) return { ...lead, handover: { term } };
-  if (action.kind === 'publish_sync') return { ...lead, syncAttempted: withAttempt(lead.syncAttempted, action) };
+  if (action.kind === 'publish_sync')
+    return { ...lead, syncAttempted: withAttempt(lead.syncAttempted, action), replacedSync: replacedSyncAfter(view) };
   if (action.kind === 'follow') return { ...lead, followed: { upstream: action.plan.upstream, atMs: view.nowMs } };
   // If writing the term's record fails, only the disk shows whether it exists.
   const data = { ...lead.data, isUnled: false };
@@ -304,13 +307,6 @@ function streamlessAfter(view: View): LeadMemory['streamless'] {
   const isStreaming = look?.receiver?.status === 'streaming' && look.receiver.sinceWallMs !== 0;
   if (look?.role !== 'standby' || isStreaming) return null;
   return view.memory.lead.streamless ?? { sinceMs: view.nowMs, from: view.memory.lastStatus?.optime ?? null };
-}
-
-function requestAfter(view: View): LeadMemory['request'] {
-  const index = view.consul.keys?.failover?.modifyIndex ?? null;
-  const before = view.memory.lead.request;
-  if (index === null) return null;
-  return index === before?.index ? before : { index, sinceMs: view.nowMs };
 }
 
 /** From now on Consul may contain this value, even if the answer is lost: an abandoned write can still arrive. */

@@ -2,6 +2,7 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { ReasonOf } from '../../domain/reason.ts';
 import { freshLook, ownUpstream } from '../select.ts';
 import type { View } from '../view.ts';
+import { isManualFailover } from './handover.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 
 /** Why this member must not lead with its data before an operator says so, although nobody leads in this scope. */
@@ -13,7 +14,7 @@ export type NotTakenOver = ReasonOf<'led_elsewhere' | 'not_taken_over'>;
  * somebody may lead elsewhere. Null = no such sign, or an operator has named this member.
  */
 export function notTakenOverBecause(view: View): NotTakenOver | null {
-  if (isNamed(view)) return null;
+  if (isManualFailover(view)) return null;
   const elsewhere = ledElsewhere(view);
   if (elsewhere !== null) return elsewhere;
   const { keys } = view.consul;
@@ -31,14 +32,8 @@ export function notTakenOverBecause(view: View): NotTakenOver | null {
 export function ledElsewhere(view: View): ReasonOf<'led_elsewhere'> | null {
   const { ledUnder } = view.memory.lead.data;
   const here = view.self.managed?.home ?? null;
-  if (ledUnder === null || here === null || ledUnder === here || isNamed(view)) return null;
+  if (ledUnder === null || here === null || ledUnder === here || isManualFailover(view)) return null;
   return { code: 'led_elsewhere', ledUnder, here };
-}
-
-/** A manual failover to this member: the operator takes the responsibility. */
-function isNamed(view: View): boolean {
-  const request = view.consul.keys?.failover?.value ?? null;
-  return request !== null && request.leader === null && request.candidate === view.self.name;
 }
 
 /**

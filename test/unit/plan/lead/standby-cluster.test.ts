@@ -15,7 +15,7 @@ import {
   term,
   withConfig,
 } from '../../../support/lead.ts';
-import { actionsOf, holdOf, kindsOf } from '../../../support/situations.ts';
+import { actionsOf, holdOf, kindsOf, later } from '../../../support/situations.ts';
 import {
   aKey,
   aLogicalSlot,
@@ -91,7 +91,7 @@ describe('the leader of a standby cluster', () => {
 
   test('hands over without stopping its server', () => {
     const failover = aRequest({ leader: 'beta', candidate: null });
-    expect(actionsOf(leading({ failover }), 'release_leader')).toHaveLength(1);
+    expect(actionsOf(later(leading({ failover }), 1), 'release_leader')).toHaveLength(1);
     expect(kindsOf(leading({ failover }))).not.toContain('stop_server');
     const alone = leading({ failover }, { replication: [] });
     expect(holdOf(alone, 'switchover')).toBe('gamma does not stream from this server');

@@ -17,6 +17,8 @@ import { aKey, aStandbyLook, aStatus, nowMs, nowWallMs, sessionOf, because } fro
 
 type Pieces = NonNullable<Parameters<typeof managed>[1]>;
 
+const answered = { index: 150, sinceMs: nowMs - 20_000, rollCall: { id: 150, atMs: nowMs - 100, position: 0n } };
+
 const asked = (
   request: Parameters<typeof aRequest>[0] = {},
   keys: Partial<ClusterKeys> = {},
@@ -25,7 +27,7 @@ const asked = (
   managed('alpha', {
     keys: managedKeys({ failover: aRequest(request), ...keys }),
     ...over,
-    lead: { checkpointedAtMs: nowMs - 100, ...over.lead },
+    lead: { checkpointedAtMs: nowMs - 100, request: answered, ...over.lead },
   });
 const waits = (view: View): string | undefined => {
   expect(kindsOf(view)).not.toContain('stop_server');
@@ -58,10 +60,12 @@ describe('a switchover', () => {
     const fresh = asked({}, {}, { lead: { checkpointedAtMs: null } });
     expect(kindsOf(fresh)).toContain('checkpoint');
     expect(kindsOf(fresh)).not.toContain('stop_server');
-    const written = after(fresh, [done({ kind: 'checkpoint' }, null)]);
+    const look = { ...fresh.local.look!, currentLsn: 0x4f00n };
+    const confirmed = { kind: 'look', startedAtMs: nowMs + 150, look } as const;
+    const written = after(fresh, [done({ kind: 'checkpoint' }, null), confirmed]);
     expect(kindsOf(written)).not.toContain('checkpoint');
     expect(kindsOf(written)).toContain('stop_server');
-    const tried = after(fresh, [failed({ kind: 'checkpoint' })]);
+    const tried = after(fresh, [failed({ kind: 'checkpoint' }), confirmed]);
     expect(kindsOf(tried)).toContain('stop_server');
     expect(kindsOf(asked({}, {}, { lead: { checkpointedAtMs: nowMs - 10_000 } }))).toContain('checkpoint');
   });

@@ -1,0 +1,60 @@
+import { dueWallMs, requestIn, rollCallIn } from '../../cluster/handover.ts';
+import { synchronyIn } from '../../cluster/sync.ts';
+import type { FailoverRequest } from '../../domain/lead.ts';
+import { freshLook, holdsLeader } from '../select.ts';
+import type { View } from '../view.ts';
+import type { ReplacedSync, RollCall, SeenRequest } from './handover-memory.ts';
+import { heldTerm } from './lease.ts';
+
+/** The operator's request once its time has come, by this member's clock or by the leader's; null = none. */
+export function dueRequest({ consul: { keys }, memory, nowWallMs }: View): FailoverRequest | null {
+  const request = requestIn(keys);
+  return request !== null && (nowWallMs >= dueWallMs(request) || memory.lead.request?.wasCalled === true)
+    ? request
+    : null;
+}
+
+/** A manual failover to this member: the request names no present leader, and the operator accepts the loss. */
+export function isManualFailover(view: View): boolean {
+  const request = dueRequest(view);
+  return request?.leader === null && request.candidate === view.self.name;
+}
+
+/** The number that this member publishes: the leader's call, or the answer to it. */
+export function ownRollCall(view: View): number {
+  return holdsLeader(view) ? (view.memory.lead.request?.rollCall?.id ?? 0) : rollCallIn(view.consul.keys);
+}
+
+export function requestAfter(view: View): SeenRequest | null {
+  const { keys } = view.consul;
+  if (keys?.failover == null) return null;
+  const index = keys.failover.modifyIndex;
+  const before = view.memory.lead.request;
+  const seen: SeenRequest = index === before?.index ? before : { index, sinceMs: view.nowMs };
+  const term = heldTerm(view);
+  if (term === null) return rollCallIn(keys) >= index ? { ...seen, wasCalled: true } : seen;
+  const request = requestIn(keys);
+  if (request === null) return seen;
+  if (view.nowWallMs < dueWallMs(request)) return { ...seen, aheadInTerm: term };
+  const rollCall = newRollCall(view, seen, keys.index);
+  return rollCall === null ? seen : { ...seen, rollCall };
+}
+
+/** A primary calls after each checkpoint, which may have taken minutes. The leader of a standby cluster calls once. */
+function newRollCall({ local, memory, nowMs }: View, { sinceMs, rollCall }: SeenRequest, id: number): RollCall | null {
+  const look = freshLook(local);
+  if (look === null) return null;
+  if (look.role === 'standby') return rollCall === undefined ? { id, atMs: nowMs, position: 0n } : null;
+  const atMs = memory.lead.checkpointedAtMs;
+  if (atMs === null || atMs < sinceMs || atMs === rollCall?.atMs || (local.lookedAtMs ?? -Infinity) < atMs) return null;
+  return { id, atMs, position: look.currentLsn ?? 0n };
+}
+
+/** What to remember when a write of the key `sync` begins. */
+export function replacedSyncAfter(view: View): ReplacedSync | null {
+  const [synchrony, look, term] = [synchronyIn(view.consul.keys), freshLook(view.local), heldTerm(view)];
+  if (look?.role !== 'standby' || term === null) return null;
+  if (synchrony.kind !== 'listed' || synchrony.leader === view.self.name) return view.memory.lead.replacedSync;
+  const { leader, standbys } = synchrony;
+  return { term, startedAtWallMs: look.startedAtWallMs, state: { leader, standbys } };
+}
