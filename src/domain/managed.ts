@@ -57,6 +57,21 @@ export interface SettingChangeAhead {
 /** The settings that wait for a restart, by name. */
 export type PendingRestart = ReadonlyMap<string, SettingChangeAhead>;
 
+/** A part of the configuration that is not in effect, or with which the server would not start. */
+export interface SettingsObjection {
+  readonly code: 'configuration_failed' | 'settings_reverted';
+  readonly what: string;
+}
+
+/** The result of a configuration that was applied only in part. */
+export interface SettingsReport {
+  readonly pendingRestart: PendingRestart;
+  readonly objections: readonly SettingsObjection[];
+}
+
+/** `apply` writes the files and reloads. `check` only examines the server and its files as they are. */
+export type ConfigureMode = 'apply' | 'check';
+
 export type RestartReason =
   | { readonly kind: 'operator' }
   /** Settings that need a restart, by name. */

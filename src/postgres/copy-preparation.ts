@@ -17,6 +17,7 @@ import {
 import { type FetchedWal, fetchWal, hasWal, missingWal } from './copy-wal.ts';
 import { type DataDirectory, walFileSuffix, walFileSuffixes } from './data-directory.ts';
 import { ServerError } from './port.ts';
+import { checkUnattendedRestart } from './restart/unattended-restart.ts';
 import { serverUserOf } from './server-user.ts';
 import type { LocalServerSettings } from './settings.ts';
 import { copyTarget } from './sql/copy-target.ts';
@@ -48,8 +49,15 @@ export async function prepareCopy(
   const checked = checkSlots(fetched.slots, request.slots, request.replace, fetched.target);
   const wanted = new Set(request.slots.map(({ name }) => name));
   const remove = request.replace.filter((name) => !wanted.has(name) && isIdle(target, name));
+  // Last, because fetching takes time, in which the server may have been promoted or reconfigured.
+  const pinned =
+    checked.accepted.length === 0
+      ? new Map<string, string>()
+      : await checkUnattendedRestart(preparation.directory, majorOf(here.versionNum), (statement) =>
+          preparation.ask(statement, signal),
+        );
   return {
-    work: { slots: checked.accepted, remove, wal: checked.accepted.length === 0 ? [] : fetched.wal, target },
+    work: { slots: checked.accepted, remove, wal: checked.accepted.length === 0 ? [] : fetched.wal, target, pinned },
     skipped: [...fetched.skipped, ...checked.skipped],
   };
 }

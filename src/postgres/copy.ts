@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import { describeError } from '../base/errors.ts';
 import type { CopyResult } from '../domain/local.ts';
+import { sendSignal } from '../process/signals.ts';
 import type { ServerControl } from './control.ts';
 import { keepWal, restoreKeptWal } from './copy-kept-wal.ts';
 import { type FetchedWal, type WalOnDisk, hasWal } from './copy-wal.ts';
@@ -19,6 +20,8 @@ import {
   writeStartEnvironment,
 } from './copy-staging.ts';
 import { type DataDirectory, ownershipOf, postmasterPid, walFileSuffixes } from './data-directory.ts';
+import { isStandbyOnDisk, majorOnDisk } from './managed/recovery-signal.ts';
+import { pinSettings, unpinSettings } from './restart/pinned-settings.ts';
 import { startEnvironmentOf } from './start-environment.ts';
 
 /** What the steps of a copy need to know about this server. */
@@ -38,6 +41,8 @@ export interface CopyWork {
   /** WAL that this server lacks. */
   readonly wal: readonly FetchedWal[];
   readonly target: Omit<WalOnDisk, 'walFiles'>;
+  /** Settings with a pending change, and the present values that they keep through this restart. */
+  readonly pinned: ReadonlyMap<string, string>;
 }
 
 /** A step of a copy; an agent may die between any two of them. */
@@ -85,6 +90,9 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
         const pid = await postmasterPid(directory);
         const environment = pid === null ? null : await startEnvironmentOf(pid);
         if (environment !== null) await writeStartEnvironment(directory, environment, await ownershipOf(directory));
+        await pinSettings(directory, 'copy', work.pinned);
+        if (!(await isStandbyOnDisk(directory, (await majorOnDisk(directory)) ?? 0)))
+          throw new Error('the server is no longer a standby');
         progress.stoppedAtMs = place.clock.monotonicMs();
         await place.control.stop();
       },
@@ -200,6 +208,13 @@ async function startUnlessRunning({ directory, control, untilReady }: CopyPlace)
     }
   }
   await untilReady();
+  await releasePins(directory);
+}
+
+/** After the reload PostgreSQL lists the pinned settings as pending again. */
+export async function releasePins(directory: DataDirectory): Promise<void> {
+  const pid = (await unpinSettings(directory, 'copy')) ? await postmasterPid(directory) : null;
+  if (pid !== null) sendSignal(pid, 'SIGHUP');
 }
 
 /** Undoes a copy after a failed step: deletes its files and starts the server. Always throws. */

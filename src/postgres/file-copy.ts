@@ -1,6 +1,6 @@
 import type { Connection } from './client.ts';
 import { serverControl } from './control.ts';
-import { type CopyPlace, finishInterrupted, runCopy } from './copy.ts';
+import { type CopyPlace, finishInterrupted, releasePins, runCopy } from './copy.ts';
 import { type CopyPreparation, prepareCopy } from './copy-preparation.ts';
 import { type PlacedSlot, clearStaging, placedSlots, readIntent } from './copy-staging.ts';
 import type { DataDirectory } from './data-directory.ts';
@@ -51,6 +51,7 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
       inherited = await placedSlots(where, intent);
       await access.remember(inherited);
     }
+    await releasePins(where);
     await clearStaging(where);
   };
 

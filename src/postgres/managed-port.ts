@@ -2,7 +2,7 @@ import type { DiskState, NotesOnDisk } from '../domain/disk.ts';
 import type { CheckpointFound, Guard, Leaving, RemoteLine, Upstream } from '../domain/lead.ts';
 import type { CopyResult, FirstSlots } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
-import type { PendingRestart, ServerPlan } from '../domain/managed.ts';
+import type { ConfigureMode, PendingRestart, ServerPlan } from '../domain/managed.ts';
 import type { RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from '../domain/remote-slots.ts';
 
 /**
@@ -79,10 +79,10 @@ export interface ManagedServer {
   /** Runs pg_rewind against the running primary `source`. Then the directory is that of a standby of `source`. */
   rewind(source: Upstream, url: string, signal: AbortSignal): Promise<void>;
   /** Writes configuration files that differ, and reloads a running server. Resolves to the settings that need a restart. */
-  configure(plan: ServerPlan, signal: AbortSignal): Promise<PendingRestart>;
+  configure(plan: ServerPlan, signal: AbortSignal, mode?: ConfigureMode): Promise<PendingRestart>;
   /** Why a running server would not start again with its present configuration; null = no obstacle is known. */
   startObstacle(signal: AbortSignal): Promise<string | null>;
-  /** Stops and starts it in its role; resolves as `start` does. */
+  /** Stops and starts it in its role; resolves as `start` does. Also throws if it came back with its last working settings. */
   restart(plan: ServerPlan, signal: AbortSignal): Promise<PendingRestart>;
 }
 

@@ -8,7 +8,7 @@ import type { ManagedContext } from '../managed/managed-context.ts';
 import { pause } from '../managed/pause.ts';
 import type { Postmaster } from '../managed/postmaster.ts';
 import { privately } from '../managed/private-server.ts';
-import { inEnglish, programFile, runProgram } from '../managed/program.ts';
+import { runProgram } from '../managed/program.ts';
 import {
   hasBeenStandby,
   recoverySignalText,
@@ -17,6 +17,7 @@ import {
 } from '../managed/recovery-signal.ts';
 import { configOptions } from '../managed/server-conf.ts';
 import { stopFast } from '../managed/stop-server.ts';
+import { configuredValues } from '../restart/configured-values.ts';
 import { keepingWal } from './kept-wal.ts';
 
 /** A configuration outside the data directory may belong to another server, and name that server's data. */
@@ -26,12 +27,8 @@ function dataOf({ place }: ManagedContext): readonly string[] {
 
 /** The value that a setting of the server will have after its start. */
 export async function settingOf(work: ManagedContext, name: string, signal: AbortSignal): Promise<string> {
-  const { settings, place, user } = work;
-  const args = ['-D', place.directory.root, ...configOptions(work), ...dataOf(work), '-C', name];
-  const file = programFile(settings, 'postgres');
-  const said = await runProgram({ file, args, user, environment: inEnglish }, settings.clock, signal);
-  // Warnings come before the value.
-  return said.replace(/\n$/, '').split('\n').at(-1) ?? '';
+  const values = await configuredValues(work, [...configOptions(work), ...dataOf(work)], [name], signal);
+  return values.get(name) ?? '';
 }
 
 /**

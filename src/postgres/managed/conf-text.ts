@@ -7,8 +7,13 @@ export function settingLine(name: string, value: string): string {
 
 /** The value in a line that `settingLine` wrote; null = there is no line for the setting. */
 export function settingIn(text: string, name: string): string | null {
-  const lines = text.split('\n').map((line) => /^(\w+) = '(.*)'$/.exec(line));
-  return lines.find((line) => line?.[1] === name)?.[2]?.replaceAll(/([\\'])\1/g, '$1') ?? null;
+  return settingsIn(text).get(name) ?? null;
+}
+
+/** All settings in lines that `settingLine` or Patroni wrote, by name in lower case. */
+export function settingsIn(text: string): ReadonlyMap<string, string> {
+  const lines = [...text.matchAll(/^([\w.]+) = '(.*)'$/gm)];
+  return new Map(lines.map(([, name = '', value = '']) => [name.toLowerCase(), value.replaceAll(/([\\'])\1/g, '$1')]));
 }
 
 /** A keyword of a libpq connection string with its value. */
@@ -50,10 +55,10 @@ export function settingsOfMajor(
     switch (name.toLowerCase()) {
       case 'wal_keep_segments':
         if (major < 13) return [[name, value]];
-        return has(settings, 'wal_keep_size') ? [] : translated('wal_keep_size', keepSizeOf(value));
+        return has(settings, 'wal_keep_size') ? [] : [['wal_keep_size', keepSizeOf(value) ?? value]];
       case 'wal_keep_size':
         if (major >= 13) return [[name, value]];
-        return has(settings, 'wal_keep_segments') ? [] : translated('wal_keep_segments', keepSegmentsOf(value));
+        return has(settings, 'wal_keep_segments') ? [] : [['wal_keep_segments', keepSegmentsOf(value) ?? value]];
       case 'wal_sender_shutdown_timeout':
         return major >= 19 ? [[name, value]] : [];
       case 'standby_mode':
@@ -71,11 +76,6 @@ export function settingsOfMajor(
 
 function has(settings: Readonly<Record<string, string>>, wanted: string): boolean {
   return Object.keys(settings).some((name) => name.toLowerCase() === wanted);
-}
-
-/** A value that is invalid under one name cannot be translated to the other; the server does not get it. */
-function translated(name: string, value: string | null): readonly (readonly [string, string])[] {
-  return value === null ? [] : [[name, value]];
 }
 
 /** Segments of the usual 16 MiB. */

@@ -1,7 +1,11 @@
-import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
+import type { PendingRestart, ServerPlan, SettingsObjection } from '../../domain/managed.ts';
 import { sendSignal } from '../../process/signals.ts';
 import { postmasterPid } from '../data-directory.ts';
 import { ServerError } from '../port.ts';
+import { revertedBecause } from '../restart/fallback.ts';
+import { unpinSettings } from '../restart/pinned-settings.ts';
+import { restartObstacle } from '../restart/restart-obstacle.ts';
+import { SettingsError } from '../restart/settings-error.ts';
 import { configurationRead, pendingRestart, writeRecord } from '../sql/recovery-state.ts';
 import type { Statement } from '../statement.ts';
 import { allowStart } from './start-permission.ts';
@@ -11,9 +15,8 @@ import { connectLocally, majorOf } from './own-server.ts';
 import { pause } from './pause.ts';
 import { writePgpass } from './pgpass.ts';
 import { isStandbyOnDisk, markPrimary, unmarkPrimary } from './recovery-signal.ts';
-import { configOptions, writeServerConf } from './server-conf.ts';
+import { writeServerConf } from './server-conf.ts';
 import { type StartablePlan, startableAsStandby } from './standby-minimums.ts';
-import { startObstacle } from './start-check.ts';
 import { saveStartEnvironment } from './kept-environment.ts';
 import { refreshUpstream } from './upstream-conf.ts';
 
@@ -40,6 +43,7 @@ export async function configureServer(
     return new Map();
   }
   await saveStartEnvironment(work, pid);
+  const wasPinned = await work.alone(() => unpinSettings(directory, 'fallback'));
   const before = await askIfAdmitted(work, configurationRead(), signal);
   const isStandby = await isStandbyOnDisk(directory, major);
   const isHeld = !isStandby && planned.primarySinceWallMs !== null;
@@ -48,23 +52,45 @@ export async function configureServer(
   const { plan, raised } =
     isStandby || isHeld ? startableAsStandby(planned, await controlText(work, signal)) : unraised(planned);
   if (!isStandby && !isHeld) await unmarkPrimary(directory);
-  const { changed, refused } = await writeServerConf(work, plan, major, signal);
+  const { changed, objection } = await writeServerConf(work, plan, major, signal);
   const refreshed = isStandby ? await refreshUpstream(work, plan, major) : await refreshPasswords(work);
   // Without a login the files may have been corrected by hand, and only a reload lets the agent in again.
-  if (changed || refreshed || before === null) await reload(work, before, signal);
+  if (changed || refreshed || wasPinned || before === null) await reload(work, before, signal);
   // Waiting commits continue when a synchronous standby reports that it has them. A standby that has just become
   // synchronous has already sent its report. It sends the next one with new WAL, or after
   // `wal_receiver_status_interval`, ten seconds. So new WAL is written. Its walsender has already got the reload.
   if (changed && !isStandby && plan.synchronousStandbyNames) await askIfAdmitted(work, writeRecord(), signal);
   // Only after the reload: while `restart_after_crash` is on, PostgreSQL's own restart would turn the server into a standby.
-  if (isHeld) await markPrimary(directory, major);
+  // A server that is being restarted meanwhile must not find the mark.
+  if (isHeld && (await postmasterPid(directory)) === pid) await markPrimary(directory, major);
+  return review(work, raised, objection, signal);
+}
+
+/** As `configureServer`, but changes no configuration: for a server that somebody else has reloaded or restarted. */
+export async function checkServer(
+  work: ManagedContext,
+  planned: ServerPlan,
+  signal: AbortSignal,
+): Promise<PendingRestart> {
+  return review(work, startableAsStandby(planned, await controlText(work, signal)).raised, null, signal);
+}
+
+/** Resolves to the settings that need a restart. Throws SettingsError if there is anything to correct. */
+async function review(
+  work: ManagedContext,
+  raised: PendingRestart,
+  refused: string | null,
+  signal: AbortSignal,
+): Promise<PendingRestart> {
   const pending = new Map([...((await askIfAdmitted(work, pendingRestart(), signal)) ?? []), ...raised]);
-  const obstacle = await startObstacle(work, configOptions(work), signal);
-  if (obstacle !== null)
-    throw new ServerError(`configure the server: it runs, and would not start again: ${obstacle}`, 'refused', null);
-  if (refused.length === 0) return pending;
-  const what = `PostgreSQL ${major} does not take ${refused.join(', ')}`;
-  throw new ServerError(`configure the server: ${what}; left out of its configuration`, 'refused', null);
+  const obstacle = await restartObstacle(work, signal);
+  const reverted = await revertedBecause(work, signal);
+  const faults = [refused ?? [], obstacle === null ? [] : `it runs, and would not start again: ${obstacle}`].flat();
+  const objections: SettingsObjection[] = [];
+  if (faults.length > 0) objections.push({ code: 'configuration_failed', what: faults.join('; ') });
+  if (reverted !== null) objections.push({ code: 'settings_reverted', what: reverted });
+  if (objections.length > 0) throw new SettingsError({ pendingRestart: pending, objections });
+  return pending;
 }
 
 function unraised(plan: ServerPlan): StartablePlan {

@@ -16,6 +16,8 @@ const states: readonly ClusterState[] = [
 
 /** Reads what pg_controldata prints in English. Throws, naming the line, when one is missing or makes no sense. */
 export function parseControlData(text: string): ControlData {
+  // pg_controldata exits with status 0 for a damaged file, and prints its values after a warning.
+  if (/\bCRC\b/.test(text)) throw new Error('pg_controldata reports a wrong checksum of pg_control');
   const lines = new Map(
     text.split('\n').map((line): [string, string] => {
       const colon = line.indexOf(':');

@@ -1,10 +1,11 @@
+import { readWorkingSettings, type WorkingSettings, writeWorkingSettings } from '../restart/working-settings.ts';
 import { givenUp, serverError } from '../trouble.ts';
 import type { ManagedServer } from '../managed-port.ts';
 import { bootstrapServer } from './bootstrap.ts';
 import { bringSlots, removeBroughtSlots } from './bring-slots.ts';
 import { cloneData, restoreData } from './clone.ts';
 import { compareWal } from './compare-wal.ts';
-import { configureServer } from './configure.ts';
+import { checkServer, configureServer } from './configure.ts';
 import { removeData } from './empty-directory.ts';
 import { createUrgentStop } from './urgent-stop.ts';
 import { followUpstream } from './follow.ts';
@@ -41,6 +42,8 @@ export function createManagedServer(
   let copy: AbortController | null = null;
   /** Slots that were put into a copy which has not been started yet. */
   let brought: readonly string[] = [];
+  /** The last working settings, while a rewind or a copy replaces the data directory that holds them. */
+  let working: WorkingSettings | null = null;
 
   const doing = async <T>(verb: string, act: (work: ManagedContext) => Promise<T>): Promise<T> => {
     try {
@@ -66,7 +69,11 @@ export function createManagedServer(
   ) => {
     const ending = new AbortController();
     copy = ending;
-    await doing(verb, (work) => act(work, AbortSignal.any([signal, ending.signal])));
+    await doing(verb, async (work) => {
+      working = (await readWorkingSettings(work)) ?? working;
+      await act(work, AbortSignal.any([signal, ending.signal]));
+      if (working !== null) await writeWorkingSettings(work, working);
+    });
   };
 
   return {
@@ -90,7 +97,11 @@ export function createManagedServer(
         return result;
       }),
     endCopy: () => copy?.abort(),
-    removeData: () => doing('remove the data', (work) => removeData(work)),
+    removeData: () =>
+      doing('remove the data', async (work) => {
+        working = (await readWorkingSettings(work)) ?? working;
+        await removeData(work);
+      }),
     start: (plan, term, signal) =>
       fenced('start the server', signal, async (work, limited) => {
         const slots = brought;
@@ -120,7 +131,8 @@ export function createManagedServer(
     compareWal: (source, url, signal) => doing('compare the WAL', (work) => compareWal(work, source, url, signal)),
     rewind: (source, url, signal) =>
       copying('rewind', signal, (work, limited) => rewindData(work, source, url, limited)),
-    configure: (plan, signal) => doing('configure the server', (work) => configureServer(work, plan, signal)),
+    configure: (plan, signal, mode) =>
+      doing('configure the server', (work) => (mode === 'check' ? checkServer : configureServer)(work, plan, signal)),
     startObstacle: (signal) =>
       doing('look at its configuration', (work) => startObstacle(work, configOptions(work), signal)),
     restart: (plan, signal) =>

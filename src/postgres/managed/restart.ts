@@ -1,12 +1,13 @@
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
 import { foreignTimeline } from '../archive-timeline.ts';
 import { ServerError } from '../port.ts';
+import { revertedBecause } from '../restart/fallback.ts';
+import { restartObstacle } from '../restart/restart-obstacle.ts';
 import { recoveryTarget } from '../sql/recovery-target.ts';
+import { controlData } from './inspect.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { connectLocally, majorOf } from './own-server.ts';
 import { isStandbyOnDisk } from './recovery-signal.ts';
-import { configOptions } from './server-conf.ts';
-import { startObstacle } from './start-check.ts';
 import { checkpointLocally, startServer, stopServer } from './run-server.ts';
 
 /**
@@ -18,15 +19,21 @@ export async function restartServer(
   plan: ServerPlan,
   signal: AbortSignal,
 ): Promise<PendingRestart> {
-  const obstacle = await startObstacle(work, configOptions(work), signal);
+  const obstacle = await restartObstacle(work, signal);
   if (obstacle !== null)
     throw new ServerError(`restart: it is not stopped, since it would not start again: ${obstacle}`, 'refused', null);
-  const isStandby = await isStandbyOnDisk(work.place.directory, await majorOf(work));
+  // A standby whose signal file was deleted would come back as a second primary.
+  const isStandby =
+    (await isStandbyOnDisk(work.place.directory, await majorOf(work))) ||
+    (await controlData(work, signal)).state === 'in archive recovery';
   const foreign = isStandby ? await foreignTimelineOf(work, signal) : null;
   if (foreign !== null) throw new ServerError(`restart: it is not stopped, since ${foreign}`, 'refused', null);
   if (!isStandby) await checkpointLocally(work, signal).catch(() => undefined);
-  await stopServer(work, signal);
-  return startServer(work, plan, isStandby ? 'standby' : 'as_it_is', signal);
+  await stopServer(work, signal, []);
+  const pending = await startServer(work, plan, isStandby ? 'standby' : 'as_it_is', signal);
+  const reverted = await revertedBecause(work, signal);
+  if (reverted !== null) throw new ServerError(reverted, 'refused', null);
+  return pending;
 }
 
 /** A server that accepts no connections is not checked, because a restart cannot make it worse. */

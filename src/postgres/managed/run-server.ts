@@ -5,8 +5,10 @@ import { isStreamOf } from '../../domain/member-stream.ts';
 import { untilGone } from '../../process/signals.ts';
 import { postmasterPid } from '../data-directory.ts';
 import { ServerError } from '../port.ts';
+import { startWithFallback } from '../restart/fallback.ts';
 import { checkpoint, isInRecovery } from '../sql/recovery-state.ts';
 import { physicalWalsenders, type Walsender } from '../sql/walsenders.ts';
+import { signalReload } from './configure.ts';
 import { allowStart } from './start-permission.ts';
 import { controlData, controlText } from './inspect.ts';
 import { clearLeftLock } from './left-lock.ts';
@@ -30,7 +32,7 @@ const endingMs = 1_000;
 /** The role at the next start: a primary under a term, a standby, or the role that the directory determines. */
 export type StartAs = { readonly term: number } | 'standby' | 'as_it_is';
 
-/** Resolves to the names of the settings that differ from the plan, because a standby would not start with the planned values. */
+/** Resolves to the names of the settings that differ from the plan, because the server would not start with the planned values. */
 export async function startServer(
   work: ManagedContext,
   planned: ServerPlan,
@@ -57,19 +59,28 @@ export async function startServer(
     await writeTerm(directory, work.settings.member, as.term);
     await writePrimary(work, major);
   }
-  await clearLeftLock(work, signal);
   const mayWrite = as !== 'standby' && !(await isStandbyOnDisk(directory, major));
-  const postmaster = await launch(work, configOptions(work), work.place.log, signal);
+  const start = async (): Promise<void> => {
+    await clearLeftLock(work, signal);
+    const postmaster = await launch(work, configOptions(work), work.place.log, signal);
+    try {
+      await untilStarted(postmaster, (attempt) => connectLocally(work, attempt), work.settings.clock, signal);
+    } catch (error) {
+      // A standby may finish its start later. A server that accepts writes must not come up unnoticed.
+      if (mayWrite) await endAtOnce(work, postmaster);
+      throw error;
+    }
+  };
   try {
-    await untilStarted(postmaster, (attempt) => connectLocally(work, attempt), work.settings.clock, signal);
+    const reverted = await startWithFallback(work, start, signal);
+    // After a reload PostgreSQL lists the reverted settings as pending.
+    if (reverted.size > 0) await signalReload(work);
+    return new Map([...raised, ...reverted]);
   } catch (error) {
-    // A standby may finish its start later. A server that accepts writes must not come up unnoticed.
-    if (mayWrite) await endAtOnce(work, postmaster);
     // If an operator repairs the cause while another member leads, the server must start as a standby.
     if (mayWrite && wasMarked) await markPrimary(directory, major);
     throw error;
   }
-  return raised;
 }
 
 /** Ends the process directly, because it may not have written its lock file yet. */

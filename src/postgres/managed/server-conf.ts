@@ -3,12 +3,21 @@ import { dirname, join } from 'node:path';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { ownershipOf } from '../data-directory.ts';
 import { isMissing, replaceFile, syncDirectory, writeSynced } from '../durable-file.ts';
-import { isOfRecovery, settingLine, settingsOfMajor, settingsOfSafety, withoutSettings } from './conf-text.ts';
+import { acceptedSettings } from '../restart/accepted-settings.ts';
+import { acceptsFile } from '../restart/configured-values.ts';
+import { rejectedSuffix } from '../restart/working-files.ts';
+import {
+  isOfRecovery,
+  settingLine,
+  settingsIn,
+  settingsOfMajor,
+  settingsOfSafety,
+  withoutSettings,
+} from './conf-text.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { ownFiles } from './place.ts';
 import { usableParameters } from './start-check.ts';
 import { signalFilesSince } from './recovery-signal.ts';
-import { refusedSettings } from './refused-settings.ts';
 
 const mainName = 'postgresql.conf';
 const baseName = 'postgresql.base.conf';
@@ -20,14 +29,14 @@ const ownHeader =
 export interface WrittenConf {
   /** Whether a file was changed, so that a running server has to reload. */
   readonly changed: boolean;
-  /** Settings that this PostgreSQL does not know, or not with such a value: they were left out. */
-  readonly refused: readonly string[];
+  /** Which settings were not applied, and why; null = all were. Never contains a value. */
+  readonly objection: string | null;
 }
 
 /**
  * Writes `postgresql.conf`, `pg_hba.conf` and `pg_ident.conf` as planned, each only where it differs. What was in
- * `postgresql.conf` before slotkeeper came goes to `postgresql.base.conf`, which the new one includes. A setting that
- * would keep the server from starting is left out: a mistake in the cluster configuration must not stop all servers.
+ * `postgresql.conf` before slotkeeper came goes to `postgresql.base.conf`, which the new one includes. An invalid setting
+ * keeps its former value: an error in the cluster configuration must not stop all servers.
  */
 export function writeServerConf(
   work: ManagedContext,
@@ -56,22 +65,46 @@ async function writeFiles(
   const { hba, ident } = planned;
   if (hba !== null) changes.push(await write(hbaName, fileOf(hba)));
   if (ident !== null) changes.push(await write(identName, fileOf(ident)));
-  const usable = await usableParameters(work, planned.parameters, signal);
+  // The plan now stands for the file that a failed start has set aside.
+  if (hba !== null) await rm(join(configDir, hbaName + rejectedSuffix), { force: true });
+  const present = (await textOf(join(configDir, mainName))) ?? '';
+  const former = settingsIn(present);
+  const usable = await usableParameters(work, planned.parameters, former, signal);
   const plan = { ...planned, parameters: usable.parameters };
-  let { refused } = usable;
-  let text = serverConf(work, plan, major, refused);
-  const same = text === (await textOf(join(configDir, mainName)));
-  // Repeated, because PostgreSQL checks the values only when it knows all names.
-  for (let found = same ? [] : await refusedBy(work, text, signal); found.length > 0;) {
-    refused = [...refused, ...found];
-    text = serverConf(work, plan, major, refused);
-    found = (await refusedBy(work, text, signal)).filter((name) => !refused.includes(name));
-  }
+  const wanted = wantedSettings(work, plan, major);
+  const { settings, refused, isChecked } =
+    serverConf(work, wanted, major) === present
+      ? { settings: wanted, refused: [], isChecked: true }
+      : await acceptedSettings(former, wanted, (draft) => isAccepted(work, serverConf(work, draft, major), signal));
+  const isEnforced = ([name]: readonly [string, string]): boolean =>
+    name === 'synchronous_standby_names' ? plan.synchronousStandbyNames !== null : !isChecked && isOfRole(name);
+  const taken = new Map([...[...settings].filter((one) => !isEnforced(one)), ...[...wanted].filter(isEnforced)]);
+  const text = serverConf(work, taken, major);
   const isOthers = (name: string): boolean =>
     name === 'synchronous_standby_names' && plan.synchronousStandbyNames === null;
   const own = new Set([...settingsOfSafety].filter((name) => !isOthers(name)));
   changes.push(await write(mainName, text), await cleanAutoConf(work, own));
-  return { changed: changes.includes(true), refused };
+  const names = [...usable.refused, ...refused].join(', ');
+  const invalid =
+    names === '' ? null : `PostgreSQL ${major} does not take ${names}; the previous values stay in effect`;
+  const objection = isChecked ? invalid : 'the changed parameters could not be validated and were not applied';
+  return { changed: changes.includes(true), objection };
+}
+
+const ofRole = [
+  'cluster_name',
+  'hba_file',
+  'hot_standby',
+  'ident_file',
+  'listen_addresses',
+  'port',
+  'restart_after_crash',
+  'wal_level',
+];
+
+/** Settings that follow the plan even when nothing can be validated, because role and access depend on them. */
+function isOfRole(name: string): boolean {
+  return ofRole.includes(name) || isOfRecovery(name);
 }
 
 /** The options for starting the server: the path of its configuration, unless that is in the data directory. */
@@ -79,12 +112,7 @@ export function configOptions({ place }: Pick<ManagedContext, 'place'>): readonl
   return place.configDir === place.directory.root ? [] : ['-c', `config_file=${join(place.configDir, mainName)}`];
 }
 
-function serverConf(
-  { settings, place }: ManagedContext,
-  plan: ServerPlan,
-  major: number,
-  refused: readonly string[],
-): string {
+function wantedSettings({ place }: ManagedContext, plan: ServerPlan, major: number): ReadonlyMap<string, string> {
   const wanted = settingsOfMajor(
     {
       ...(plan.hba === null ? {} : { hba_file: join(place.configDir, hbaName) }),
@@ -94,25 +122,27 @@ function serverConf(
     },
     major,
   );
-  const taken = Object.entries(wanted)
-    .filter(([name]) => !refused.includes(name.toLowerCase()) && (major >= signalFilesSince || !isOfRecovery(name)))
-    .sort(([a], [b]) => (a < b ? -1 : 1));
+  const known = Object.entries(wanted).filter(([name]) => major >= signalFilesSince || !isOfRecovery(name));
+  return new Map(known.map(([name, value]) => [name.toLowerCase(), value]));
+}
+
+function serverConf({ settings }: ManagedContext, values: ReadonlyMap<string, string>, major: number): string {
+  const taken = [...values].sort(([a], [b]) => (a < b ? -1 : 1));
   return fileOf([
     ownHeader,
     `include ${quoted(settings.customConf ?? baseName)}`,
     ...taken.map(([name, value]) => settingLine(name, value)),
-    ...refused.map((name) => `# left out, because PostgreSQL ${major} does not take it: ${name}`),
     ...(major >= signalFilesSince ? [`include_if_exists ${quoted(ownFiles.upstream)}`] : []),
     `include_if_exists ${quoted(ownFiles.closed)}`,
   ]);
 }
 
 /** PostgreSQL itself checks the text, in a temporary file. */
-async function refusedBy(work: ManagedContext, text: string, signal: AbortSignal): Promise<readonly string[]> {
+async function isAccepted(work: ManagedContext, text: string, signal: AbortSignal): Promise<boolean> {
   const draft = join(work.place.configDir, `${mainName}.slotkeeper-check`);
   try {
     await writeSynced(draft, text, await ownershipOf(work.place.directory));
-    return await refusedSettings(work, draft, signal);
+    return await acceptsFile(work, draft, signal);
   } finally {
     await rm(draft, { force: true });
   }

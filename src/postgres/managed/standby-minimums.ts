@@ -21,19 +21,27 @@ export interface StartablePlan {
   readonly raised: PendingRestart;
 }
 
-/** The plan with which a standby starts. `controlText`: what pg_controldata prints of its data. */
-export function startableAsStandby(plan: ServerPlan, controlText: string): StartablePlan {
+export function hasStandbyMinimum(name: string): boolean {
+  return Object.hasOwn(labels, name);
+}
+
+/** The lowest values with which a standby starts. `controlText`: what pg_controldata prints of its data. */
+export function standbyMinimums(controlText: string): ReadonlyMap<string, number> {
   const said = new Map(
     controlText.split('\n').map((line): [string, string] => {
       const colon = line.indexOf(':');
       return [line.slice(0, colon), line.slice(colon + 1).trim()];
     }),
   );
+  return new Map(Object.entries(labels).map(([name, label]) => [name, Number(said.get(label) ?? 0)]));
+}
+
+/** The plan with which a standby starts. */
+export function startableAsStandby(plan: ServerPlan, controlText: string): StartablePlan {
   const raised = new Map(
-    Object.entries(labels).flatMap(([name, label]): readonly (readonly [string, SettingChangeAhead])[] => {
-      const least = said.get(label) ?? '';
+    [...standbyMinimums(controlText)].flatMap(([name, least]): readonly (readonly [string, SettingChangeAhead])[] => {
       const planned = plan.parameters[name];
-      return planned !== undefined && Number(planned) < Number(least) ? [[name, { from: least, to: planned }]] : [];
+      return planned !== undefined && Number(planned) < least ? [[name, { from: String(least), to: planned }]] : [];
     }),
   );
   const startable = Object.fromEntries([...raised].map(([name, { from }]) => [name, from]));

@@ -1,12 +1,10 @@
-import { realpath, stat } from 'node:fs/promises';
-import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { describeError } from '../../base/errors.ts';
+import { configuredValues } from '../restart/configured-values.ts';
+import { librariesIn, missingLibraries } from '../restart/libraries.ts';
+import { isTlsOn, tlsFiles, tlsObstacle, tlsSettings } from '../restart/tls-check.ts';
 import type { ManagedContext } from './managed-context.ts';
-import { inEnglish, programFile, runProgram } from './program.ts';
-
-/** Settings that name a file without which a server does not start, for every server and where TLS is on. */
-const neededFiles = ['hba_file'] as const;
-const neededForTls = ['ssl_cert_file', 'ssl_key_file', 'ssl_ca_file', 'ssl_crl_file'] as const;
+import { programFile, runProgram } from './program.ts';
 
 /**
  * Why the server would not start with its configuration as it is on disk; null = no obstacle was found. Checked while
@@ -19,36 +17,24 @@ export async function startObstacle(
 ): Promise<string | null> {
   const { root } = work.place.directory;
   try {
-    const values = await valuesOf(work, options, signal);
-    const names = [...neededFiles, ...(values.get('ssl') === 'on' ? neededForTls : [])];
-    for (const name of names) {
-      const path = values.get(name) ?? '';
+    const read = (names: readonly string[]): Promise<ReadonlyMap<string, string>> =>
+      configuredValues(work, options, names, signal);
+    const values = await read(['ssl', 'hba_file', 'shared_preload_libraries', 'dynamic_library_path']);
+    if (!['on', 'off'].includes(values.get('ssl') ?? '')) return 'the output of postgres -C was not understood';
+    const tls = isTlsOn(values) ? await read(tlsSettings) : new Map<string, string>();
+    for (const name of ['hba_file', ...tlsFiles]) {
+      const path = values.get(name) ?? tls.get(name) ?? '';
       if (path !== '' && !(await isReadable(work, resolve(root, path), signal)))
         return `${name} is ${path}, which ${work.user?.name ?? 'the user of this agent'} cannot read`;
     }
-    const [missing] = await missingLibraries(work, values.get('shared_preload_libraries') ?? '');
-    return missing === undefined ? null : `shared_preload_libraries names ${missing}, which is not installed`;
+    const [missing] = await missingLibraries(postgresOf(work), values);
+    return missing === undefined
+      ? await tlsObstacle(root, tls)
+      : `shared_preload_libraries names ${missing}, which is not installed`;
   } catch (error) {
     signal.throwIfAborted();
     return describeError(error);
   }
-}
-
-/** `postgres -C` reads the whole configuration and starts nothing. Its log messages are on lines of their own. */
-const tellValues =
-  'names=$1; shift; for name in $names; do value=$("$@" -C "$name") || exit 1; echo "$name is $value"; done';
-
-async function valuesOf(
-  work: ManagedContext,
-  options: readonly string[],
-  signal: AbortSignal,
-): Promise<ReadonlyMap<string, string>> {
-  const { settings, place, user } = work;
-  const names = ['ssl', 'shared_preload_libraries', ...neededFiles, ...neededForTls].join(' ');
-  const server = [programFile(settings, 'postgres'), '-D', place.directory.root, ...options];
-  const program = { file: '/bin/sh', args: ['-c', tellValues, 'sh', names, ...server], user, environment: inEnglish };
-  const said = await runProgram(program, settings.clock, signal);
-  return new Map([...said.matchAll(/^(\w+) is (.*)$/gm)].map(([, name = '', value = '']) => [name, value]));
 }
 
 /** `parameters`: the settings without what is missing on this machine. `refused`: what was left out, with the reason. */
@@ -57,26 +43,31 @@ export interface Usable {
   readonly refused: readonly string[];
 }
 
-/** PostgreSQL accepts such values without checking them, and then does not start. */
+/** PostgreSQL accepts such values without checking them, and then does not start. They keep their `former` values. */
 export async function usableParameters(
   work: ManagedContext,
   parameters: Readonly<Record<string, string>>,
+  former: ReadonlyMap<string, string>,
   signal: AbortSignal,
 ): Promise<Usable> {
   const usable = new Map(Object.entries(parameters));
   const refused: string[] = [];
-  for (const name of [...neededFiles, 'ident_file', ...neededForTls]) {
+  const replace = (name: string, value: string): void => {
+    if (value === '') usable.delete(name);
+    else usable.set(name, value);
+  };
+  for (const name of ['hba_file', 'ident_file', ...tlsFiles]) {
     const path = parameters[name];
     if (path === undefined || path === '') continue;
     if (await isReadable(work, resolve(work.place.directory.root, path), signal)) continue;
-    usable.delete(name);
+    replace(name, former.get(name) ?? '');
     refused.push(`${name} (the server cannot read ${path})`);
   }
-  const libraries = parameters['shared_preload_libraries'] ?? '';
-  const missing = await missingLibraries(work, libraries);
+  const preload = 'shared_preload_libraries';
+  const missing = await missingLibraries(postgresOf(work), usable);
   if (missing.length > 0) {
-    const left = librariesIn(libraries).filter((name) => !missing.includes(name));
-    usable.set('shared_preload_libraries', left.join(', '));
+    const libraries = librariesIn(former.get(preload) ?? usable.get(preload) ?? '');
+    replace(preload, libraries.filter((name) => !missing.includes(name)).join(', '));
     refused.push(`shared_preload_libraries (${missing.join(', ')} is not installed)`);
   }
   return { parameters: Object.fromEntries(usable), refused };
@@ -87,40 +78,13 @@ async function isReadable({ settings, user }: ManagedContext, path: string, sign
   const program = { file: '/bin/sh', args: ['-c', 'test -f "$1" && test -r "$1"', 'sh', path], user };
   return runProgram(program, settings.clock, signal).then(
     () => true,
-    () => false,
+    () => {
+      signal.throwIfAborted();
+      return false;
+    },
   );
 }
 
-/** The libraries in that list that have no file. Empty if PostgreSQL's own library folder is not found. */
-async function missingLibraries(work: ManagedContext, list: string): Promise<readonly string[]> {
-  const folder = await libraryFolder(work);
-  const missing: string[] = [];
-  for (const name of librariesIn(list)) {
-    const path = name.replace(/^\$libdir\//, '');
-    if (!isAbsolute(path) && folder === null) continue;
-    const whole = isAbsolute(path) ? path : join(folder ?? '', path);
-    if (!(await isFile(whole)) && !(await isFile(`${whole}.so`))) missing.push(name);
-  }
-  return missing;
-}
-
-function librariesIn(list: string): readonly string[] {
-  return list
-    .split(',')
-    .map((name) => name.trim().replace(/^"(.*)"$/, '$1'))
-    .filter((name) => name !== '');
-}
-
-/** PostgreSQL's library folder, in one of the usual places beside the programs. It contains PostgreSQL's own library for standbys. */
-async function libraryFolder({ settings }: ManagedContext): Promise<string | null> {
-  if (settings.binDir === null) return null;
-  const bin = dirname(await realpath(programFile(settings, 'postgres')).catch(() => '/nowhere/postgres'));
-  const above = dirname(bin);
-  const candidates = ['lib', 'lib/postgresql', 'lib64', 'lib64/pgsql', 'lib/pgsql'].map((name) => join(above, name));
-  for (const folder of candidates) if (await isFile(join(folder, 'libpqwalreceiver.so'))) return folder;
-  return null;
-}
-
-async function isFile(path: string): Promise<boolean> {
-  return (await stat(path).catch(() => null))?.isFile() === true;
+function postgresOf({ settings }: ManagedContext): string | null {
+  return settings.binDir === null ? null : programFile(settings, 'postgres');
 }

@@ -34,3 +34,8 @@ export async function allowStart(directory: DataDirectory, command: ForbiddingCo
   await replaceFile(fileIn(directory), left.join('\n'), await ownershipOf(directory));
   return true;
 }
+
+export async function isStartForbidden(directory: DataDirectory): Promise<boolean> {
+  const lines = ((await textOf(fileIn(directory))) ?? '').split('\n');
+  return Object.values(forbiddenBy).some((line) => lines.includes(line));
+}

@@ -6,10 +6,11 @@ import { isMissing, replaceFile } from '../durable-file.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { type PrivateServer, privately, withPrivateServer } from '../managed/private-server.ts';
 import { programFile, runProgram } from '../managed/program.ts';
-import { refusedSettings } from '../managed/refused-settings.ts';
 import { startObstacle } from '../managed/start-check.ts';
 import { stopFast } from '../managed/stop-server.ts';
 import { untilStarted } from '../managed/until-started.ts';
+import { acceptedSettings } from '../restart/accepted-settings.ts';
+import { acceptsFile } from '../restart/configured-values.ts';
 import { missingPlugins } from '../sql/missing-plugins.ts';
 import type { FileSetting, OldServer } from '../sql/upgrade-facts.ts';
 import { copyAuthenticationFile } from './authentication-file.ts';
@@ -111,17 +112,21 @@ async function configure(
   const main = join(root, 'postgresql.conf');
   const owner = await ownershipOf(target.place.directory);
   const ofInitdb = await readFile(main, 'utf8');
-  const refused = new Set<string>();
-  for (;;) {
-    const carried = carriedSettings(settings, refused);
+  const all = carriedSettings(settings, new Set());
+  const wanted = new Map([...all.main, ...all.auto]);
+  const write = async (taken: ReadonlyMap<string, string>): Promise<void> => {
+    const carried = carriedSettings(settings, new Set([...wanted.keys()].filter((name) => !taken.has(name))));
     const header = '# Taken over from the version before by slotkeeper upgrade';
     await replaceFile(main, `${ofInitdb}\n${header}\n${settingsText(carried.main)}`, owner);
     await replaceFile(join(root, 'postgresql.auto.conf'), settingsText(carried.auto), owner);
-    const found = await refusedSettings(target, main, signal);
-    const isNew = (name: string): boolean => carried.main.has(name) || carried.auto.has(name);
-    if (!found.some(isNew)) return [...refused];
-    for (const name of found) refused.add(name);
-  }
+  };
+  const accepted = await acceptedSettings(new Map(), wanted, async (draft) => {
+    await write(draft);
+    return acceptsFile(target, main, signal);
+  });
+  if (!accepted.isChecked) throw new Error(`the new version could not validate ${main}`);
+  await write(accepted.settings);
+  return accepted.refused;
 }
 
 /**
