@@ -213,7 +213,11 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
     advance_logical_slot: ({ slot, database, target }, signal) =>
       server.advanceLogicalSlot({ name: slot, database, target }, signal),
     advance_physical_slot: ({ slot, target }, signal) => server.advancePhysicalSlot({ name: slot, target }, signal),
-    drop_slot: ({ slot, type, role }, signal) => server.dropSlot({ name: slot, type, role }, signal),
+    check_drained: ({ slot, database }, signal) => server.isDrained({ name: slot, database }, signal),
+    drop_slot: async ({ slot: name, type, role, ifDrainedIn: database }, signal) => {
+      if (database !== undefined && !(await server.isDrained({ name, database }, signal))) return false;
+      return server.dropSlot({ name, type, role }, signal);
+    },
     end_reader: async ({ slot }, signal) => {
       await server.endReader({ name: slot }, signal);
       return null;

@@ -143,6 +143,10 @@ const fields = object(
       'move slots whose consumers are away past WAL that holds nothing for them, so that standbys can take them over',
       optional(bool, defaults.moveIdleSlots),
     ),
+    removal_grace: setting(
+      'seconds for which a slot stays protected when it disappears from the configuration without an explicit removal',
+      optional(integer(0, 365 * 86_400), defaults.removalGraceSeconds),
+    ),
     recreate_lost: setting(
       'make a lost slot anew, with its record in `slot_history`',
       optional(bool, defaults.recreateLost),
@@ -174,5 +178,6 @@ export const failoverSlots: Field<FailoverSlotsConfig> = described((value, place
     standbySlotsGraceSeconds: read.standby_slots_grace,
     moveIdleSlots: read.move_idle_slots,
     recreateLost: read.recreate_lost,
+    removalGraceSeconds: read.removal_grace,
   };
 }, fields.about ?? {});

@@ -5,6 +5,7 @@ import { decodeHistory, decodeSlotHistory } from './codec/history.ts';
 import { decodeFailover, decodeFailsafe, decodeSync, decodeTerms } from './codec/lead.ts';
 import { decodeMember } from './codec/member.ts';
 import { describe, readWith, type Complain } from './codec/reading.ts';
+import { decodeRemovals } from './codec/slot-drops.ts';
 import { decodeOptime, decodeStatus } from './codec/status.ts';
 import { placeOf, type KeyPlace, type ScopeKeys } from './keys.ts';
 import type { KvEntry, PrefixRead } from './port.ts';
@@ -109,6 +110,7 @@ const decoders: {
   sync: decodeSync,
   failsafe: decodeFailsafe,
   terms: decodeTerms,
+  removals: decodeRemovals,
 };
 
 function decodeConfigValue(entry: KvEntry, decodeConfig: DecodeConfig): Pick<Key<DynamicConfig>, 'value' | 'problem'> {

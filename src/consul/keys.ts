@@ -14,6 +14,7 @@ export interface ScopeKeys {
   readonly sync: string;
   readonly failsafe: string;
   readonly terms: string;
+  readonly removals: string;
   readonly membersPrefix: string;
 }
 
@@ -33,6 +34,7 @@ export type KeyPlace =
         | 'failover'
         | 'sync'
         | 'failsafe'
+        | 'removals'
         | 'terms';
     };
 
@@ -64,6 +66,7 @@ export function scopeKeys(namespace: string, scope: string, layout: KeyLayout = 
     sync: `${prefix}sync`,
     failsafe: `${home}failsafe`,
     terms: `${prefix}slotkeeper/terms`,
+    removals: `${prefix}slotkeeper/removals`,
     membersPrefix: `${home}members/`,
   };
 }
@@ -97,6 +100,8 @@ export function placeOf(keys: ScopeKeys, path: string): KeyPlace | null {
       return { kind: 'sync' };
     case keys.failsafe:
       return { kind: 'failsafe' };
+    case keys.removals:
+      return { kind: 'removals' };
     case keys.terms:
       return { kind: 'terms' };
   }

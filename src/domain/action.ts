@@ -100,7 +100,13 @@ export interface ActionKinds {
    * Runs only while the server still has the `role` that the plan saw. A leftover on a standby becomes the consumer's own slot
    * once the standby is promoted. The result says whether the slot is gone; an active slot stays.
    */
-  drop_slot: { fields: { slot: string; type: 'logical' | 'physical'; role: Role; why: string }; result: boolean };
+  drop_slot: {
+    /** `ifDrainedIn`: the slot's database, if the slot may be dropped only while it has no undelivered changes. */
+    fields: { slot: string; type: 'logical' | 'physical'; role: Role; why: string; ifDrainedIn?: string };
+    result: boolean;
+  };
+  /** Checks an idle logical slot of a primary without moving it. True = it has no undelivered changes. */
+  check_drained: { fields: { slot: string; database: string }; result: boolean };
   /** On a standby: ends the stream of a consumer that reads from this copy instead of from the primary. */
   end_reader: { fields: { slot: string }; result: null };
   save_ledger: { fields: { ledger: Ledger }; result: null };
@@ -300,6 +306,7 @@ export function laneOf(action: Action): string {
     case 'create_physical_slot':
     case 'advance_logical_slot':
     case 'advance_physical_slot':
+    case 'check_drained':
     case 'drop_slot':
     case 'end_reader':
       return `slot:${action.slot}`;
@@ -347,6 +354,7 @@ export function letsWrite(action: Action): boolean {
     case 'create_physical_slot':
     case 'advance_logical_slot':
     case 'advance_physical_slot':
+    case 'check_drained':
     case 'drop_slot':
     case 'end_reader':
     case 'save_ledger':

@@ -55,6 +55,8 @@ export interface FailoverSlotsConfig {
   readonly moveIdleSlots: boolean;
   /** Whether a lost logical slot may be created again, after its gap was recorded (S3). */
   readonly recreateLost: boolean;
+  /** For how many seconds a slot stays protected after the configuration has stopped asking for it. */
+  readonly removalGraceSeconds: number;
 }
 
 /** The PostgreSQL configuration of the whole cluster; section `postgresql` of the key `config`. */

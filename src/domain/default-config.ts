@@ -20,6 +20,7 @@ export const defaultConfig: DynamicConfig = {
     standbySlotsGraceSeconds: 10,
     moveIdleSlots: false,
     recreateLost: false,
+    removalGraceSeconds: 3_600,
   },
   lead: {
     maximumLagOnFailoverBytes: 1_048_576,

@@ -13,6 +13,8 @@ export interface SyncedFrom {
 
 /** A slot on a primary that nobody uses. */
 export interface IdleSlot {
+  /** Whether the last check at this position proved that it has no undelivered changes; absent = not checked. */
+  readonly isDrained?: boolean;
   readonly position: Lsn;
   /** Since when it has this position. */
   readonly sinceMs: number;

@@ -44,6 +44,7 @@ const backoffOf: Readonly<Record<ActionKind, BackoffPolicy>> = {
   create_physical_slot: slotBackoff,
   advance_logical_slot: slotBackoff,
   advance_physical_slot: slotBackoff,
+  check_drained: slotBackoff,
   drop_slot: slotBackoff,
   end_reader: slotBackoff,
   save_ledger: slotBackoff,

@@ -8,7 +8,7 @@ import { slotDatabase } from './sql/slot-database.ts';
 import { syncSlots } from './sql/sync-slots.ts';
 import { sqlstate } from './sqlstate.ts';
 
-export type NativeActions = Pick<LocalServer, 'setFailover' | 'moveIdleSlot' | 'syncSlots'>;
+export type NativeActions = Pick<LocalServer, 'setFailover' | 'moveIdleSlot' | 'isDrained' | 'syncSlots'>;
 
 export interface NativeConnections {
   readonly ask: Ask;
@@ -52,6 +52,19 @@ export function nativeActions({ ask, patient, replicationConnection }: NativeCon
           if (hasState(error, sqlstate.objectNotInPrerequisiteState)) return move();
           throw error;
         });
+      } finally {
+        await connection.close();
+      }
+    },
+    isDrained: async ({ name, database }, signal) => {
+      const connection = await patient(database, signal);
+      try {
+        const end = await connection.run(idleSlotEnd(name), signal);
+        return end !== null && !(await connection.run(changesWait(name, end), signal));
+      } catch (error) {
+        // For example, no slot is free for the copy, test_decoding is not installed, or the slot is invalidated.
+        if (error instanceof ServerError && error.sqlstate !== null) return false;
+        throw error;
       } finally {
         await connection.close();
       }

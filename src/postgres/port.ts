@@ -57,6 +57,8 @@ export interface LocalServer {
     slot: { name: string; database: string; plugin: string; from?: Lsn },
     signal: AbortSignal,
   ): Promise<Lsn | null>;
+  /** On a primary: whether an idle logical slot has no undelivered changes. False also if PostgreSQL cannot determine that. */
+  isDrained(slot: { name: string; database: string }, signal: AbortSignal): Promise<boolean>;
   /** `pg_sync_replication_slots()` (17+), unless PostgreSQL's own slot sync worker is running. */
   syncSlots(signal: AbortSignal): Promise<void>;
   /** Creates the slot with WAL reserved at once, unless a slot of that name exists. */

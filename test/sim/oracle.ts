@@ -3,7 +3,7 @@ import { formatLsn } from '../../src/domain/lsn.ts';
 import { decode } from './decoding.ts';
 import type { PgServer } from './pg-server.ts';
 import type { LogicalPgSlot } from './pg-slot.ts';
-import type { Branch, FullXid } from './wal.ts';
+import { type Branch, type FullXid, isChangeFor } from './wal.ts';
 
 /** Why a consumer would miss something. `outside`: it depends on what somebody did to the primary's slot. */
 export interface Flaw {
@@ -105,4 +105,9 @@ function catalogHorizonAfterReplay(standby: PgServer): FullXid {
     if (record.kind === 'vacuum') horizon = Math.max(horizon, record.horizon);
   }
   return horizon;
+}
+
+/** Whether a transaction for the slot's consumer has committed after the slot's position. */
+export function hasUndelivered({ branch }: PgServer, slot: LogicalPgSlot): boolean {
+  return [...branch.read(slot.restart, branch.end)].some((record) => isChangeFor(record, slot));
 }

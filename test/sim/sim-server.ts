@@ -22,6 +22,7 @@ import {
   templateCopyJob,
 } from './slot-jobs.ts';
 import { isChangeFor } from './wal.ts';
+import { hasUndelivered } from './oracle.ts';
 
 /** The port of one run of an agent to its own server. */
 export function simServer(
@@ -111,6 +112,12 @@ export function simServer(
         changes.marked(server, slot, failover);
       }),
     moveIdleSlot: ({ name, from }, signal) => call(signal, () => moveIdle(server, name, from, changes)),
+    isDrained: ({ name }, signal) =>
+      call(signal, () => {
+        const slot = server.logical(name);
+        if (server.role !== 'primary' || slot === undefined || slot.active || slot.invalidation !== null) return false;
+        return !hasUndelivered(server, slot);
+      }),
     syncSlots: (signal) =>
       call(signal, () => {
         requireMajor(17, 'function pg_sync_replication_slots() does not exist');

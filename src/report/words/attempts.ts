@@ -48,6 +48,7 @@ const attempts: Readonly<Record<ActionKind, readonly [what: string, told: ToldCa
   move_idle_slot: ['move the idle slot', 'postgresql'],
   advance_logical_slot: ['advance the slot', 'postgresql'],
   advance_physical_slot: ['advance the physical slot', 'postgresql'],
+  check_drained: ['check for undelivered changes in the slot', 'postgresql'],
   drop_slot: ['drop the slot', 'postgresql'],
   end_reader: ['end the stream of a consumer on this standby from the slot', 'postgresql'],
   save_ledger: ['save the ledger', null],

@@ -48,6 +48,12 @@ export function nativeAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
       return typeof result === 'bigint'
         ? { ...native, unread: new Map(native.unread).set(action.slot, result) }
         : native;
+    case 'check_drained':
+    case 'drop_slot': {
+      const slot = native.idle.get(action.slot);
+      if (slot === undefined) return native;
+      return { ...native, idle: new Map(native.idle).set(action.slot, { ...slot, isDrained: result === true }) };
+    }
     case 'move_idle_slot': {
       const slot = native.idle.get(action.slot);
       if (slot === undefined) return native;

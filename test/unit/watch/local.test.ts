@@ -39,6 +39,7 @@ function serverThat(answers: Partial<Asked>): LocalServer {
     passPositions: unasked,
     setFailover: unasked,
     moveIdleSlot: unasked,
+    isDrained: unasked,
     syncSlots: unasked,
     alterSettings: unasked,
     setUpstreamDatabase: unasked,
