@@ -6,6 +6,7 @@ import {
   filter,
   map,
   merge,
+  NEVER,
   observeOn,
   queueScheduler,
   share,
@@ -59,6 +60,8 @@ export interface AgentPorts {
   readonly requests$: Observable<AgentRequest>;
   /** The results of reloading the agent's file. */
   readonly reloads$: Observable<Reloaded>;
+  /** Problems that are found outside the loop, such as a certificate that expires. */
+  readonly problems$?: Observable<Pick<Extract<Observation, { kind: 'problem' }>, 'problem' | 'present'>>;
   readonly clock: Clock;
   /** A number in [0, 1). */
   readonly random: () => number;
@@ -158,6 +161,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
       }),
       ports.requests$.pipe(map((request): Observation => ({ kind: 'request', request, ...now() }))),
       ports.reloads$.pipe(map((reloaded): Observation => ({ kind: 'reloaded', ...reloaded, ...now() }))),
+      (ports.problems$ ?? NEVER).pipe(map((change): Observation => ({ kind: 'problem', ...change, ...now() }))),
       // The passing of time can matter, too. A tick is sent only if no other observation has come meanwhile.
       silenceMs$.pipe(
         switchMap((ms) => timer(ms, clock.scheduler)),

@@ -1,6 +1,8 @@
+import { agentCredentials } from './agent-credentials.ts';
 import type { AgentPorts, AgentSettings } from './agent.ts';
 import type { AgentConfig } from './config/agent.ts';
 import { decodeKeys } from './consul/codec.ts';
+import { credentialProblems } from './credentials/problems.ts';
 import type { Problem } from './domain/problem.ts';
 import type { Turn } from './plan/plan.ts';
 import { plan } from './plan/plan.ts';
@@ -66,6 +68,10 @@ export async function dryTurn(
         learn({ kind: 'disk', startedAtMs: clock.monotonicMs(), disk: await managed.inspect(signal) });
       }
     }
+    const credentials = agentCredentials(() => config, { ports });
+    await credentials.refresh();
+    for (const problem of credentialProblems(credentials.state(), clock.wallMs()))
+      learn({ kind: 'problem', problem, present: true });
     return { view, plan: plan(view) };
   } finally {
     await server.close();

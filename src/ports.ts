@@ -3,19 +3,29 @@ import type { AgentPorts, AgentSettings } from './agent.ts';
 import type { Clock } from './base/clock.ts';
 import type { AgentConfig } from './config/agent.ts';
 import { decodeDynamicConfig, decodeEstablishedConfig } from './config/dynamic.ts';
+import { roleOf, settingsPrefix, type RoleName } from './config/roles.ts';
 import { plainBootstrap } from './config/sections/bootstrap.ts';
-import { createConsulClient } from './consul/client.ts';
+import { createConsulClient, type ConsulClient } from './consul/client.ts';
 import { memberKey, scopeKeys } from './consul/keys.ts';
+import type { ConsulSecrets } from './consul/request.ts';
+import { combined, type Credential } from './credentials/credential.ts';
 import { holdData, refuseSharedData } from './lifeline/data-holder.ts';
-import { createLifeline } from './lifeline/lifeline.ts';
+import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
 import { machineMs } from './lifeline/message.ts';
 import { createLocalServer } from './postgres/local-server.ts';
+import { keepLogin } from './postgres/login.ts';
 import { createManagedServer } from './postgres/managed/managed-server.ts';
 import { refuseOtherServer } from './postgres/managed/own-server.ts';
 import { createPeers } from './peer/client.ts';
-import type { Lifeline, ManagedServer } from './postgres/managed-port.ts';
+import type { ManagedServer } from './postgres/managed-port.ts';
 import { needsNoLeader, type ManagedServerSettings } from './postgres/managed/settings.ts';
-import { defaultTimeouts, type LocalServerSettings, type ServerTimeouts } from './postgres/settings.ts';
+import {
+  defaultTimeouts,
+  type Credentials,
+  type Login,
+  type LocalServerSettings,
+  type ServerTimeouts,
+} from './postgres/settings.ts';
 
 /** The machine's own clock. */
 export const systemClock: Clock = {
@@ -30,6 +40,14 @@ export const systemClock: Clock = {
 /** The limit for requests to Consul, except blocking queries. */
 const consulTimeoutMs = 10_000;
 
+export interface RealPorts extends AgentPorts {
+  readonly consul: ConsulClient;
+  /** The credentials of the database roles and for other members. Those for Consul are in `consul`. */
+  readonly credential: Credential;
+  /** The agent's own role, with the secrets in use. */
+  readonly superuser: () => Credentials;
+}
+
 /**
  * The real Consul and the real server of the configuration. Connections open at first use. `latest`: the present configuration,
  * read at each use because a reload can change parts of it (`config/reload.ts`). `slotNotes`: see LocalServerSettings; only the
@@ -39,25 +57,38 @@ export function openPorts(
   config: AgentConfig,
   latest: () => AgentConfig = () => config,
   slotNotes: LocalServerSettings['slotNotes'] = null,
-): AgentPorts {
+): RealPorts {
   const { postgresql } = config;
   const managedSettings = managedServerSettings(config);
+  const loginOf = (name: RoleName): Login & Credential =>
+    keepLogin(
+      () => roleOf(latest(), name),
+      () => settingsPrefix(latest(), name),
+    );
+  const logins = { superuser: loginOf('superuser'), replication: loginOf('replication'), rewind: loginOf('rewind') };
+  const superuser = (): Credentials => ({ ...latest().postgresql.credentials, login: logins.superuser });
+  const withLogin = (name: RoleName, role: Credentials | null): Credentials | null =>
+    role === null ? null : { ...role, login: logins[name] };
+  const withLogins = (settings: ManagedServerSettings): ManagedServerSettings => ({
+    ...settings,
+    credentials: superuser(),
+    replication: withLogin('replication', settings.replication),
+    rewind: withLogin('rewind', settings.rewind),
+  });
+  const { managed } = config;
+  const peers = managed === null ? null : createPeers(() => (latest().managed ?? managed).peers);
   return {
-    consul: createConsulClient({
-      ...config.consul,
-      get token() {
-        return latest().consul.token;
-      },
-      requestTimeoutMs: consulTimeoutMs,
-    }),
+    credential: combined([...Object.values(logins), ...(peers === null ? [] : [peers])]),
+    superuser,
+    consul: createConsulClient({ ...config.consul, requestTimeoutMs: consulTimeoutMs }, () => latest().consul),
     server: createLocalServer({
       member: config.name,
       address: postgresql.address,
       get credentials() {
-        return latest().postgresql.credentials;
+        return superuser();
       },
       get replicationCredentials() {
-        return latest().postgresql.replicationCredentials;
+        return withLogin('replication', latest().postgresql.replicationCredentials);
       },
       dataDir: postgresql.dataDir,
       control: postgresql.control,
@@ -70,10 +101,10 @@ export function openPorts(
         ? null
         : onOwnData(
             postgresql.dataDir,
-            createManagedServer(managedSettings, () => managedServerSettings(latest()) ?? managedSettings),
+            createManagedServer(managedSettings, () => withLogins(managedServerSettings(latest()) ?? managedSettings)),
           ),
     lifeline: null,
-    peers: config.managed === null ? null : createPeers(config.managed.peers),
+    peers,
     requests$: NEVER,
     reloads$: NEVER,
     clock: systemClock,
@@ -111,9 +142,9 @@ function timeoutsOf({ postgresql }: AgentConfig): ServerTimeouts {
 /** Starts the lifeline of a managed server; null = slotkeeper does not manage it. */
 export function openLifeline(
   config: AgentConfig,
-  latest: () => AgentConfig,
+  inUse: ConsulSecrets,
   report: (text: string) => void,
-): Lifeline | null {
+): LifelineProcess | null {
   const { managed, consul, postgresql } = config;
   if (managed === null) return null;
   const keys = scopeKeys(config.namespace, config.scope);
@@ -121,12 +152,7 @@ export function openLifeline(
     dataDir: postgresql.dataDir,
     leaderKey: keys.leader,
     memberKey: memberKey(keys, config.name),
-    consul: {
-      ...consul,
-      get token() {
-        return latest().consul.token;
-      },
-    },
+    consul: { ...consul, inUse },
     fastFailover: consul.fastFailover,
     watchdog: managed.watchdog,
     clock: systemClock,

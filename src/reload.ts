@@ -1,8 +1,11 @@
-import type { TlsOptions } from 'node:tls';
+import { equal } from './base/equal.ts';
+import { roleNames, roleOf, settingsPrefix } from './config/roles.ts';
 import { describeError } from './base/errors.ts';
 import type { AgentConfig, LoadedConfig } from './config/agent.ts';
 import { adopt } from './config/reload.ts';
+import { loadOnce } from './credentials/rotating.ts';
 import type { Problem } from './domain/problem.ts';
+import { roleTls } from './postgres/login.ts';
 import { loadTls } from './report/rest/tls.ts';
 
 /** The file that an agent was started with. */
@@ -15,14 +18,14 @@ export interface AgentFile {
 /** The result of a reload of the agent's file. */
 export interface Reading {
   /** Null = the file is invalid, and nothing changes. */
-  readonly adopted: { readonly config: AgentConfig; readonly tls: TlsOptions | null } | null;
+  readonly adopted: { readonly config: AgentConfig } | null;
   /** These are reported until the next reload. */
   readonly problems: readonly Problem[];
 }
 
 /**
- * Reloads the agent's file while it runs with `running`. Certificates are always read again, because they are renewed under the
- * same path. Never rejects.
+ * Reloads the agent's file while it runs with `running`. A file that names unusable certificates for the REST interface or
+ * for a role is refused. Never rejects.
  */
 export async function readAgain(running: AgentConfig, file: AgentFile): Promise<Reading> {
   try {
@@ -34,10 +37,19 @@ export async function readAgain(running: AgentConfig, file: AgentFile): Promise<
       );
     const { config, kept } = adopt(running, loaded.config);
     const { tls } = config.restapi;
-    const adopted = { config, tls: tls === null ? null : await loadTls(tls) };
-    return { adopted, problems: kept.length === 0 ? [] : [keptProblem(file, kept)] };
+    if (tls !== null) await loadTls(tls);
+    await checkChangedRoles(running, config);
+    return { adopted: { config }, problems: kept.length === 0 ? [] : [keptProblem(file, kept)] };
   } catch (error) {
     return refused(file, [describeError(error)]);
+  }
+}
+
+/** These paths go into `primary_conninfo`, where a wrong one would end replication. Throws CredentialError. */
+async function checkChangedRoles(running: AgentConfig, read: AgentConfig): Promise<void> {
+  for (const name of roleNames) {
+    const { ssl } = roleOf(read, name);
+    if (!equal(ssl, roleOf(running, name).ssl)) await loadOnce(roleTls(settingsPrefix(read, name), ssl));
   }
 }
 

@@ -20,9 +20,13 @@ import {
 } from 'rxjs';
 import { callbacksBetween, runCallbacks, type CallbackCommands } from './act/callbacks.ts';
 import { refuseTakenName } from './act/taken-name.ts';
+import { agentCredentials } from './agent-credentials.ts';
 import { agent, type LearntTurn, type Reloaded } from './agent.ts';
 import { describeError } from './base/errors.ts';
 import type { AgentConfig } from './config/agent.ts';
+import { waitAtMost } from './credentials/coalesced.ts';
+import { rotating } from './credentials/rotating.ts';
+import { watchCredentials } from './credentials/watch.ts';
 import type { Leaving } from './domain/lead.ts';
 import type { AgentRequest } from './domain/request.ts';
 import { agentSettings, expectOwnServer, holdManagedData, openLifeline, openPorts } from './ports.ts';
@@ -34,7 +38,7 @@ import { openRest } from './report/rest.ts';
 import { accessOf } from './report/rest/access.ts';
 import type { StartFront } from './report/rest/front-port.ts';
 import type { RequestPolicy } from './report/rest/handler.ts';
-import { loadTls } from './report/rest/tls.ts';
+import { restTls, serverOptions } from './report/rest/tls.ts';
 import { serviceManager } from './report/service-manager.ts';
 import { statusOf } from './report/service-status.ts';
 import { tellTurns } from './report/telling.ts';
@@ -53,6 +57,7 @@ export interface RunOptions {
 
 /** How many early events are kept for subscribers that come later. There are few, such as the start of the REST interface. */
 const eventsKept = 16;
+const reloadWaitMs = 500;
 
 /**
  * The daemon: the loop of `agent.ts` and everything that reports about it. Resolves when it was told to stop and has left in
@@ -105,11 +110,14 @@ export async function runAgent(
   });
   const requests$ = new Subject<AgentRequest>();
   const said$ = new ReplaySubject<AgentEvent>(eventsKept);
-  const lifeline = openLifeline(
-    config,
-    () => latest,
-    (text) => said$.next({ kind: 'lifeline_said', text }),
+  const lifeline = openLifeline(config, outside.consul.secretsInUse(), (text) =>
+    said$.next({ kind: 'lifeline_said', text }),
   );
+  const { tls } = config.restapi;
+  const restMaterial = rotating(() => restTls(latest.restapi.tls), {
+    onReplaced: (material) => rest.adoptTls(tls === null ? material : serverOptions(tls, material)),
+  });
+  const credentials = agentCredentials(() => latest, { ports: outside, rest: restMaterial, lifeline });
   const reload$ = new Subject<null>();
   const reload = (): void => {
     manager.tell({ phase: 'reloading' });
@@ -119,21 +127,22 @@ export async function runAgent(
   const reloads$ = reload$.pipe(
     concatMap(() => readAgain(latest, file)),
     tap(() => manager.tell({ phase: 'ready' })),
-    map(({ adopted, problems }): Reloaded => {
+    concatMap(async ({ adopted, problems }): Promise<Reloaded> => {
       if (adopted === null) return { self: null, problems };
       latest = adopted.config;
       logger.level = logSettings(latest.log, env).settings.level;
-      rest.adopt(requestPolicy(latest), adopted.tls);
+      rest.adopt(requestPolicy(latest));
+      // The actions that follow a reload should already use the new credentials.
+      await waitAtMost(reloadWaitMs, credentials.refresh());
       return { self: agentSettings(latest, agentVersion).self, problems };
     }),
   );
-  const ports = { ...outside, lifeline, requests$, reloads$ };
+  const ports = { ...outside, lifeline, requests$, reloads$, problems$: watchCredentials(credentials, outside.clock) };
   const tally = outcomeTally();
-  const { tls } = config.restapi;
   const rest = await openRest(
     {
       listen: config.restapi.listen,
-      tls: tls === null ? null : await loadTls(tls),
+      tls: tls === null ? null : serverOptions(tls, await restMaterial.get()),
       ...requestPolicy(config),
       reload,
       commands:
@@ -141,7 +150,7 @@ export async function runAgent(
       clock: ports.clock,
       report: (event) => said$.next(event),
       config: { consul: ports.consul, key: settings.keys.config, canBegin: config.ha === 'observe' },
-      metrics: (moment) => metricsPage(moment, tally),
+      metrics: (moment) => metricsPage(moment, tally, credentials.state().certificates),
     },
     startFront,
   );

@@ -120,6 +120,33 @@ groups:
           summary: No slotkeeper agent answers at {{ $labels.instance }}
           description: See `systemctl status slotkeeper` on that host and the log (`journalctl -u slotkeeper`), and start the agent.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#agent_down'
+      - alert: SlotkeeperCertificateExpiring
+        expr: slotkeeper_problems{code="certificate_expiring"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate on {{ $labels.name }} ({{ $labels.scope }}) expires soon
+          description: Replace the file with a renewed certificate. `slotkeeper doctor` names the file.
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#certificate_expiring'
+      - alert: SlotkeeperCertificateExpired
+        expr: slotkeeper_problems{code="certificate_expired"} > 0
+        for: 0s
+        labels:
+          severity: critical
+        annotations:
+          summary: A certificate on {{ $labels.name }} ({{ $labels.scope }}) has expired
+          description: Replace the file with a renewed certificate now. `slotkeeper doctor` names the file.
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#certificate_expired'
+      - alert: SlotkeeperCredentialUnusable
+        expr: slotkeeper_problems{code="credential_unusable"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate, token or password on {{ $labels.name }} ({{ $labels.scope }}) cannot be used
+          description: Correct the file, or correct the setting and run `slotkeeper reload`. Do not revoke the previous credential yet.
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#credential_unusable'
       - alert: SlotkeeperPauseForgotten
         expr: max by (scope) (patroni_is_paused{job="slotkeeper"}) == 1
         for: 12h
@@ -130,7 +157,7 @@ groups:
           description: '`slotkeeper resume` when your work is done.'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#paused'
       - alert: SlotkeeperProblem
-        expr: slotkeeper_problems{severity="error", code!~"no_leader|two_primaries|failsafe_refused|gate_waits|wal_retention|consumers_ahead|slot_unprotected"} > 0
+        expr: slotkeeper_problems{severity="error", code!~"no_leader|two_primaries|failsafe_refused|gate_waits|wal_retention|consumers_ahead|slot_unprotected|certificate_expiring|certificate_expired|credential_unusable"} > 0
         for: 10m
         labels:
           severity: warning

@@ -1,10 +1,14 @@
-import { lastValueFrom, Observable, takeUntil } from 'rxjs';
+import { lastValueFrom, merge, Observable, takeUntil, tap } from 'rxjs';
 import { formatAddress, parseAddress } from '../config/address.ts';
 import type { AccessOptions } from '../config/cluster-access.ts';
 import { openConnect, type ListenPort } from '../connect/connect.ts';
 import type { TargetRole } from '../connect/direction.ts';
 import { createConsulClient } from '../consul/client.ts';
 import { scopeKeys } from '../consul/keys.ts';
+import { combined } from '../credentials/credential.ts';
+import { rotating } from '../credentials/rotating.ts';
+import { watchCredentials } from '../credentials/watch.ts';
+import { peerTls } from '../peer/tls.ts';
 import { systemClock } from '../ports.ts';
 import { createLogger, logSettings } from '../report/log.ts';
 import { accessFor } from './cluster.ts';
@@ -39,11 +43,18 @@ export async function connect(options: ConnectCommand, terminal: Terminal): Prom
     consistency: consistency === 'stale' ? 'default' : consistency,
     requestTimeoutMs,
   });
+  const tls = rotating(() => peerTls(access.rest));
+  const problems$ = watchCredentials(combined([consul.credential, tls]), systemClock).pipe(
+    tap(({ problem: { code, what }, present }) => {
+      if (present) logger.warn({ code }, what);
+      else logger.info({ code }, `Resolved: ${what}`);
+    }),
+  );
   const { run$, close } = await openConnect({
     ports: given,
     consul,
     keys: scopeKeys(access.namespace, access.scope),
-    rest: access.rest,
+    rest: { ...access.rest, tls },
     waitMs: options.waitSeconds * 1_000,
     clock: systemClock,
     random: Math.random,
@@ -52,7 +63,7 @@ export async function connect(options: ConnectCommand, terminal: Terminal): Prom
   try {
     const listens = given.map(({ listen }) => formatAddress(listen)).join(', ');
     logger.info(`listening on ${listens} for the cluster ${access.scope}`);
-    await lastValueFrom(run$.pipe(takeUntil(aborted(terminal.stop))), { defaultValue: null });
+    await lastValueFrom(merge(run$, problems$).pipe(takeUntil(aborted(terminal.stop))), { defaultValue: null });
   } finally {
     await close();
     consul.close();

@@ -1,5 +1,6 @@
 import { printable } from '../base/printable.ts';
 import type { AgentConfig } from '../config/agent.ts';
+import type { RestAccess } from '../config/sections/ctl.ts';
 import type { Turn } from '../plan/plan.ts';
 import { setprivFile } from '../postgres/server-program.ts';
 import { entryOf, runbookAt } from '../report/runbook.ts';
@@ -59,18 +60,23 @@ export async function diagnoseFrom(turn: Turn, config: AgentConfig, signal: Abor
     ...units.map((unit) => bootUnitFinding(config.name, unit)),
     ...(await consulFindings(config, signal)),
     ...(await upkeepFindings(config, signal)),
-    ...(await examine(turn, signal)),
+    ...(await examine(turn, signal, memberAccess(config))),
   ];
 }
 
+/** Only an agent that manages its server reads `ctl`; the others use the certificates of their own REST interface. */
+function memberAccess({ managed, restapi: { tls } }: AgentConfig): RestAccess | undefined {
+  return managed?.peers ?? (tls === null ? undefined : { ...tls, credentials: null, insecure: false });
+}
+
 /** All findings on the cluster, from one turn here and from the other members' reports. Never rejects. */
-export async function examine(turn: Turn, signal: AbortSignal): Promise<readonly Finding[]> {
+export async function examine(turn: Turn, signal: AbortSignal, rest?: RestAccess): Promise<readonly Finding[]> {
   const { self, consul } = turn.view;
   if (consul.keys === null) return localFindings(turn);
   const here = localFindings(turn);
   const others = [...consul.keys.members].filter(([name]) => name !== self.name).sort(([a], [b]) => (a < b ? -1 : 1));
-  const theirs = await Promise.all(others.map(([name, key]) => memberFindings(name, key, signal)));
-  const remembered = await rememberedFindings(turn, here, signal);
+  const theirs = await Promise.all(others.map(([name, key]) => memberFindings(name, key, signal, rest)));
+  const remembered = await rememberedFindings(turn, here, signal, rest);
   // A setting may be off for now, but not if the agent has failed to switch it on.
   const failing = new Set(remembered.map(({ subject }) => subject));
   const standing = here.filter(({ state, subject }) => state !== 'ok' || !failing.has(subject));
@@ -82,12 +88,13 @@ async function rememberedFindings(
   { view: { self, consul } }: Turn,
   here: readonly Finding[],
   signal: AbortSignal,
+  rest?: RestAccess,
 ): Promise<readonly Finding[]> {
   const own = consul.keys?.members.get(self.name)?.value ?? null;
   const seen = new Set(here.flatMap(({ state, subject }) => (state === 'ok' ? [] : [subject])));
   const codes = (own?.extras?.problems ?? []).filter((code) => !seen.has(code));
   if (own === null) return [];
-  const reported = await reportedFindings(self.name, own, codes, signal);
+  const reported = await reportedFindings(self.name, own, codes, signal, rest);
   return reported.filter(({ subject }) => !seen.has(subject));
 }
 

@@ -1,20 +1,27 @@
 import { describeError } from '../base/errors.ts';
-import { withTimeout } from '../base/with-timeout.ts';
+import type { RestAccess } from '../config/sections/ctl.ts';
 import type { Key, Member } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
 import { versionText } from '../domain/version.ts';
+import { askMember } from '../peer/member-rest.ts';
 import { redact } from '../report/redact.ts';
 import { findingOf, slotFinding, type Finding } from './checkup.ts';
 
 /** A member that does not answer must not keep a person waiting. */
 const answerTimeoutMs = 3_000;
 const mostProblems = 100;
+const noCertificates = { insecure: false, caFile: null, certFile: null, keyFile: null, keyPassword: null };
 
 /**
  * What is known of a member from its key. The key has only the codes of its problems; their words are asked of its REST
  * interface. Never rejects: a member that does not answer is a finding.
  */
-export async function memberFindings(name: string, key: Key<Member>, signal: AbortSignal): Promise<readonly Finding[]> {
+export async function memberFindings(
+  name: string,
+  key: Key<Member>,
+  signal: AbortSignal,
+  rest?: RestAccess,
+): Promise<readonly Finding[]> {
   const about = (subject: string, state: Finding['state'], found: string, fix: string | null = null): Finding => ({
     ...{ member: name, subject, state, found, fix },
   });
@@ -34,7 +41,7 @@ export async function memberFindings(name: string, key: Key<Member>, signal: Abo
       : about('agent', 'ok', `slotkeeper ${agentVersion}`),
     about('server', runs ? 'ok' : 'error', `${version}, ${member.role}, ${member.state}`, runs ? null : 'see its log'),
     ...(member.role === 'replica' && runs ? [streamFinding(name, upstream, primarySlotName)] : []),
-    ...(await reportedFindings(name, member, problems, signal)),
+    ...(await reportedFindings(name, member, problems, signal, rest)),
     slotFinding(name, [...member.slots.values()]),
   ];
 }
@@ -53,11 +60,12 @@ export async function reportedFindings(
   { apiUrl }: Member,
   codes: readonly string[],
   signal: AbortSignal,
+  rest?: RestAccess,
 ): Promise<readonly Finding[]> {
   if (codes.length === 0) return [];
   try {
     if (apiUrl === null) throw new Error('its key has no api_url');
-    const problems = await askForProblems(apiUrl, signal);
+    const problems = await askForProblems(apiUrl, signal, rest);
     return problems.map((problem) => findingOf(name, problem));
   } catch (error) {
     // Without the agent's answer the severity is not known, so an error is assumed.
@@ -72,12 +80,11 @@ export async function reportedFindings(
 }
 
 /** The problems in a member's own words (`GET /patroni`). Rejects when it does not answer, or with something else. */
-async function askForProblems(apiUrl: string, signal: AbortSignal): Promise<readonly Problem[]> {
-  const response = await fetch(apiUrl, {
-    signal: withTimeout(signal, answerTimeoutMs),
-    redirect: 'error',
-  });
-  const body = (await response.json()) as { readonly slotkeeper?: { readonly problems?: unknown } } | null;
+async function askForProblems(apiUrl: string, signal: AbortSignal, rest?: RestAccess): Promise<readonly Problem[]> {
+  // Reading needs no password, so none is sent.
+  const access = { ...(rest ?? noCertificates), credentials: null };
+  const { text } = await askMember(access, apiUrl, { method: 'GET', path: '', timeoutMs: answerTimeoutMs }, signal);
+  const body = JSON.parse(text) as { readonly slotkeeper?: { readonly problems?: unknown } } | null;
   const problems = body?.slotkeeper?.problems;
   if (!Array.isArray(problems) || !problems.every(isProblem)) throw new Error(`no slotkeeper answers at ${apiUrl}`);
   return problems.slice(0, mostProblems);

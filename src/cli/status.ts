@@ -41,7 +41,7 @@ export async function status(
   try {
     return await withCluster(options, terminal, async ({ access, keys, configProblems }) => {
       const outlook = outlookOf(keys);
-      const wrong = await problemsOf(keys, terminal.stop);
+      const wrong = await problemsOf(keys, access.rest, terminal.stop);
       const { members } = summarize(access.scope, keys, configProblems);
       const lines = options.json
         ? [toJson({ scope: access.scope, outlook: outlookToJson(outlook), problems: wrong, members })]
@@ -77,8 +77,8 @@ async function sentenceOfAgent(access: RestAccess, url: string, signal: AbortSig
 }
 
 /** All problems, errors first. Problems that concern only slots are part of the outlook. */
-async function problemsOf(keys: ClusterKeys, signal: AbortSignal): Promise<readonly Finding[]> {
-  const asked = [...keys.members].map(([name, key]) => memberFindings(name, key, signal));
+async function problemsOf(keys: ClusterKeys, rest: RestAccess, signal: AbortSignal): Promise<readonly Finding[]> {
+  const asked = [...keys.members].map(([name, key]) => memberFindings(name, key, signal, rest));
   const wrong = merged([...clusterFindings(keys), ...(await Promise.all(asked)).flat()]).filter(
     ({ subject, state }) => state === 'error' || (state === 'warning' && subject !== 'slots'),
   );

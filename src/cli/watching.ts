@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { ConsulError } from '../consul/port.ts';
+import { CredentialError } from '../credentials/files.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { UsageError } from './failure.ts';
 import type { Terminal } from './terminal.ts';
@@ -11,7 +12,7 @@ const clearAll = '\u001b[2J';
 
 /**
  * Looks every so many seconds until Ctrl-C, on a terminal each time in the same place; null = once. Only the first look
- * fails if Consul does not answer.
+ * fails if Consul does not answer or a certificate is being replaced.
  */
 export async function watched(
   everySeconds: number | null,
@@ -31,7 +32,7 @@ export async function watched(
       await look({ ...terminal, stop, out: say, err: say });
     } catch (error) {
       if (isOver()) break;
-      if (isFirst || !(error instanceof ConsulError)) throw error;
+      if (isFirst || !(error instanceof ConsulError || error instanceof CredentialError)) throw error;
       say(`slotkeeper: ${error.message}; it is asked again`);
     }
     if (terminal.columns === null) for (const line of lines) terminal.out(line);

@@ -17,13 +17,9 @@ const consulParts: Readonly<Record<string, keyof ConsulConfig>> = {
   host: 'host',
   port: 'port',
   scheme: 'scheme',
-  token_file: 'tokenFile',
   dc: 'dc',
   consistency: 'consistency',
   verify: 'verify',
-  cacert: 'cacert',
-  cert: 'cert',
-  key: 'key',
   checks: 'checks',
   register_service: 'registerService',
   service_tags: 'serviceTags',
@@ -55,7 +51,7 @@ const fixed: Readonly<Record<string, Part>> = {
   'postgresql.bin_dir': ({ postgresql: { control } }) => (control.kind === 'pg_ctl' ? control.binDir : null),
   'postgresql.commands': ({ postgresql: { control } }) => (control.kind === 'commands' ? control : null),
   'postgresql.pg_ctl_timeout': ({ postgresql }) => postgresql.pgCtlTimeoutSeconds,
-  'postgresql.pgpass': ({ postgresql, managed }) => [postgresql.credentials.passfile, managed?.postgresql.pgpass],
+  'postgresql.pgpass': ({ managed }) => managed?.postgresql.pgpass,
   'postgresql.config_dir': ({ managed }) => managed?.postgresql.configDir,
   'postgresql.user': ({ managed }) => managed?.postgresql.user,
   watchdog: ({ managed }) => managed?.watchdog,
@@ -91,9 +87,10 @@ export function adopt(running: AgentConfig, read: AgentConfig): Adopted {
   };
 }
 
-/** If `token_file` has changed, the token also waits for the agent's next start. */
+/** A change of the scheme waits for the next start, and so do the TLS files that come with it. */
 function adoptConsul(running: ConsulConfig, read: ConsulConfig): ConsulConfig {
-  return running.tokenFile === read.tokenFile ? { ...running, token: read.token } : running;
+  const { token, tokenFile, cacert, cert, key } = read;
+  return { ...running, token, tokenFile, ...(running.scheme === read.scheme ? { cacert, cert, key } : {}) };
 }
 
 function adoptRest(running: RestConfig, read: RestConfig): RestConfig {
@@ -104,13 +101,8 @@ function adoptRest(running: RestConfig, read: RestConfig): RestConfig {
 }
 
 function adoptPostgres(running: PostgresConfig, read: PostgresConfig): PostgresConfig {
-  const { passfile } = running.credentials;
   const { credentials, replicationCredentials } = read;
-  return {
-    ...running,
-    credentials: { ...credentials, passfile },
-    replicationCredentials: replicationCredentials === null ? null : { ...replicationCredentials, passfile },
-  };
+  return { ...running, credentials, replicationCredentials };
 }
 
 function adoptManaged(running: ManagedConfig | null, read: ManagedConfig | null): ManagedConfig | null {

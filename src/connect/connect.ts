@@ -2,10 +2,9 @@ import { ignoreElements, NEVER, type Observable, tap } from 'rxjs';
 import type { Clock } from '../base/clock.ts';
 import type { HostPort } from '../config/address.ts';
 import { decodeDynamicConfig } from '../config/dynamic.ts';
-import type { RestAccess } from '../config/sections/ctl.ts';
 import type { ScopeKeys } from '../consul/keys.ts';
 import type { ConsulPort } from '../consul/port.ts';
-import { askMember, MemberError } from '../peer/member-rest.ts';
+import { askMember, MemberError, type MemberAccess } from '../peer/member-rest.ts';
 import { watchPrefix } from '../watch/prefix.ts';
 import { directionOf, type TargetRole } from './direction.ts';
 import { openForwarder, type Forwarder, type Say } from './forwarder.ts';
@@ -22,7 +21,7 @@ export interface ConnectOptions {
   readonly consul: Pick<ConsulPort, 'readPrefix'>;
   readonly keys: ScopeKeys;
   /** How to reach the members' REST interfaces while Consul does not answer. */
-  readonly rest: RestAccess;
+  readonly rest: MemberAccess;
   /** How long a connection waits for a server that it may go to. */
   readonly waitMs: number;
   readonly clock: Clock;
@@ -69,7 +68,7 @@ export async function openConnect(options: ConnectOptions): Promise<Connect> {
 const answerWithinMs = 1_000;
 
 /** The answer of `/primary`, as for a load balancer; null = none. */
-async function saysPrimary(rest: RestAccess, apiUrl: string, signal: AbortSignal): Promise<boolean | null> {
+async function saysPrimary(rest: MemberAccess, apiUrl: string, signal: AbortSignal): Promise<boolean | null> {
   try {
     const request = { method: 'GET', path: '/primary', timeoutMs: answerWithinMs } as const;
     return (await askMember(rest, apiUrl, request, signal)).status === 200;

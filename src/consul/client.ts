@@ -1,34 +1,23 @@
 import { EventEmitter } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { Agent as HttpAgent, type ClientRequest, type IncomingMessage } from 'node:http';
-import { Agent as HttpsAgent } from 'node:https';
+import { Agent as HttpsAgent, type RequestOptions } from 'node:https';
 import Consul from 'consul';
+import { waitAtMost } from '../credentials/coalesced.ts';
+import { combined, type Credential } from '../credentials/credential.ts';
 import { toConsulError, toTtlRefusal } from './failure.ts';
 import { ConsulError, type ConsulPort, type TxnResult } from './port.ts';
-import { givenToken, tokenFile, type TokenSource } from './token.ts';
+import { keepRegistrations, type Registry } from './registrations.ts';
+import { withAccess, type ConsulEndpoint, type ConsulSecrets } from './request.ts';
+import { keepSecrets, type SecretKeeper } from './secrets.ts';
 import * as wire from './wire.ts';
 
 /** How to reach the Consul agent on this host: the configuration's section `consul`. */
-export interface ConsulClientConfig {
-  readonly host: string;
-  readonly port: number;
-  readonly scheme: 'http' | 'https';
-  /** The ACL token itself. */
-  readonly token: string | null;
-  /** A file with the token, read again when it changes; wins over `token`. */
-  readonly tokenFile: string | null;
-  readonly dc: string | null;
+export interface ConsulClientConfig extends ConsulEndpoint {
   /**
    * For reads: `default` = the leader answers, `consistent` = after asking a quorum, `stale` = any server. The first of a series
    * of blocking reads is consistent also by default.
    */
   readonly consistency: 'default' | 'consistent' | 'stale';
-  /** Whether Consul's certificate is verified. */
-  readonly verify: boolean;
-  /** Paths of PEM files: the authority to trust, and a client certificate with its key. */
-  readonly cacert: string | null;
-  readonly cert: string | null;
-  readonly key: string | null;
   /** How long any request but a blocking read may take; a blocking read has its wait on top. */
   readonly requestTimeoutMs: number;
 }
@@ -36,22 +25,45 @@ export interface ConsulClientConfig {
 export interface ConsulClient extends ConsulPort {
   /** The configuration of the Consul agent. Throws ConsulError: a token without agent:read may not read it. */
   agentSetup(signal: AbortSignal): Promise<wire.AgentSetup>;
+  /** The token, the TLS files, and the services registered with the token. */
+  readonly credential: Credential;
+  secretsInUse(): ConsulSecrets;
   /** Closes idle connections. */
   close(): void;
 }
 
+/** A client whose credential nobody refreshes does so itself, this often. */
+const refreshEveryMs = 5_000;
+/** How long a request that Consul has denied waits for a replacement token. */
+const replacementMs = 1_000;
+
 /**
  * The real Consul, through the package `consul`: no other file imports it. Its types know neither blocking reads nor
  * node and service checks of sessions, and its error objects carry the request with the token in it: both stay in here.
- * Throws when a TLS file cannot be read.
+ * `latest` gives the credential settings after a reload. Throws CredentialError when a TLS file is unusable.
  */
-export function createConsulClient(config: ConsulClientConfig): ConsulClient {
-  const agent = config.scheme === 'https' ? new HttpsAgent(tlsOptions(config)) : new HttpAgent({ keepAlive: true });
+export function createConsulClient(
+  config: ConsulClientConfig,
+  latest: () => ConsulEndpoint = () => config,
+): ConsulClient {
   const secure = config.scheme === 'https';
+  const agent = new (secure ? HttpsAgent : HttpAgent)({ keepAlive: true });
+  // The agent pools connections by their TLS options, so those with a replaced certificate are never used again.
+  const secrets = keepSecrets(latest, () => {
+    for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
+  });
   const client = new Consul({ host: urlHost(config.host), port: config.port, secure, agent }) as Consul & Papi;
-  client._ext('onRequest', failWhenCut);
-  const tokenOf = config.tokenFile === null ? givenToken(config) : tokenFile(config.tokenFile);
-  const send = sender(tokenOf, config.dc === null ? {} : { dc: config.dc });
+  client._ext('onRequest', (request, next) => {
+    request.req = withAccess(request.req, latest(), request.ctx.secrets);
+    failWhenCut(request, next);
+  });
+  const refresh = async (): Promise<void> => {
+    refreshTimer.refresh();
+    await secrets.refresh();
+    await registrations.refresh();
+  };
+  const refreshTimer = setTimeout(() => void refresh(), refreshEveryMs).unref();
+  const send = sender(secrets, config.dc === null ? {} : { dc: config.dc });
   const timeoutMs = config.requestTimeoutMs;
   /** For requests that the package does not support; `body` as in Consul's HTTP API. */
   const put = (
@@ -61,21 +73,41 @@ export function createConsulClient(config: ConsulClientConfig): ConsulClient {
     body: unknown,
     signal: AbortSignal,
   ): Promise<IncomingMessage> =>
-    send(what, timeoutMs, signal, ({ token, ctx, timeout, dc }) => {
-      const headers = token === undefined ? {} : { 'x-consul-token': token };
+    send(what, timeoutMs, signal, ({ ctx, timeout, dc }) => {
       const place = dc === undefined || path.startsWith('/agent') ? query : { ...query, dc };
-      return client._put({ path, query: place, headers, body, type: 'json', ctx, timeout });
+      return client._put({ path, query: place, body, type: 'json', ctx, timeout });
     });
 
   const renew = async (id: string, signal: AbortSignal): Promise<'renewed' | 'gone'> => {
     try {
       await send('renew the session', timeoutMs, signal, (common) => client.session.renew({ ...common, id }));
+      secrets.require('renew the session', id);
       return 'renewed';
     } catch (error) {
       if (error instanceof ConsulError && error.statusCode === 404) return 'gone';
       throw error;
     }
   };
+
+  const registry: Registry = {
+    async registerService(service, signal) {
+      // Otherwise, checks of an earlier registration that are missing in this one would stay forever.
+      const query = { 'replace-existing-checks': 'true' };
+      await put('register the service', '/agent/service/register', query, wire.serviceBody(service), signal);
+    },
+
+    async deregisterService(id, signal) {
+      try {
+        await send('deregister the service', timeoutMs, signal, (common) =>
+          client.agent.service.deregister({ ...common, id }),
+        );
+      } catch (error) {
+        // Consul before 1.9 has 200 for a service that it does not know, later versions have 404.
+        if (!(error instanceof ConsulError && error.statusCode === 404)) throw error;
+      }
+    },
+  };
+  const registrations = keepRegistrations(registry, () => secrets.peek().token);
 
   return {
     async readPrefix(prefix, { index, waitMs, signal }) {
@@ -90,6 +122,7 @@ export function createConsulClient(config: ConsulClientConfig): ConsulClient {
       const answer: unknown = await send(what, answerWithinMs, signal, (common) =>
         client.kv.get(Object.assign({ key: prefix, recurse: true }, common, blocking, mode)),
       );
+      secrets.require('read keys', `${prefix}leader`);
       return wire.prefixRead(answer as wire.Answer);
     },
 
@@ -99,6 +132,8 @@ export function createConsulClient(config: ConsulClientConfig): ConsulClient {
         const answer = await send('write to Consul', timeoutMs, signal, (common) =>
           client.transaction.create(body, { ...common, operations: body }),
         );
+        const written = operations.find(({ verb }) => !verb.startsWith('check-'));
+        if (written !== undefined) secrets.require('write keys', written.key);
         return wire.txnDone(answer as unknown as wire.Answer);
       } catch (error) {
         const refusal = error instanceof ConsulError ? wire.txnRefusal(error) : null;
@@ -120,7 +155,9 @@ export function createConsulClient(config: ConsulClientConfig): ConsulClient {
     async createSession(spec, signal) {
       try {
         const response = await put('create a session', '/session/create', {}, wire.sessionBody(spec), signal);
-        return wire.sessionId(response);
+        const id = wire.sessionId(response);
+        secrets.require('renew the session', id);
+        return id;
       } catch (error) {
         throw toTtlRefusal(error) ?? error;
       }
@@ -140,22 +177,8 @@ export function createConsulClient(config: ConsulClientConfig): ConsulClient {
       await send('destroy the session', timeoutMs, signal, (common) => client.session.destroy({ ...common, id }));
     },
 
-    async registerService(service, signal) {
-      // Otherwise, checks of an earlier registration that are missing in this one would stay forever.
-      const query = { 'replace-existing-checks': 'true' };
-      await put('register the service', '/agent/service/register', query, wire.serviceBody(service), signal);
-    },
-
-    async deregisterService(id, signal) {
-      try {
-        await send('deregister the service', timeoutMs, signal, (common) =>
-          client.agent.service.deregister({ ...common, id }),
-        );
-      } catch (error) {
-        // Consul before 1.9 has 200 for a service that it does not know, later versions have 404.
-        if (!(error instanceof ConsulError && error.statusCode === 404)) throw error;
-      }
-    },
+    registerService: registrations.registerService,
+    deregisterService: registrations.deregisterService,
 
     async updateTtlCheck(checkId, status, output, signal) {
       const path = `/agent/check/update/${encodeURIComponent(checkId)}`;
@@ -170,11 +193,15 @@ export function createConsulClient(config: ConsulClientConfig): ConsulClient {
 
     async agentSetup(signal) {
       const what = "ask for the agent's configuration";
-      const answer: unknown = await send(what, timeoutMs, signal, (common) => client.agent.self(common));
+      const answer: unknown = await send(what, timeoutMs, signal, (common) => client.agent.self(common as object));
       return wire.agentSetup(answer as wire.Answer);
     },
 
+    credential: { ...combined([secrets, registrations]), refresh },
+    secretsInUse: () => secrets.peek(),
+
     close() {
+      clearTimeout(refreshTimer);
       client.destroy();
     },
   };
@@ -182,7 +209,6 @@ export function createConsulClient(config: ConsulClientConfig): ConsulClient {
 
 /** The options of every request. Through `ctx`, the package is aborted, and returns the response. */
 interface Common {
-  readonly token?: string;
   readonly dc?: string;
   readonly timeout: number;
   readonly ctx: EventEmitter;
@@ -190,37 +216,35 @@ interface Common {
 
 /**
  * Runs one request with token, time limit and abort. Every failure is a ConsulError that says `what` could not be done,
- * without the token in it.
+ * without the token in it. A denied request had no effect, so it is repeated if the token has just been replaced.
  */
-function sender(tokenOf: TokenSource, place: { readonly dc?: string }) {
+function sender(keeper: SecretKeeper, place: { readonly dc?: string }) {
   return async <T>(
     what: string,
     timeoutMs: number,
     signal: AbortSignal,
     request: (common: Common) => Promise<T>,
   ): Promise<T> => {
-    const token = await tokenOf();
-    if (signal.aborted) throw new ConsulError(`cannot ${what}: given up before it was sent`, null);
-    const ctx = Object.assign(new EventEmitter(), { includeResponse: true });
-    const cancel = (): void => void ctx.emit('cancel');
-    signal.addEventListener('abort', cancel, { once: true });
-    try {
-      return await request({ ...place, ...(token === null ? {} : { token }), timeout: timeoutMs, ctx });
-    } catch (error) {
-      throw toConsulError(what, error, token);
-    } finally {
-      signal.removeEventListener('abort', cancel);
-    }
-  };
-}
-
-function tlsOptions({ verify, cacert, cert, key }: ConsulClientConfig): object {
-  return {
-    keepAlive: true,
-    rejectUnauthorized: verify,
-    ...(cacert === null ? {} : { ca: readFileSync(cacert) }),
-    ...(cert === null ? {} : { cert: readFileSync(cert) }),
-    ...(key === null ? {} : { key: readFileSync(key) }),
+    const sendWith = async (secrets: ConsulSecrets): Promise<T> => {
+      if (signal.aborted) throw new ConsulError(`cannot ${what}: given up before it was sent`, null);
+      const ctx = Object.assign(new EventEmitter(), { includeResponse: true, secrets });
+      const cancel = (): void => void ctx.emit('cancel');
+      signal.addEventListener('abort', cancel, { once: true });
+      try {
+        return await request({ ...place, timeout: timeoutMs, ctx });
+      } catch (error) {
+        throw toConsulError(what, error, secrets.token);
+      } finally {
+        signal.removeEventListener('abort', cancel);
+      }
+    };
+    const used = await keeper.get();
+    return sendWith(used).catch(async (error: unknown) => {
+      if (!(error instanceof ConsulError && error.statusCode === 403)) throw error;
+      await waitAtMost(replacementMs, keeper.refresh());
+      if (keeper.peek().token === used.token) throw error;
+      return sendWith(keeper.peek());
+    });
   };
 }
 
@@ -236,6 +260,8 @@ interface Papi {
 }
 
 interface PapiRequest {
+  req: RequestOptions;
+  readonly ctx: { readonly secrets: ConsulSecrets };
   transport: { request(options: object): ClientRequest };
 }
 

@@ -6,7 +6,7 @@ import { nextStep } from './decision.ts';
 import { fence } from './fence.ts';
 import { guardFile } from './guard-file.ts';
 import { keyReturn } from './key-return.ts';
-import { type LifelineOrder, machineMs, type Reply } from './message.ts';
+import { type ConsulAccess, type LifelineOrder, machineMs, type Reply } from './message.ts';
 import { within } from './timeout.ts';
 import { readMachineState } from './machine-state.ts';
 import { watchdogOf } from './watchdog.ts';
@@ -23,8 +23,9 @@ const recordMs = 200;
 type Leading = Guard & { readonly kind: 'leader' };
 
 export interface Keeper {
-  /** `token`: for Consul, from now on. */
-  guard(number: number, guard: Guard, token: string | null): Promise<void>;
+  guard(number: number, guard: Guard): Promise<void>;
+  /** The credentials for Consul have changed. */
+  useConsul(consul: ConsulAccess): void;
   /** The agent makes way for another one: its absence alone is no reason to stop the server. */
   awaitSuccessor(): void;
   /** The agent is gone: its pipe was closed. */
@@ -48,15 +49,8 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     say('file', why === null ? null : `the guard cannot be written: ${describeError(why)}`),
   );
   const watchdog = watchdogOf(order.watchdog, (text) => say('watchdog', text));
-  let { token } = order.consul;
-  let { fastFailover } = order;
-  const consul = {
-    ...order.consul,
-    get token() {
-      return token;
-    },
-  };
-  const keys = await keyReturn({ ...order, consul });
+  let { consul, fastFailover } = order;
+  const keys = keyReturn(order, () => consul);
   const self = processWith(process.pid);
   let machine = await readMachineState(order.dataDir, null, false);
   let seenAtMs = machineMs();
@@ -186,8 +180,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     watchSoon();
   }
   return {
-    guard: async (number, guard, newest) => {
-      token = newest;
+    guard: async (number, guard) => {
       const isRenewed = isCalm() && guard.kind === 'leader' && guard.term === leading?.term;
       const isKnown = machine.postmaster !== null && isAlive(machine.postmaster) && machineMs() - seenAtMs < knownForMs;
       if (!isRenewed || !isKnown) await look(false);
@@ -217,6 +210,9 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
         if (isNew) await within(recordMs, written, undefined);
       } else if (!isFromFormerLifeline || isFenced) drop();
       reply({ kind: 'in_force', number });
+    },
+    useConsul: (newest) => {
+      consul = newest;
     },
     awaitSuccessor: () => {
       fastFailover = false;

@@ -1,5 +1,5 @@
-import type { LifelineOrder } from './message.ts';
-import { releaseBy } from './release.ts';
+import type { ConsulAccess, LifelineOrder } from './message.ts';
+import { releaseKey } from './release.ts';
 
 const retryMs = 500;
 
@@ -15,16 +15,15 @@ export interface KeyReturn {
  * candidates in the following leader race do not wait for this member. Neither causes a lock delay. Failures are not
  * reported: usually Consul is unreachable, which is reported elsewhere, and the keys end with their session.
  */
-export async function keyReturn(order: LifelineOrder): Promise<KeyReturn> {
-  const release = await releaseBy(order.consul);
+export function keyReturn(order: LifelineOrder, consulNow: () => ConsulAccess): KeyReturn {
   let timer: NodeJS.Timeout | undefined;
   let isDone = true;
   const tryOnce = async (held: { readonly term: number; readonly session: string }): Promise<void> => {
     try {
       const { session, term } = held;
       // Only the key of that term: the agent may still be alive, and lead again with the same session.
-      await release({ key: order.leaderKey, session, index: term });
-      await release({ key: order.memberKey, session, index: null });
+      await releaseKey(consulNow(), { key: order.leaderKey, session, index: term });
+      await releaseKey(consulNow(), { key: order.memberKey, session, index: null });
       isDone = true;
     } catch {
       if (!isDone) timer = setTimeout(() => void tryOnce(held), retryMs);

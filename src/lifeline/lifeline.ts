@@ -2,18 +2,30 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../base/clock.ts';
+import { equal } from '../base/equal.ts';
 import type { Guard } from '../domain/lead.ts';
 import type { Lifeline } from '../postgres/managed-port.ts';
 import { processWith } from '../process/process-table.ts';
-import { asLine, eachMessage, type LifelineOrder, machineMs, type Reply, type Request } from './message.ts';
+import {
+  asLine,
+  type ConsulAccess,
+  eachMessage,
+  type LifelineOrder,
+  machineMs,
+  type Reply,
+  type Request,
+} from './message.ts';
 import { within } from './timeout.ts';
 
 export interface LifelineSettings extends Omit<LifelineOrder, 'agent'> {
   readonly clock: Clock;
-  /** Its `token` is read again for each guard. */
-  readonly consul: LifelineOrder['consul'];
   /** The lifeline's messages, for the log. */
   readonly report: (text: string) => void;
+}
+
+export interface LifelineProcess extends Lifeline {
+  /** Passes rotated credentials to the lifeline, and to any that replaces it. */
+  useConsul(consul: ConsulAccess): void;
 }
 
 /** The heap stays small, and one thread is enough: it only ever handles a few lines a second. */
@@ -39,9 +51,10 @@ interface Waiting {
 export function createLifeline(
   { clock, report, ...order }: LifelineSettings,
   program = fileURLToPath(new URL('main.js', import.meta.url)),
-): Lifeline {
+): LifelineProcess {
   const waiting = new Map<number, Waiting>();
-  const begin: Request = { kind: 'begin', order: { ...order, agent: processWith(process.pid) } };
+  const agent = processWith(process.pid);
+  let { consul } = order;
   let child: ChildProcess | null = null;
   let restartedAtMs = -Infinity;
   let newest: Guard = { kind: 'none' };
@@ -92,7 +105,7 @@ export function createLifeline(
     started.once('exit', (code, signal) =>
       lose(signal === null ? `ended with ${code ?? '?'}` : `was ended by ${signal}`),
     );
-    send(begin);
+    send({ kind: 'begin', order: { ...order, consul, agent } });
   };
   const restart = (): void => {
     if (isClosed) return;
@@ -124,7 +137,7 @@ export function createLifeline(
           reject(error);
         },
       });
-      send({ kind: 'guard', number, guard: onMachineClock(guard, clock), token: order.consul.token });
+      send({ kind: 'guard', number, guard: onMachineClock(guard, clock) });
     });
   };
 
@@ -133,6 +146,11 @@ export function createLifeline(
     guard: (guard) => {
       newest = guard;
       return ask(guard);
+    },
+    useConsul: (rotated) => {
+      if (isClosed || equal(consul, rotated)) return;
+      consul = rotated;
+      send({ kind: 'consul', consul });
     },
     close: async (leaving) => {
       if (leaving === 'for_successor') send({ kind: 'await_successor' });

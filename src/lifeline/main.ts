@@ -42,9 +42,13 @@ const take = (request: Request): void => {
     handled = handled.then(async () => (await kept)?.awaitSuccessor()).catch(() => undefined);
     return;
   }
-  const { number, guard, token } = request;
+  if (request.kind === 'consul') {
+    kept?.then((keeping) => keeping.useConsul(request.consul)).catch(() => undefined);
+    return;
+  }
+  const { number, guard } = request;
   handled = handled
-    .then(async () => (await kept)?.guard(number, guard, token))
+    .then(async () => (await kept)?.guard(number, guard))
     .catch((error: unknown) => reply({ kind: 'refused', number, why: describeError(error) }));
 };
 

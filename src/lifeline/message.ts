@@ -1,14 +1,14 @@
 import { uptime } from 'node:os';
 import { sleeplessClock } from '../base/clock.ts';
-import type { ConsulClientConfig } from '../consul/client.ts';
+import type { ConsulEndpoint, ConsulSecrets } from '../consul/request.ts';
 import type { Guard } from '../domain/lead.ts';
 import type { ProcessIdentity } from '../process/process-table.ts';
 
 /** How Consul is reached to give the leader key back. */
-export type ConsulAccess = Pick<
-  ConsulClientConfig,
-  'host' | 'port' | 'scheme' | 'token' | 'tokenFile' | 'dc' | 'verify' | 'cacert' | 'cert' | 'key'
->;
+export interface ConsulAccess extends ConsulEndpoint {
+  /** The secrets that the agent uses; absent = only the configured ones are tried. */
+  readonly inUse?: ConsulSecrets;
+}
 
 /** The machine's watchdog: it resets the machine when nothing has fed it in time. */
 export interface WatchdogSettings {
@@ -35,8 +35,9 @@ export type Request =
   | { readonly kind: 'begin'; readonly order: LifelineOrder }
   /** The agent ends, and another one is about to take over: its absence is no reason to stop the server. */
   | { readonly kind: 'await_successor' }
-  /** `token`: Consul's present token; see `ConsulAccess`. */
-  | { readonly kind: 'guard'; readonly number: number; readonly guard: Guard; readonly token: string | null };
+  /** Replaces `consul` of the order after a rotation. */
+  | { readonly kind: 'consul'; readonly consul: ConsulAccess }
+  | { readonly kind: 'guard'; readonly number: number; readonly guard: Guard };
 
 /** To the agent, over its standard output. */
 export type Reply =

@@ -1,9 +1,8 @@
-import { readFile } from 'node:fs/promises';
-import type { IncomingMessage } from 'node:http';
-import type { RequestOptions } from 'node:https';
-import { givenToken, tokenFile, type TokenSource } from '../consul/token.ts';
+import { isDenied, requestOnce, type ConsulSecrets } from '../consul/request.ts';
 import { txnOperation } from '../consul/wire.ts';
+import { readCredential } from '../credentials/files.ts';
 import type { ConsulAccess } from './message.ts';
+import { within } from './timeout.ts';
 
 export interface HeldKey {
   readonly key: string;
@@ -12,71 +11,64 @@ export interface HeldKey {
   readonly index: number | null;
 }
 
-/** Deletes a key in Consul if it still has that session and index. Throws when Consul cannot be asked. */
-export type Release = (held: HeldKey) => Promise<'released' | 'not_ours'>;
-
-const timeoutMs = 2_000;
+/** The longest wait for credential files; their disk may be what has failed. */
+const readMs = 500;
 
 /**
- * Deleting the key in a transaction, rather than ending the session, costs no lock delay: the next leader can have it at
- * once. Without the package `consul`, which would triple the lifeline's memory. TLS files are read now, since later their
- * disk may be what has failed; throws when one cannot be read.
+ * Deletes a key in Consul if it still has that session and index. Unlike ending the session, this costs no lock delay. The
+ * secrets that the agent last used are tried first, which needs no disk. Then the configured ones are tried, because they may
+ * have been rotated since the agent died or hung. Throws when Consul cannot be asked.
  */
-export async function releaseBy(consul: ConsulAccess): Promise<Release> {
-  const tokenOf = consul.tokenFile === null ? givenToken(consul) : tokenFile(consul.tokenFile);
-  const secure: RequestOptions = consul.scheme === 'https' ? await tlsOptions(consul) : {};
-  const place = consul.dc === null ? '' : `?dc=${encodeURIComponent(consul.dc)}`;
-  return async ({ key, session, index }) => {
-    const body = JSON.stringify([
-      txnOperation({ verb: 'check-session', key, session }),
-      txnOperation(index === null ? { verb: 'delete', key } : { verb: 'delete-cas', key, index }),
-    ]);
-    const options: RequestOptions = {
-      ...secure,
-      host: consul.host.replace(/^\[(.*)\]$/, '$1'),
-      port: consul.port,
-      method: 'PUT',
-      path: `/v1/txn${place}`,
-      headers: { 'content-type': 'application/json', ...(await tokenHeader(tokenOf)) },
-      signal: AbortSignal.timeout(timeoutMs),
-    };
-    const { status, text } = await put(consul.scheme, options, body);
-    if (status === 200) return 'released';
-    const isRefusal = status === 409 || (status === 500 && /invalid session/i.test(text));
-    if (isRefusal && !/permission denied/i.test(text)) return 'not_ours';
-    throw new Error(`Consul answered ${status}: ${text.slice(0, 200)}`);
-  };
-}
-
-async function tokenHeader(tokenOf: TokenSource): Promise<Record<string, string>> {
-  const token = await tokenOf();
-  return token === null ? {} : { 'x-consul-token': token };
-}
-
-async function put(
-  scheme: 'http' | 'https',
-  options: RequestOptions,
-  body: string,
-): Promise<{ readonly status: number; readonly text: string }> {
-  // Loaded only when needed, because most lifelines never fence.
-  const { request } = scheme === 'https' ? await import('node:https') : await import('node:http');
-  return new Promise((resolve, reject) => {
-    const receive = (response: IncomingMessage): void => {
-      let text = '';
-      response.setEncoding('utf8');
-      response.on('data', (chunk: string) => (text += chunk));
-      response.on('end', () => resolve({ status: response.statusCode ?? 0, text }));
-      response.on('error', reject);
-    };
-    request(options, receive).on('error', reject).end(body);
+export async function releaseKey(consul: ConsulAccess, held: HeldKey): Promise<'released' | 'not_ours'> {
+  const { inUse } = consul;
+  if (inUse === undefined) return releaseWith(consul, await configuredSecrets(consul), held);
+  return releaseWith(consul, inUse, held).catch(async (error: unknown) => {
+    const configured = await configuredSecrets(consul);
+    if (configured.token === inUse.token && consul.scheme === 'http') throw error;
+    return releaseWith(consul, configured, held);
   });
 }
 
-async function tlsOptions({ verify, cacert, cert, key }: ConsulAccess): Promise<RequestOptions> {
+async function releaseWith(
+  consul: ConsulAccess,
+  secrets: ConsulSecrets,
+  { key, session, index }: HeldKey,
+): Promise<'released' | 'not_ours'> {
+  const body = [
+    txnOperation({ verb: 'check-session', key, session }),
+    txnOperation(index === null ? { verb: 'delete', key } : { verb: 'delete-cas', key, index }),
+  ];
+  const reply = await requestOnce(consul, secrets, { method: 'PUT', path: '/txn', body });
+  const { status, text } = reply;
+  if (status === 200) return 'released';
+  const isRefusal = status === 409 || (status === 500 && /invalid session/i.test(text));
+  if (isRefusal && !isDenied(reply)) return 'not_ours';
+  throw new Error(`Consul answered ${status}: ${text.slice(0, 200)}`);
+}
+
+/** For a file that is unreadable or empty, the agent's copy stands in. Throws if there is none. */
+async function configuredSecrets(consul: ConsulAccess): Promise<ConsulSecrets> {
+  const { inUse } = consul;
+  const read = async (setting: string, path: string | null, copy?: string | null): Promise<string | null> => {
+    if (path === null) return copy ?? null;
+    const reading = readCredential({ setting, path });
+    if (copy == null) return reading;
+    const text = await within(
+      readMs,
+      reading.catch(() => ''),
+      '',
+    );
+    return text.trim() === '' ? copy : text;
+  };
+  const isSecure = consul.scheme === 'https';
+  const [token, ca, cert, key] = await Promise.all([
+    consul.tokenFile === null ? consul.token : read('consul.token_file', consul.tokenFile, inUse?.token),
+    isSecure ? read('consul.cacert', consul.cacert, inUse?.tls.ca) : null,
+    isSecure ? read('consul.cert', consul.cert, inUse?.tls.cert) : null,
+    isSecure ? read('consul.key', consul.key, inUse?.tls.key) : null,
+  ]);
   return {
-    rejectUnauthorized: verify,
-    ...(cacert === null ? {} : { ca: await readFile(cacert) }),
-    ...(cert === null ? {} : { cert: await readFile(cert) }),
-    ...(key === null ? {} : { key: await readFile(key) }),
+    token: token?.trim() ?? null,
+    tls: { ...(ca === null ? {} : { ca }), ...(cert === null || key === null ? {} : { cert, key }) },
   };
 }

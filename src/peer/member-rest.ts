@@ -1,10 +1,17 @@
-import { readFile } from 'node:fs/promises';
 import { request as httpRequest, type IncomingHttpHeaders } from 'node:http';
 import { request as httpsRequest, type RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { describeError } from '../base/errors.ts';
 import { withTimeout } from '../base/with-timeout.ts';
 import type { RestAccess } from '../config/sections/ctl.ts';
+import { loadOnce, type Rotating } from '../credentials/rotating.ts';
+import type { TlsMaterial } from '../credentials/tls.ts';
+import { peerTls } from './tls.ts';
+
+export interface MemberAccess extends RestAccess {
+  /** The TLS files as a long-running program keeps them; absent = they are read for each request. */
+  readonly tls?: Rotating<TlsMaterial>;
+}
 
 export interface MemberReply {
   readonly status: number;
@@ -34,7 +41,7 @@ export class MemberError extends Error {
  * the member refuses is a reply.
  */
 export async function askMember(
-  access: RestAccess,
+  access: MemberAccess,
   apiUrl: string,
   asked: MemberRequest,
   signal: AbortSignal,
@@ -51,7 +58,7 @@ export async function askMember(
       ...(asked.member === undefined ? {} : { [memberHeader]: encodeURIComponent(asked.member) }),
       ...authorization(access),
     },
-    ...(url.protocol === 'https:' ? await tlsOptions(access) : {}),
+    ...(url.protocol === 'https:' ? { ...(await materialOf(access)), rejectUnauthorized: !access.insecure } : {}),
   };
   try {
     return await new Promise<MemberReply>((resolve, reject) => {
@@ -74,14 +81,8 @@ function authorization({ credentials }: RestAccess): Readonly<Record<string, str
   return { Authorization: `Basic ${pair}` };
 }
 
-async function tlsOptions({ insecure, caFile, certFile, keyFile, keyPassword }: RestAccess): Promise<RequestOptions> {
-  const read = async (name: string, path: string | null): Promise<Readonly<Record<string, string>>> =>
-    path === null ? {} : { [name]: await readFile(path, 'utf8') };
-  return {
-    rejectUnauthorized: !insecure,
-    ...(await read('ca', caFile)),
-    ...(await read('cert', certFile)),
-    ...(await read('key', keyFile ?? certFile)),
-    ...(keyPassword === null ? {} : { passphrase: keyPassword }),
-  };
+function materialOf(access: MemberAccess): Promise<TlsMaterial> {
+  return (access.tls?.get() ?? loadOnce(peerTls(access))).catch((error: unknown) => {
+    throw new MemberError(describeError(error));
+  });
 }

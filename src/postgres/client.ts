@@ -1,10 +1,10 @@
-import { readFile } from 'node:fs/promises';
 import type { ConnectionOptions } from 'node:tls';
 import pg from 'pg';
-import { passwordFromFile } from './passfile.ts';
+import { keepLogin } from './login.ts';
+import { passwordIn } from './passfile.ts';
 import { ServerError } from './port.ts';
 import { sessionOptions, withoutNewerTimeouts } from './session.ts';
-import type { Address, Credentials, SslSettings } from './settings.ts';
+import type { Address, Credentials, LoginSecrets, SslSettings } from './settings.ts';
 import { sqlstate } from './sqlstate.ts';
 import type { Statement } from './statement.ts';
 import { OwnersSocket, ownerForRoot } from './owners-socket.ts';
@@ -61,15 +61,32 @@ export async function connect(
   options: ConnectOptions,
   signal: AbortSignal,
 ): Promise<OpenConnection> {
-  const verb = `connect to ${address.host}:${address.port}/${address.database}`;
+  const login = credentials.login ?? keepLogin(() => credentials);
+  return login
+    .attempt(address, (secrets, limit) => connectWith(secrets, address, credentials, options, limit), signal)
+    .catch((error: unknown) => Promise.reject(serverError(connectVerb(address), error)));
+}
+
+function connectVerb({ host, port, database }: Address): string {
+  return `connect to ${host}:${port}/${database}`;
+}
+
+async function connectWith(
+  secrets: LoginSecrets,
+  address: Address,
+  credentials: Credentials,
+  options: ConnectOptions,
+  signal: AbortSignal,
+): Promise<OpenConnection> {
+  const verb = connectVerb(address);
   try {
     // `replication` is known to pg but not to its types.
     const base: pg.ClientConfig & { replication?: string } = {
       host: address.host,
       port: address.port,
       database: address.database,
-      user: credentials.user,
-      password: () => passwordOf(address, credentials),
+      user: secrets.user,
+      password: () => passwordOf(address, secrets, credentials.passfile),
       application_name: 'slotkeeper',
       keepAlive: true,
       keepAliveInitialDelayMillis: 10_000,
@@ -78,7 +95,7 @@ export async function connect(
       // Not `true`: with `database`, the ordinary lines of pg_hba.conf apply, and no `replication` line is needed.
       ...(options.replication === true ? { replication: 'database' } : {}),
     };
-    const ssl = address.host.startsWith('/') ? false : await tlsOptions(credentials.ssl);
+    const ssl = sslFor(credentials.ssl, secrets);
     const owner = await ownerForRoot(address);
     if (owner !== null) base.stream = () => new OwnersSocket(owner);
     const { onLost } = options;
@@ -104,9 +121,14 @@ export class NoPasswordError extends Error {
   override readonly name = 'NoPasswordError';
 }
 
-async function passwordOf(address: Address, credentials: Credentials): Promise<string> {
-  const { password, passfile, user } = credentials;
-  const found = password ?? (passfile === null ? null : await passwordFromFile(passfile, address, user));
+function passwordOf(
+  address: Address,
+  { user, password, passfile: text }: LoginSecrets,
+  passfile: string | null,
+): string {
+  if (password !== null) return password;
+  if (text instanceof Error) throw text;
+  const found = passwordIn(text, address, user);
   if (found !== null) return found;
   throw new NoPasswordError(
     passfile === null
@@ -126,18 +148,13 @@ function isByLoginTrigger(error: unknown): boolean {
   return error instanceof ServerError && states.includes(error.sqlstate);
 }
 
-async function tlsOptions(ssl: SslSettings): Promise<false | ConnectionOptions> {
-  if (ssl.mode === 'disable') return false;
-  const read = (path: string | null): Promise<Buffer | undefined> =>
-    path === null ? Promise.resolve(undefined) : readFile(path);
-  const [ca, cert, key] = await Promise.all([read(ssl.rootCert), read(ssl.cert), read(ssl.key)]);
+function sslFor({ mode, rootCert }: SslSettings, { tls }: LoginSecrets): false | ConnectionOptions {
+  if (mode === 'disable' || tls === null) return false;
   // As in libpq, `require` verifies the certificate when a root certificate is given.
-  const verifiesHost = ssl.mode === 'verify-full';
-  const verifiesChain = verifiesHost || ssl.mode === 'verify-ca' || (ssl.mode === 'require' && ca !== undefined);
+  const verifiesHost = mode === 'verify-full';
+  const verifiesChain = verifiesHost || mode === 'verify-ca' || (mode === 'require' && rootCert !== null);
   return {
-    ...(ca === undefined ? {} : { ca }),
-    ...(cert === undefined ? {} : { cert }),
-    ...(key === undefined ? {} : { key }),
+    ...tls,
     rejectUnauthorized: verifiesChain,
     ...(verifiesHost ? {} : { checkServerIdentity: () => undefined }),
   };

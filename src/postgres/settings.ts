@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.ts';
+import type { TlsMaterial } from '../credentials/tls.ts';
 
 /** libpq's `sslmode`. */
 export type SslMode = 'disable' | 'allow' | 'prefer' | 'require' | 'verify-ca' | 'verify-full';
@@ -19,6 +20,27 @@ export interface Credentials {
   /** A file in the format of `.pgpass`. */
   readonly passfile: string | null;
   readonly ssl: SslSettings;
+  /** The role's secrets as the running agent keeps them; absent = the files are read for each connection. */
+  readonly login?: Login;
+}
+
+/** What one connection attempt authenticates with: contents, not paths. */
+export interface LoginSecrets {
+  readonly user: string;
+  readonly password: string | null;
+  /** The text of the password file, or why it is unusable. */
+  readonly passfile: string | Error;
+  /** Null on a Unix socket. */
+  readonly tls: TlsMaterial | null;
+}
+
+export interface Login {
+  /** Calls `open` with the secrets to try, and resolves to the first connection that succeeds. */
+  attempt<Opened extends { close(): Promise<void> }>(
+    address: Address,
+    open: (secrets: LoginSecrets, signal: AbortSignal) => Promise<Opened>,
+    signal: AbortSignal,
+  ): Promise<Opened>;
 }
 
 /** The address of a server. `host` with a leading `/` is the folder of a Unix socket. */

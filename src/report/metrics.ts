@@ -1,5 +1,6 @@
 import { Counter, Gauge, Registry } from 'prom-client';
 import type { Outcome } from '../domain/action.ts';
+import { certificateMetrics } from './metrics/certificate-metrics.ts';
 import { patroniMetrics } from './metrics/patroni-metrics.ts';
 import { processMetrics } from './metrics/process-metrics.ts';
 import type { Metric, MetricSource } from './metrics/metric.ts';
@@ -27,7 +28,12 @@ export function outcomeTally(): OutcomeTally {
 }
 
 /** Everything on the page for Prometheus. */
-export const metrics: readonly Metric[] = [...patroniMetrics, ...slotkeeperMetrics, ...processMetrics];
+export const metrics: readonly Metric[] = [
+  ...patroniMetrics,
+  ...slotkeeperMetrics,
+  ...certificateMetrics,
+  ...processMetrics,
+];
 
 /**
  * The page for Prometheus: Patroni's metrics under Patroni's names, and slotkeeper's own. Every sample has the labels
@@ -36,10 +42,17 @@ export const metrics: readonly Metric[] = [...patroniMetrics, ...slotkeeperMetri
 export async function metricsPage(
   moment: AnswerContext,
   tally: OutcomeTally,
+  certificates: MetricSource['certificates'] = [],
 ): Promise<{ readonly contentType: string; readonly text: string }> {
   const registry = new Registry();
   const { scope, name } = moment.turn.view.self;
-  const source: MetricSource = { moment, view: moment.turn.view, plan: moment.turn.plan, outcomes: tally.counts };
+  const source: MetricSource = {
+    moment,
+    view: moment.turn.view,
+    plan: moment.turn.plan,
+    outcomes: tally.counts,
+    certificates,
+  };
   for (const metric of metrics) {
     const settings = {
       name: metric.name,

@@ -32,8 +32,10 @@ export interface RestServer {
   show(turn: Turn): void;
   /** Shows the event on the page, unless it is of interest only to developers. */
   tell(event: AgentEvent, member: string): void;
-  /** Applies this policy to every further request, and `tls` (with HTTPS only) to every further connection. */
-  adopt(policy: RequestPolicy, tls: TlsOptions | null): void;
+  /** Applies this policy to every further request. */
+  adopt(policy: RequestPolicy): void;
+  /** With HTTPS, uses these certificates for every further connection. */
+  adoptTls(tls: TlsOptions): void;
   /** Stops listening, lets requests that are being answered finish for a second, and cuts the rest. */
   close(): Promise<void>;
 }
@@ -130,10 +132,12 @@ export async function openRest(options: RestOptions, startFront: StartFront = st
       const { level, text } = wordsOf(event, member);
       if (level !== 'debug') front.send({ kind: 'line', line: { atWallMs: clock.wallMs(), level, text } });
     },
-    adopt: (wanted, newTls) => {
+    adopt: (wanted) => {
       policy = wanted;
       warnIfOpen();
-      if (tls !== null && newTls !== null) front.adopt(newTls);
+    },
+    adoptTls: (newTls) => {
+      if (tls !== null) front.adopt(newTls);
     },
     close: () => {
       following.end();

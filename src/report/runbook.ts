@@ -1,6 +1,7 @@
 import type { ReasonCode } from '../domain/reason.ts';
 import type { ProblemCode } from '../domain/problem.ts';
 import { clusterProblems, configProblems } from '../domain/runbook/cluster-problems.ts';
+import { credentialProblemEntries } from '../domain/runbook/credential-problems.ts';
 import type { Entry } from '../domain/runbook/entry.ts';
 import { heldReasonEntries } from '../domain/runbook/held-reasons.ts';
 import { leaderReasonEntries } from '../domain/runbook/leader-reasons.ts';
@@ -30,6 +31,7 @@ const sections: readonly Section[] = [
   { title: 'Problems of slots', over: doctorIsSilent, entries: slotProblems },
   { title: 'Problems of a server', over: doctorIsSilent, entries: serverProblems },
   { title: 'Problems of the configuration', over: doctorIsSilent, entries: configProblems },
+  { title: 'Problems of credentials', over: doctorIsSilent, entries: credentialProblemEntries },
   { title: 'What only monitoring sees', over: doctorIsSilent, entries: situationEntries },
   {
     title: 'Why a slot is not ready',

@@ -75,6 +75,15 @@ const causes: Readonly<Record<string, { readonly series: readonly Series[]; read
     series: [['up', { job, instance: 'beta:8008' }, 0]],
     labels: { job, instance: 'beta:8008' },
   },
+  SlotkeeperCertificateExpiring: {
+    series: [problem('certificate_expiring', 'warning')],
+    labels: of('certificate_expiring', 'warning'),
+  },
+  SlotkeeperCertificateExpired: { series: [problem('certificate_expired')], labels: of('certificate_expired') },
+  SlotkeeperCredentialUnusable: {
+    series: [problem('credential_unusable', 'warning')],
+    labels: of('credential_unusable', 'warning'),
+  },
   SlotkeeperPauseForgotten: { series: [['patroni_is_paused', onAlpha, 1]], labels: { scope: 'shop' } },
   SlotkeeperProblem: { series: [problem('wal_level')], labels: of('wal_level') },
 };

@@ -1,3 +1,4 @@
+import type { CertificateValidity } from '../../credentials/credential.ts';
 import type { Plan } from '../../plan/plan.ts';
 import type { View } from '../../view/view.ts';
 import type { AnswerContext } from '../rest/answer.ts';
@@ -8,6 +9,7 @@ export interface MetricSource {
   readonly view: View;
   readonly plan: Plan;
   readonly outcomes: ReadonlyMap<string, number>;
+  readonly certificates: readonly CertificateValidity[];
 }
 
 export interface Sample {

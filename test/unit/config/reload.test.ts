@@ -66,6 +66,9 @@ describe('a file that is read again', () => {
     ['the certificate of the REST interface', 'certfile: server.pem', 'certfile: renewed.pem'],
     ['how much is logged', 'level: INFO', 'level: DEBUG'],
     ["Consul's token", 'token: first', 'token: second'],
+    ["Consul's token file", 'token: first', 'token_file: /run/token'],
+    ["Consul's TLS files", 'token: first', 'token: first, cacert: /ca.pem, cert: /c.pem, key: /c.key'],
+    ['the password file that is read', 'pgpass: /run/pgpass', 'pgpass: /run/pgpass\n  passfile: /run/passwords'],
     ['what a cluster is made with', 'ttl: 30', 'ttl: 60'],
     ['where other programs are', 'parameters:', 'bin_name: {postgres: postgres15}\n  parameters:'],
   ])('takes over %s', (_what, from, to) => {
@@ -79,7 +82,6 @@ describe('a file that is read again', () => {
     ['namespace', 'namespace: service', 'namespace: other'],
     ['name', 'name: postgresql0', 'name: postgresql1'],
     ['consul.host', '127.0.0.1:8500', '127.0.0.2:8500'],
-    ['consul.token_file', 'token: first', 'token_file: /run/token'],
     ['consul.register_service', 'token: first', 'token: first, register_service: false'],
     ['restapi.verify_client', 'verify_client: optional', 'verify_client: required'],
     ['postgresql.data_dir', 'data_dir: /data', 'data_dir: /elsewhere'],

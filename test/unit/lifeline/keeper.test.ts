@@ -37,12 +37,12 @@ async function endsAfter(happens: () => void): Promise<number> {
     },
     { reply: (reply) => said.push(JSON.stringify(reply)), finish: () => undefined },
   );
-  await kept.guard(1, { kind: 'leader', term: 7, session: 's', deadlineMs: machineMs() + 30_000 }, null);
+  await kept.guard(1, { kind: 'leader', term: 7, session: 's', deadlineMs: machineMs() + 30_000 });
   happens();
   const fromMs = performance.now();
   await vi.waitFor(() => expect(said.join()).toContain('the lease of term 7 is over'), { timeout: 8_000 });
   const tookMs = performance.now() - fromMs;
-  await kept.guard(2, { kind: 'none' }, null);
+  await kept.guard(2, { kind: 'none' });
   return tookMs;
 }
 

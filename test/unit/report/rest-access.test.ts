@@ -9,7 +9,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { RestTls } from '../../../src/config/sections/restapi.ts';
 import { isOpenToAll, refuseAccess, type Access } from '../../../src/report/rest/access.ts';
 import { isAllowed, oneAtATime } from '../../../src/report/rest/allowlist.ts';
-import { CertificateError, loadTls } from '../../../src/report/rest/tls.ts';
+import { CredentialError } from '../../../src/credentials/files.ts';
+import { loadTls } from '../../../src/report/rest/tls.ts';
 import { askMember } from '../../../src/peer/member-rest.ts';
 import { eventually } from '../../support/eventually.ts';
 import { managedRest } from '../../support/managed-rest.ts';
@@ -99,7 +100,7 @@ test('who may change something is what the file says by now', async () => {
   const rest = await startRest();
   rest.server.show(aTurn('alpha'));
   const credentials = { username: 'admin', password: 'new' };
-  rest.server.adopt({ access: { ...openAccess, credentials }, extraHeaders: { 'X-New': 'yes' } }, null);
+  rest.server.adopt({ access: { ...openAccess, credentials }, extraHeaders: { 'X-New': 'yes' } });
   const reply = await rest.get('/config', { method: 'PATCH', body: '{}' });
   expect([reply.status, reply.headers.get('x-new')]).toEqual([401, 'yes']);
   const headers = { Authorization: `Basic ${Buffer.from('admin:new').toString('base64')}` };
@@ -219,7 +220,7 @@ describe('HTTPS', () => {
       });
     const first = await nameShown();
     const renewed = await loadTls(files({ certFile: at('client.crt'), keyFile: at('client.key') }));
-    rest.server.adopt({ access: openAccess, extraHeaders: {} }, renewed);
+    rest.server.adoptTls(renewed);
     expect(await nameShown()).not.toBe(first);
     expect(await ask(`${rest.url}/primary`, 'GET', false)).toBe(200);
   });
@@ -255,7 +256,7 @@ describe('HTTPS', () => {
     ['a wrong password', () => ({ keyFile: at('locked.key'), keyPassword: 'loud' }), /do not fit/],
   ])('%s is told before anything listens', async (_what, over, why) => {
     const loading = loadTls(files(over()));
-    await expect(loading).rejects.toThrow(CertificateError);
+    await expect(loading).rejects.toThrow(CredentialError);
     await expect(loading).rejects.toThrow(why);
     await expect(loading).rejects.not.toThrow(/loud/);
   });

@@ -1,0 +1,34 @@
+import type { AgentConfig } from './config/agent.ts';
+import { combined, type Credential } from './credentials/credential.ts';
+import { rotating } from './credentials/rotating.ts';
+import type { LifelineProcess } from './lifeline/lifeline.ts';
+import type { RealPorts } from './ports.ts';
+import { keepServerCertificate } from './postgres/server-certificate.ts';
+import { restTls } from './report/rest/tls.ts';
+
+export interface CredentialUsers {
+  readonly ports: RealPorts;
+  /** The TLS files of the running REST server; absent = they are only checked. */
+  readonly rest?: Credential;
+  /** Only a running agent that manages the server has one, and only such an agent reloads PostgreSQL. */
+  readonly lifeline?: LifelineProcess | null;
+}
+
+/** Every credential of an agent, as one. `latest` returns the configuration after the last reload. */
+export function agentCredentials(
+  latest: () => AgentConfig,
+  { ports, rest = rotating(() => restTls(latest().restapi.tls)), lifeline = null }: CredentialUsers,
+): Credential {
+  const { consul, clock, superuser } = ports;
+  const { address, dataDir } = latest().postgresql;
+  const forConsul: Credential = {
+    state: () => consul.credential.state(),
+    refresh: async () => {
+      await consul.credential.refresh();
+      lifeline?.useConsul({ ...latest().consul, inUse: consul.secretsInUse() });
+    },
+  };
+  const duty = lifeline === null ? 'report' : 'reload';
+  const ofServer = keepServerCertificate({ address, credentials: superuser, dataDir, duty, clock });
+  return combined([forConsul, rest, ports.credential, ofServer]);
+}

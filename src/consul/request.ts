@@ -1,0 +1,93 @@
+import type { IncomingMessage } from 'node:http';
+import type { RequestOptions } from 'node:https';
+import type { TlsMaterial } from '../credentials/tls.ts';
+
+/** Where the Consul agent is and how to authenticate to it: part of the configuration's section `consul`. */
+export interface ConsulEndpoint {
+  readonly host: string;
+  readonly port: number;
+  readonly scheme: 'http' | 'https';
+  /** The ACL token itself. */
+  readonly token: string | null;
+  /** A file with the token; overrides `token`. */
+  readonly tokenFile: string | null;
+  readonly dc: string | null;
+  /** Whether Consul's certificate is verified. */
+  readonly verify: boolean;
+  /** Paths of PEM files: the authority to trust, and a client certificate with its key. */
+  readonly cacert: string | null;
+  readonly cert: string | null;
+  readonly key: string | null;
+}
+
+/** What a request authenticates with: contents, not paths. */
+export interface ConsulSecrets {
+  readonly token: string | null;
+  readonly tls: TlsMaterial;
+}
+
+export interface ConsulRequest {
+  readonly method: 'GET' | 'PUT';
+  /** Below `/v1`, URL-encoded, without a query. */
+  readonly path: string;
+  readonly body?: unknown;
+}
+
+export interface ConsulReply {
+  readonly status: number;
+  readonly text: string;
+}
+
+const timeoutMs = 2_000;
+
+/** Adds what every request to Consul needs to `options`. */
+export function withAccess(
+  options: RequestOptions,
+  endpoint: ConsulEndpoint,
+  { token, tls }: ConsulSecrets,
+): RequestOptions {
+  return {
+    ...options,
+    ...(endpoint.scheme === 'https' ? { ...tls, rejectUnauthorized: endpoint.verify } : {}),
+    headers: Object.assign({}, options.headers, token === null ? {} : { 'x-consul-token': token }),
+  };
+}
+
+/**
+ * One request on a new connection, without the package `consul`, which would triple the lifeline's memory. Rejects if there is
+ * no answer within two seconds.
+ */
+export async function requestOnce(
+  endpoint: ConsulEndpoint,
+  secrets: ConsulSecrets,
+  { method, path, body }: ConsulRequest,
+): Promise<ConsulReply> {
+  // Loaded on demand, because most lifelines never fence. Built-in modules need no disk.
+  const { request } = endpoint.scheme === 'https' ? await import('node:https') : await import('node:http');
+  const options: RequestOptions = {
+    host: endpoint.host.replace(/^\[(.*)\]$/, '$1'),
+    port: endpoint.port,
+    method,
+    path: `/v1${path}${endpoint.dc === null ? '' : `?dc=${encodeURIComponent(endpoint.dc)}`}`,
+    headers: { 'content-type': 'application/json' },
+    agent: false,
+    signal: AbortSignal.timeout(timeoutMs),
+  };
+  return new Promise((resolve, reject) => {
+    const receive = (response: IncomingMessage): void => {
+      let text = '';
+      response.setEncoding('utf8');
+      response.on('data', (chunk: string) => (text += chunk));
+      response.on('end', () => resolve({ status: response.statusCode ?? 0, text }));
+      response.on('error', reject);
+    };
+    request(withAccess(options, endpoint, secrets), receive)
+      .on('error', reject)
+      .end(body === undefined ? undefined : JSON.stringify(body));
+  });
+}
+
+/** Consul answers 409 both to a failed condition and to a missing permission in a transaction; only the text differs. */
+export function isDenied({ status, text }: ConsulReply): boolean {
+  return status === 401 || status === 403 || (status !== 200 && /permission denied/i.test(text));
+}

@@ -1,0 +1,75 @@
+import { readFileSync } from 'node:fs';
+import { readFile, stat } from 'node:fs/promises';
+import { describeError } from '../base/errors.ts';
+
+/** A certificate, key, token or password cannot be used. The message names the setting, never the secret. */
+export class CredentialError extends Error {
+  override readonly name = 'CredentialError';
+}
+
+export interface CredentialFile {
+  /** The setting that names the file, for messages. */
+  readonly setting: string;
+  readonly path: string;
+  /** The file is refused if group or others have access to it. */
+  readonly isPrivate?: boolean;
+}
+
+export type ReadCredential = (file: CredentialFile) => Promise<string>;
+
+const maxBytes = 4 * 1024 * 1024;
+
+/**
+ * Limits `read` to one file at a time, with a timeout. A read from a frozen disk cannot be cancelled and occupies one of the
+ * four threads that Node.js also needs for DNS lookups. So a hanging file is not read again, and while two files hang,
+ * no file is.
+ */
+export function boundedReader(read: ReadCredential, timeoutMs: number): ReadCredential {
+  const hanging = new Set<string>();
+  let queue: Promise<unknown> = Promise.resolve();
+  const readOne: ReadCredential = (file) =>
+    new Promise((resolve, reject) => {
+      const giveUp = (): void => reject(unreadable(file, `timed out reading ${[...hanging].join(', ')}`));
+      if (hanging.has(file.path) || hanging.size >= 2) {
+        giveUp();
+        return;
+      }
+      const timer = setTimeout(() => {
+        hanging.add(file.path);
+        giveUp();
+      }, timeoutMs);
+      read(file)
+        .finally(() => {
+          clearTimeout(timer);
+          hanging.delete(file.path);
+        })
+        .then(resolve, (error: unknown) => reject(unreadable(file, error)));
+    });
+  return (file) => {
+    const text = queue.then(() => readOne(file));
+    queue = text.catch(() => undefined);
+    return text;
+  };
+}
+
+/** Reads by path, so a rename or a swapped symbolic link is followed. Throws CredentialError. */
+export const readCredential: ReadCredential = boundedReader(async ({ path, isPrivate = false }) => {
+  const found = await stat(path);
+  if (!found.isFile()) throw new Error(`${path} is not a regular file`);
+  if (found.size > maxBytes) throw new Error(`${path} is larger than 4 MB`);
+  if (isPrivate && (found.mode & 0o077) !== 0) throw new Error(`${path} is open to group or others: chmod 0600 it`);
+  return readFile(path, 'utf8');
+}, 5_000);
+
+/** Blocks, so it is only for the start of a program. The file may be a pipe. Throws CredentialError. */
+export function readCredentialAtStart(file: CredentialFile): string {
+  try {
+    return readFileSync(file.path, 'utf8');
+  } catch (error) {
+    throw unreadable(file, error);
+  }
+}
+
+function unreadable({ setting }: CredentialFile, error: unknown): CredentialError {
+  return new CredentialError(`${setting} cannot be read: ${describeError(error)}`);
+}
