@@ -62,7 +62,7 @@ describe('errors in the cluster configuration', { timeout: 4 * timeoutMs }, () =
     await leader().agent.start();
     await eventually(
       async () =>
-        (await primaryByRest(cluster())) === name &&
+        (await primaryByRest(cluster())) === leader().server.connUrl() &&
         (await cluster().read()).members.get(name)?.value?.extras?.problems.includes('config_unknown'),
       { what: 'the primary to lead without a configuration', timeoutMs },
     );
