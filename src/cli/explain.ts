@@ -1,5 +1,5 @@
 import { printable } from '../base/printable.ts';
-import { nearest } from '../config/nearest.ts';
+import { nearest } from '../base/nearest.ts';
 import { leadingDocument, leadingTables } from '../report/leading-tables.ts';
 import { entryOf, runbookCodes, runbookDocument } from '../report/runbook.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';

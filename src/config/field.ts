@@ -1,6 +1,6 @@
 import { shorten } from '../base/printable.ts';
 import { truthOf } from '../base/truth.ts';
-import { nearest } from './nearest.ts';
+import { nearest } from '../base/nearest.ts';
 
 /**
  * A small language in which a configuration is declared once: what each value may be, how it is read, and what is said

@@ -1,5 +1,5 @@
 import { child, isMap, ownValue, type Finding, type Place } from './field.ts';
-import { nearest } from './nearest.ts';
+import { nearest } from '../base/nearest.ts';
 
 type Document = Readonly<Record<string, unknown>>;
 

@@ -2,7 +2,7 @@ import type { SlotFilterTerm } from '../domain/config.ts';
 import { slotNamePattern } from '../domain/slot.ts';
 import { isTemplateName } from '../domain/template.ts';
 import { shorten } from '../base/printable.ts';
-import { nearest } from './nearest.ts';
+import { nearest } from '../base/nearest.ts';
 import { reservedSlotName } from './names.ts';
 
 const keys: readonly SlotFilterTerm['key'][] = ['name', 'name_like', 'plugin'];
