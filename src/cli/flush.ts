@@ -1,3 +1,4 @@
+import { hasRequest } from '../cluster/handover.ts';
 import type { ClusterReading } from './cluster.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { UsageError } from './failure.ts';
@@ -56,7 +57,7 @@ export function takeRestartsBack(
 
 async function flushSwitchover({ keys, names, consul }: ClusterReading, terminal: Terminal): Promise<ExitCode> {
   const { failover } = keys;
-  if (failover?.value?.scheduledAt == null) {
+  if (failover === null || !hasRequest(keys)) {
     terminal.out('No pending scheduled switchover');
     return exitCodes.ok;
   }
@@ -64,6 +65,6 @@ async function flushSwitchover({ keys, names, consul }: ClusterReading, terminal
   const written = await consul.transact([taken], terminal.stop);
   if (written.kind === 'refused')
     throw new Error(`it was not taken back, the request has changed meanwhile (${written.why}): look again`);
-  terminal.out('Success: scheduled switchover deleted');
+  terminal.out(`Success: ${failover.value?.scheduledAt == null ? 'pending' : 'scheduled'} switchover deleted`);
   return exitCodes.ok;
 }

@@ -1,9 +1,10 @@
 import { configIn, isPausedIn } from '../cluster/config.ts';
+import { heldBackBecause, impossibleBecause, isPromotionOpen, withReason } from '../cluster/handover-refusal.ts';
 import type { AccessOptions } from '../config/cluster-access.ts';
 import { encodeFailover } from '../consul/codec/lead.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
+import type { FailoverRequest } from '../domain/lead.ts';
 import { readTimestamp } from '../domain/timestamp.ts';
-import { heldBackBecause, impossibleBecause, withReason } from '../report/rest/switchover-check.ts';
 import { summarize } from './cluster-summary.ts';
 import { withCluster, type ClusterReading } from './cluster.ts';
 import { confirmed } from './confirmation.ts';
@@ -45,7 +46,8 @@ export function handOver(action: Action, options: HandoverOptions, terminal: Ter
     const { candidate, site } = given;
     const leader = action === 'failover' ? null : (given.leader ?? present);
     const scheduledAt = scheduledTime(given.scheduled);
-    refuse(action, { keys, leader, candidate, site, scheduledAt });
+    const request = { leader, candidate, scheduledAt, force: options.unreadySlots, ...(site === null ? {} : { site }) };
+    refuse(action, request, keys);
 
     const from = present === null ? '' : `, demoting the present leader ${present}`;
     const when = scheduledAt === null ? '' : ` at ${scheduledAt}`;
@@ -53,10 +55,7 @@ export function handOver(action: Action, options: HandoverOptions, terminal: Ter
     const question = `Are you sure you want to ${action} the cluster ${access.scope}${to}${when}${from}?`;
     if (!options.force && !(await confirmed(terminal, question))) return exitCodes.failure;
 
-    const value = encodeFailover({
-      ...{ leader, candidate, scheduledAt, force: options.unreadySlots },
-      ...(site === null ? {} : { site }),
-    });
+    const value = encodeFailover(request);
     const index = keys.failover?.modifyIndex ?? 0;
     const written = await reading.consul.transact(
       [{ verb: 'cas', key: reading.names.failover, value, index }],
@@ -68,24 +67,15 @@ export function handOver(action: Action, options: HandoverOptions, terminal: Ter
       terminal.out(`${titled(action)} ${scheduledAt === null ? 'requested' : 'scheduled'}`);
       return exitCodes.ok;
     }
-    const done = untilDone(action, reading, terminal, written.entries[0]?.modifyIndex ?? 0);
+    const done = untilDone(action, candidate, reading, terminal, written.entries[0]?.modifyIndex ?? 0);
     const goesOn = `the ${action} goes on; slotkeeper list ${access.scope} shows who leads`;
     return unlessInterrupted(done, terminal, goesOn);
   });
 }
 
 /** What can be known to be wrong before anything is written. Throws UsageError or Error with the reason. */
-function refuse(
-  action: Action,
-  asked: {
-    readonly keys: ClusterKeys;
-    readonly leader: string | null;
-    readonly candidate: string | null;
-    readonly site: string | null;
-    readonly scheduledAt: string | null;
-  },
-): void {
-  const { keys, leader, candidate, site, scheduledAt } = asked;
+function refuse(action: Action, request: FailoverRequest, keys: ClusterKeys): void {
+  const { leader, candidate, site = null, scheduledAt } = request;
   const config = configIn(keys);
   if (action === 'failover' && candidate === null)
     throw new UsageError('Failover could be performed only to a specific candidate (--candidate)');
@@ -98,13 +88,13 @@ function refuse(
   if (isPausedIn(keys) && scheduledAt !== null) throw new Error("Can't schedule switchover in the paused state");
   if (scheduledAt !== null && (readTimestamp(scheduledAt)?.atWallMs ?? 0) < Date.now())
     throw new UsageError('Cannot schedule switchover in the past');
-  const why = impossibleBecause({ action, leader, candidate, site }, keys, config);
-  // Who will be able to lead at a later time is not known yet. A name that is no member's is refused in any case.
-  if (why !== null && (scheduledAt === null || !why.includes('not possible'))) throw new Error(why);
+  const why = impossibleBecause(request, keys, config);
+  if (why !== null) throw new Error(why);
 }
 
 async function untilDone(
   action: Action,
+  candidate: string | null,
   reading: ClusterReading,
   terminal: Terminal,
   index: number,
@@ -114,20 +104,23 @@ async function untilDone(
   const keys = await waitForKeys(reading, timeoutMs, terminal.stop, (seen) => {
     heldBack = heldBackBecause(seen) ?? heldBack;
     const leader = leaderName(seen);
-    const isOver = (leader !== null && leader !== before) || seen.failover === null;
+    const isOver = (leader !== null && leader !== before && !isPromotionOpen(seen)) || seen.failover === null;
     return { isEnough: isOver && seen.index >= index, seen };
   });
   const leader = leaderName(keys);
   const { access } = reading;
-  if (leader === null || leader === before) {
+  if (leader === null || leader === before || isPromotionOpen(keys)) {
     terminal.err(withReason(`${titled(action)} ${keys.failover === null ? 'failed' : 'status unknown'}`, heldBack));
     return exitCodes.failure;
   }
-  terminal.out(`Successfully ${action === 'failover' ? 'failed' : 'switched'} over to "${leader}"`);
+  const done = `${action === 'failover' ? 'failed' : 'switched'} over to "${leader}"`;
+  terminal.out(
+    candidate === null || candidate === leader ? `Successfully ${done}` : `${titled(done)} instead of "${candidate}"`,
+  );
   for (const line of listLines(summarize(access.scope, keys, []), terminal)) terminal.out(line);
   return exitCodes.ok;
 }
 
-function titled(action: Action): string {
-  return action.charAt(0).toUpperCase() + action.slice(1);
+function titled(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
 }

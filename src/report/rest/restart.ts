@@ -1,3 +1,4 @@
+import { withReason } from '../../cluster/handover-refusal.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import type { RestartRequest } from '../../domain/lead.ts';
 import type { RequestOutcome } from '../../domain/request.ts';
@@ -7,7 +8,6 @@ import { redact } from '../redact.ts';
 import type { Answer, AnswerContext } from './answer.ts';
 import { readCommand, sentence, type CommandTools } from './command.ts';
 import { readSchedule } from './schedule.ts';
-import { withReason } from './switchover-check.ts';
 
 /** The loop answers a request within milliseconds. If it hangs, the client waits no longer than this. */
 const takenDownMs = 5_000;

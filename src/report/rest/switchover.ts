@@ -1,4 +1,11 @@
 import { describeError } from '../../base/errors.ts';
+import {
+  type HandoverKind,
+  heldBackBecause,
+  impossibleBecause,
+  isPromotionOpen,
+  withReason,
+} from '../../cluster/handover-refusal.ts';
 import { encodeFailover } from '../../consul/codec/lead.ts';
 import type { TxnOperation } from '../../consul/port.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
@@ -8,7 +15,6 @@ import { refusal, type Answer, type AnswerContext } from './answer.ts';
 import { nothingRead } from './cluster.ts';
 import { isTrue, readCommand, sentence, writeTimeoutMs, type CommandTools } from './command.ts';
 import { readSchedule, type Schedule } from './schedule.ts';
-import { heldBackBecause, impossibleBecause, withReason, type SwitchoverAsked } from './switchover-check.ts';
 
 /**
  * `POST /switchover` and `/failover`: checks what can be checked at once, and writes the request to the key `failover`.
@@ -16,7 +22,7 @@ import { heldBackBecause, impossibleBecause, withReason, type SwitchoverAsked } 
  */
 export async function postSwitchover(
   tools: CommandTools,
-  path: SwitchoverAsked['action'],
+  path: HandoverKind,
   moment: AnswerContext,
   body: string,
 ): Promise<Answer> {
@@ -44,14 +50,18 @@ export async function postSwitchover(
   if (pause && candidate === null)
     return sentence(400, 'Switchover is possible only to a specific candidate in a paused state');
   if (leader === candidate) return sentence(400, 'Switchover target and source are the same');
-  const why = schedule === null ? impossibleBecause({ action, leader, candidate, site }, keys, configOf(view)) : null;
+  const scheduledAt = schedule?.at ?? null;
+  const request = {
+    leader,
+    candidate,
+    scheduledAt,
+    force: isTrue(fields['force']),
+    ...(site === null ? {} : { site }),
+  };
+  const why = schedule === null ? impossibleBecause(request, keys, configOf(view)) : null;
   if (why !== null) return sentence(412, why);
 
-  const scheduledAt = schedule?.at ?? null;
-  const value = encodeFailover({
-    ...{ leader, candidate, scheduledAt, force: isTrue(fields['force']) },
-    ...(site === null ? {} : { site }),
-  });
+  const value = encodeFailover(request);
   const written = await write(tools, setOver(tools, keys, value));
   if (written.kind === 'unreachable')
     return sentence(503, `failed to write failover key into DCS: ${redact(written.why)}`);
@@ -81,7 +91,7 @@ export async function deleteSwitchover(tools: CommandTools, moment: AnswerContex
     : sentence(200, 'scheduled switchover deleted');
 }
 
-function scheduleOf(given: unknown, action: SwitchoverAsked['action'], pause: boolean, nowWallMs: number): Schedule {
+function scheduleOf(given: unknown, action: HandoverKind, pause: boolean, nowWallMs: number): Schedule {
   if (action === 'failover') return { kind: 'refused', status: 400, why: "Failover can't be scheduled" };
   if (pause) return { kind: 'refused', status: 400, why: "Can't schedule switchover in the paused state" };
   return readSchedule(given, action, nowWallMs);
@@ -118,7 +128,7 @@ async function write({ consul }: CommandTools, operations: readonly TxnOperation
 function resultOf(
   { turn: { view } }: AnswerContext,
   asked: {
-    readonly action: SwitchoverAsked['action'];
+    readonly action: HandoverKind;
     readonly candidate: string | null;
     readonly before: string | null;
     readonly index: number;
@@ -126,7 +136,7 @@ function resultOf(
   },
 ): Answer | null {
   const { keys } = view.consul;
-  if (keys === null || keys.index < asked.index) return null;
+  if (keys === null || keys.index < asked.index || isPromotionOpen(keys)) return null;
   const leader = leaderName(keys);
   const done = titled(asked.action).replace(/over$/, 'ed over');
   if (leader !== null && leader !== asked.before) {
@@ -139,6 +149,6 @@ function resultOf(
   return isVoid ? sentence(503, withReason(`${titled(asked.action)} failed`, asked.heldBack)) : null;
 }
 
-function titled(action: SwitchoverAsked['action']): string {
+function titled(action: HandoverKind): string {
   return action.charAt(0).toUpperCase() + action.slice(1);
 }

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { heldBackBecause } from '../../../src/cluster/handover-refusal.ts';
 import { aBid } from '../../support/lead.ts';
 import { managedRest, type ManagedCluster } from '../../support/managed-rest.ts';
 import { eventually } from '../../support/eventually.ts';
 import type { Key, Member, MemberExtras } from '../../../src/domain/cluster.ts';
 import { noTags } from '../../../src/domain/config.ts';
-import { heldBackBecause } from '../../../src/report/rest/switchover-check.ts';
 import { aKey, aMember, someKeys } from '../../support/turns.ts';
 
 /** Sends a request that waits for its result; resolves as soon as the key `failover` is there. */
