@@ -28,7 +28,7 @@ export async function readMachineState(
   const found = await within(readMs, realpath(dataDir).catch(nullWhenMissing), last?.root ?? dataDir);
   const root = found ?? last?.root ?? dataDir;
   const [postmaster, isStandby, record] = await Promise.all([
-    within(readMs, postmasterOn(root), last?.postmaster ?? null),
+    postmasterOn(root, readMs),
     within(readMs, startsAsStandby(root), last?.server === 'standby'),
     within(readMs, readGuard(root), last?.record ?? null),
   ]);

@@ -1,26 +1,19 @@
-import { access, readFile } from 'node:fs/promises';
+import { access } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readLockFile } from '../postgres/lock-file.ts';
 import { isMarkedPrimary } from '../postgres/managed/recovery-signal.ts';
-import { type ProcessIdentity, processWith, workingDirectoryOf } from '../process/process-table.ts';
+import { findServer, isSingleUser } from '../postgres/server-processes.ts';
+import type { ProcessIdentity } from '../process/process-table.ts';
 
 /** `isAlone`: it has no postmaster and takes no connections, as the recovery before pg_rewind (`postgres --single`). */
 export interface RunningServer extends ProcessIdentity {
   readonly isAlone: boolean;
 }
 
-/**
- * The server that runs on the data directory `root`, a path without symbolic links; null = none does. A postmaster
- * works in its data directory, which reveals a reused process id, as in `data-directory.ts`.
- */
-export async function postmasterOn(root: string): Promise<RunningServer | null> {
-  const text = await readFile(join(root, 'postmaster.pid'), 'utf8').catch(() => '');
-  const written = Number.parseInt(text, 10);
-  // A single-user server writes its process id as a negative number.
-  const pid = Math.abs(written);
-  if (!(pid > 0)) return null;
-  const cwd = workingDirectoryOf(pid);
-  const process = cwd === null || cwd === root ? processWith(pid) : null;
-  return process === null ? null : { ...process, isAlone: written < 0 };
+/** The server that runs on the data directory `root`; null = none does. Waits at most `readMs` for the disk. */
+export async function postmasterOn(root: string, readMs: number): Promise<RunningServer | null> {
+  const { postmaster } = await findServer(root, readMs);
+  return postmaster === null ? null : { ...postmaster, isAlone: isSingleUser(postmaster) };
 }
 
 /** Whether a server that starts there is a standby, and so accepts no writes. */
@@ -45,6 +38,6 @@ export async function startsAsStandby(root: string): Promise<boolean> {
  * starting on marked data was started by somebody else. It is a standby, although its control file does not say so yet.
  */
 async function isStarting(root: string): Promise<boolean> {
-  const text = await readFile(join(root, 'postmaster.pid'), 'utf8').catch(() => null);
-  return text !== null && ['', 'starting'].includes((text.split('\n')[7] ?? '').trim());
+  const lock = await readLockFile(root).catch(() => null);
+  return lock !== null && ['', 'starting'].includes(lock.status);
 }

@@ -1,8 +1,11 @@
-import { readFile, readdir, realpath, stat } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { type Lsn, snapshotFileName } from '../domain/lsn.ts';
-import { processWith, workingDirectoryOf } from '../process/process-table.ts';
+import { bounded } from '../process/bounded.ts';
+import { commandLineOf, hasProc, isAlive, type ProcessIdentity } from '../process/process-table.ts';
 import { isMissing, type Ownership } from './durable-file.ts';
+import { findServer } from './server-processes.ts';
 
 /** The paths in a data directory. */
 export interface DataDirectory {
@@ -83,29 +86,27 @@ export async function walFileSuffixes(directory: DataDirectory): Promise<Readonl
   return new Set((await walFilesIn(directory.wal)).map((name) => name.slice(8)));
 }
 
-/**
- * The process id of the server that runs on the directory; null = none does. After a crash, a `postmaster.pid` remains,
- * whose process is gone or is another program by now.
- */
-export async function postmasterPid(directory: DataDirectory): Promise<number | null> {
-  const text = await readFile(join(directory.root, 'postmaster.pid'), 'utf8').catch((error: unknown) => {
-    if (isMissing(error)) return null;
-    throw error;
-  });
-  if (text === null) return null;
-  // A single-user server writes its process id as a negative number.
-  const pid = Math.abs(Number.parseInt(text, 10));
-  if (!Number.isInteger(pid) || pid === 0 || processWith(pid) === null) return null;
-  return (await worksElsewhere(pid, directory)) ? null : pid;
+/** The process id of the postmaster that runs on the directory; null = none does. Throws if that cannot be determined. */
+export async function postmasterPid({ root }: DataDirectory): Promise<number | null> {
+  const { postmaster, isCertain } = await findServer(root, slowDiskMs);
+  if (isCertain) return postmaster === null || (await hasJustExited(root, postmaster)) ? null : postmaster.pid;
+  throw new Error(`could not determine whether a server is running on ${root}: postmaster.pid is unreadable`);
+}
+
+const slowDiskMs = 10_000;
+const exitMs = 1_000;
+
+/** A postmaster removes its lock file a moment before it exits, and `pg_ctl stop` waits only for the file. */
+async function hasJustExited(root: string, postmaster: ProcessIdentity): Promise<boolean> {
+  const lock = await bounded(exitMs, stat(join(root, 'postmaster.pid')));
+  if (lock.kind !== 'failed' || !isMissing(lock.error)) return false;
+  const deadlineMs = performance.now() + exitMs;
+  while (isAlive(postmaster) && performance.now() < deadlineMs) await delay(5);
+  // A process that is releasing much shared memory has already lost its command line.
+  return !isAlive(postmaster) || (hasProc && commandLineOf(postmaster.pid) === '');
 }
 
 /** Whether a server has left its lock file there, running or crashed; a clean stop removes it. */
 export async function hasLockFile(directory: DataDirectory): Promise<boolean> {
   return (await stat(join(directory.root, 'postmaster.pid')).catch(() => null)) !== null;
-}
-
-/** A postmaster's working directory is its data directory. Where the system shows it, this reveals a reused process id. */
-async function worksElsewhere(pid: number, directory: DataDirectory): Promise<boolean> {
-  const cwd = workingDirectoryOf(pid);
-  return cwd !== null && cwd !== (await realpath(directory.root));
 }

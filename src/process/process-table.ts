@@ -15,10 +15,12 @@ interface Stat {
   readonly state: string;
   readonly parent: number;
   readonly group: number;
+  readonly cpuTicks: number;
   readonly startedTicks: string;
 }
 
-const hasProc = process.platform === 'linux';
+/** Without /proc, processes can be neither listed nor inspected. */
+export const hasProc = process.platform === 'linux';
 
 /** The process with that number; null = there is none, or only a zombie. */
 export function processWith(pid: number): ProcessIdentity | null {
@@ -29,6 +31,39 @@ export function processWith(pid: number): ProcessIdentity | null {
 
 export function isAlive(identity: ProcessIdentity): boolean {
   return processWith(identity.pid)?.startedTicks === identity.startedTicks;
+}
+
+/** Whether it can still execute its program. With SIGKILL pending it cannot, even if a system call never returns. */
+export function canRun(identity: ProcessIdentity): boolean {
+  const masks = [...textOf(`/proc/${identity.pid}/status`).matchAll(/^(?:Sig|Shd)Pnd:\s*([0-9a-f]+)$/gm)];
+  const sigkill = 1n << 8n;
+  return isAlive(identity) && masks.every(([, mask = '0']) => (BigInt(`0x${mask}`) & sigkill) === 0n);
+}
+
+/** What a process has done since its start. A counter that may not be read is 0. */
+export interface ProcessUsage {
+  /** As in ps(1): R runnable, S sleeping, D in uninterruptible I/O, T or t suspended. */
+  readonly state: string;
+  readonly cpuTicks: number;
+  /** How often it has gone to sleep, and so how often it has run. */
+  readonly sleeps: number;
+  readonly readBytes: number;
+  readonly writtenBytes: number;
+}
+
+/** Null = the process is gone, or the system has no /proc. */
+export function usageOf(pid: number): ProcessUsage | null {
+  const stat = statOf(pid);
+  if (stat === null) return null;
+  const text = textOf(`/proc/${pid}/status`) + textOf(`/proc/${pid}/io`);
+  const counter = (line: RegExp): number => Number(line.exec(text)?.[1] ?? 0);
+  return {
+    state: stat.state,
+    cpuTicks: stat.cpuTicks,
+    sleeps: counter(/^voluntary_ctxt_switches:\s*(\d+)/m),
+    readBytes: counter(/^rchar: (\d+)/m),
+    writtenBytes: counter(/^wchar: (\d+)/m),
+  };
 }
 
 export function isSame(a: ProcessIdentity | null, b: ProcessIdentity | null): boolean {
@@ -66,11 +101,25 @@ export function childrenOf(parent: Pick<ProcessIdentity, 'pid'>): readonly Proce
     .map(({ pid, stat }) => ({ pid, startedTicks: stat.startedTicks }));
 }
 
+/** The first 15 characters of the program's name; empty for a process that is gone. */
+export function programOf(pid: number): string {
+  return statOf(pid)?.program ?? '';
+}
+
+export function processesNamed(program: RegExp): readonly ProcessIdentity[] {
+  return everyProcess()
+    .filter(({ stat }) => program.test(stat.program))
+    .map(({ pid, stat }) => ({ pid, startedTicks: stat.startedTicks }));
+}
+
+/** Whether the process is in our mount namespace, so that a path means the same to both. */
+export function sharesMounts(pid: number): boolean {
+  return targetOf(`/proc/${pid}/ns/mnt`) === targetOf('/proc/self/ns/mnt');
+}
+
 /** Processes of such programs that work in that directory, as a server and each of its processes does. */
 export function processesIn(directory: string, program: RegExp): readonly ProcessIdentity[] {
-  return everyProcess()
-    .filter(({ pid, stat }) => program.test(stat.program) && workingDirectoryOf(pid) === directory)
-    .map(({ pid, stat }) => ({ pid, startedTicks: stat.startedTicks }));
+  return processesNamed(program).filter(({ pid }) => workingDirectoryOf(pid) === directory);
 }
 
 /** Processes of these programs whose command line, arguments separated by spaces, is as wanted. */
@@ -85,8 +134,12 @@ export function processesOf(
 
 /** Null = it cannot be read. */
 export function workingDirectoryOf(pid: number): string | null {
+  return targetOf(`/proc/${pid}/cwd`);
+}
+
+function targetOf(link: string): string | null {
   try {
-    return readlinkSync(`/proc/${pid}/cwd`);
+    return readlinkSync(link);
   } catch {
     return null;
   }
@@ -145,6 +198,7 @@ function statOf(pid: number): Stat | null {
       state,
       parent: Number(parent),
       group: Number(group),
+      cpuTicks: Number(fields[11]) + Number(fields[12]),
       startedTicks: fields[19] ?? '',
     };
   } catch {

@@ -47,6 +47,7 @@ export function createManagedServer(
 
   const doing = async <T>(verb: string, act: (work: ManagedContext) => Promise<T>): Promise<T> => {
     try {
+      urgentStop.expectNoneAbandoned();
       const user = await serverUserOf(place.directory.root, settings.user);
       const layout = await layoutOf(place, settings.configDir, user);
       return await act({ settings: latest(), place: { ...place, ...layout }, alone, user });
@@ -116,7 +117,8 @@ export function createManagedServer(
     stop: (mode, signal, successors = []) =>
       mode === 'fast'
         ? doing('stop the server', (work) => stopServer(work, signal, successors))
-        : urgentStop.stopWith(() => doing('stop the server', () => stopImmediately(place.directory, settings.clock))),
+        : // Not through `doing`, which reads the disk.
+ urgentStop.stopWith(() => stopImmediately(place.directory, settings.clock)),
     promote: (term, newestTimeline, beyond, signal) =>
       fenced('promote', signal, (work, limited) => promoteServer(work, term, newestTimeline, beyond, limited)),
     passPositions: (beyond, signal) =>

@@ -1,6 +1,7 @@
 import { type ConnectOptions, type Connection, connect } from '../client.ts';
 import { dataDirectory, hasLockFile } from '../data-directory.ts';
 import { ServerError } from '../port.ts';
+import { findServer } from '../server-processes.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { majorOnDisk } from './recovery-signal.ts';
 import type { ManagedServerSettings } from './settings.ts';
@@ -26,13 +27,15 @@ export async function refuseOtherServer({
   dataDir,
   timeouts,
 }: Pick<ManagedServerSettings, 'address' | 'credentials' | 'dataDir' | 'timeouts'>): Promise<void> {
-  if (await hasLockFile(dataDirectory(dataDir))) return;
+  const isInUse = async (): Promise<boolean> =>
+    (await findServer(dataDir)).postmaster !== null || hasLockFile(dataDirectory(dataDir));
+  if (await isInUse()) return;
   const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs };
   const connection = await connect(address, credentials, options, new AbortController().signal).catch(() => null);
   if (connection === null) return;
   await connection.close();
   // The server may have been started in between.
-  if (await hasLockFile(dataDirectory(dataDir))) return;
+  if (await isInUse()) return;
   throw new Error(
     `the server at port ${address.port} does not run on ${dataDir}: correct postgresql.data_dir, or, if that is right, stop the other server`,
   );

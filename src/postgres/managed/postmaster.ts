@@ -38,6 +38,8 @@ export async function launch(
     const { size } = await log.stat();
     const file = programFile(settings, 'postgres');
     const args = ['-D', place.directory.root, ...options];
+    // The disk may have hung since the last check, and the lock may have been released meanwhile.
+    signal.throwIfAborted();
     const child = spawnProgram({ file, args, user, environment: startedByAgent, like, outputFd: log.fd });
     let end: string | null = null;
     child.on('error', (error) => (end = `cannot be run: ${describeError(error)}`));

@@ -3,7 +3,10 @@ import type { Lsn } from '../../domain/lsn.ts';
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
 import { isStreamOf } from '../../domain/member-stream.ts';
 import { untilGone } from '../../process/signals.ts';
+import type { Connection } from '../client.ts';
 import { postmasterPid } from '../data-directory.ts';
+import { readLockFile } from '../lock-file.ts';
+import { readIdentity } from '../monitor/identity.ts';
 import { ServerError } from '../port.ts';
 import { startWithFallback } from '../restart/fallback.ts';
 import { checkpoint, isInRecovery } from '../sql/recovery-state.ts';
@@ -20,7 +23,7 @@ import { runProgram, programFile } from './program.ts';
 import { isMarkedPrimary, isStandbyOnDisk, markPrimary, unmarkPrimary } from './recovery-signal.ts';
 import { configOptions, writeServerConf } from './server-conf.ts';
 import { startableAsStandby } from './standby-minimums.ts';
-import { stopFast, stopImmediately } from './stop-server.ts';
+import { stopFast, stopImmediately, stopOrphans } from './stop-server.ts';
 import { takeTimelines } from './taken-timelines.ts';
 import { writeTerm } from './term-file.ts';
 import { untilStarted } from './until-started.ts';
@@ -64,7 +67,7 @@ export async function startServer(
     await clearLeftLock(work, signal);
     const postmaster = await launch(work, configOptions(work), work.place.log, signal);
     try {
-      await untilStarted(postmaster, (attempt) => connectLocally(work, attempt), work.settings.clock, signal);
+      await untilStarted(postmaster, (attempt) => connectToNew(work, postmaster, attempt), work.settings.clock, signal);
     } catch (error) {
       // A standby may finish its start later. A server that accepts writes must not come up unnoticed.
       if (mayWrite) await endAtOnce(work, postmaster);
@@ -80,6 +83,17 @@ export async function startServer(
     // If an operator repairs the cause while another member leads, the server must start as a standby.
     if (mayWrite && wasMarked) await markPrimary(directory, major);
     throw error;
+  }
+}
+
+/** Once the lock file says that the server is ready, a failure such as a TLS error only means that the agent is refused. */
+async function connectToNew(work: ManagedContext, { pid }: Postmaster, signal: AbortSignal): Promise<Connection> {
+  try {
+    return await connectLocally(work, signal);
+  } catch (error) {
+    const lock = await readLockFile(work.place.directory.root);
+    const isReady = lock?.pid === pid && lock.status === 'ready' && !signal.aborted;
+    throw isReady ? new ServerError('log in to the started server', 'refused', null, { cause: error }) : error;
   }
 }
 
@@ -119,7 +133,7 @@ export async function stopServer(
   successors?: readonly string[],
 ): Promise<void> {
   const { settings, place, user } = work;
-  if ((await postmasterPid(place.directory)) === null) return;
+  if ((await postmasterPid(place.directory)) === null) return stopOrphans(place.directory, settings.clock);
   if (settings.beforeStop !== null) {
     const [file, ...args] = settings.beforeStop;
     await runProgram({ file, args, user }, settings.clock, signal).catch(() => undefined);
@@ -179,10 +193,13 @@ async function untilPromoted(work: ManagedContext, signal: AbortSignal): Promise
   const { settings, place } = work;
   for (;;) {
     if (await isPrimaryNow(work, signal)) return;
+    // The server may refuse the agent's login.
+    const isPromoted = (await readIdentity(place.directory.root))?.role === 'primary';
     if (signal.aborted) throw new ServerError('promote: given up; the server goes on with it', 'timeout', null);
     if ((await postmasterPid(place.directory)) === null) {
       throw new ServerError('promote: the server has ended', 'not_running', null);
     }
+    if (isPromoted) return;
     await pause(settings.clock, askEveryMs, signal);
   }
 }

@@ -1,16 +1,15 @@
 import type { Clock } from '../../base/clock.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
-import { childrenOf } from '../../process/process-table.ts';
-import { sendSignal, untilGone } from '../../process/signals.ts';
+import { sendSignal } from '../../process/signals.ts';
 import { type DataDirectory, postmasterPid } from '../data-directory.ts';
+import { type KillLimits, killServer } from '../kill-server.ts';
 import { ServerError } from '../port.ts';
+import { findServer } from '../server-processes.ts';
 import { pause } from './pause.ts';
 import { type Awaited, everything, superviseShutdown } from './shutdown-progress.ts';
 
 const pauseMs = 10;
-/** How long an immediate stop may take before the server is killed. */
-const immediateMs = 2_000;
-const killedMs = 10_000;
+const limits: KillLimits = { quitMs: 2_000, readMs: 1_000 };
 
 /**
  * A fast stop: clients are disconnected, a checkpoint is written, standbys get all WAL. `awaited` limits how long
@@ -23,7 +22,7 @@ export async function stopFast(
   signal: AbortSignal,
 ): Promise<void> {
   const pid = await postmasterPid(directory);
-  if (pid === null) return;
+  if (pid === null) return stopOrphans(directory, clock);
   signal.throwIfAborted();
   sendSignal(pid, 'SIGINT');
   const isOnlyArchiving = superviseShutdown(directory, pid, awaited ?? everything, clock);
@@ -32,6 +31,12 @@ export async function stopFast(
     if (isOnlyArchiving()) return stopImmediately(directory, clock);
     await pause(clock, pauseMs, signal);
   }
+  await stopOrphans(directory, clock);
+}
+
+/** Ends the backends that a crashed postmaster has left, because they can still commit. */
+export async function stopOrphans(directory: DataDirectory, clock: Clock): Promise<void> {
+  if ((await findServer(directory.root)).orphans.length > 0) await stopImmediately(directory, clock);
 }
 
 /** How long a clean stop may take before the server is stopped immediately. */
@@ -48,15 +53,6 @@ export async function stopAfterFailure(directory: DataDirectory, clock: Clock): 
  * suspended, is killed with all its processes. Otherwise backends would outlive the postmaster and continue their work.
  */
 export async function stopImmediately(directory: DataDirectory, clock: Clock): Promise<void> {
-  const pid = await postmasterPid(directory);
-  if (pid === null) return;
-  sendSignal(pid, 'SIGQUIT');
-  const children = childrenOf({ pid }).map((child) => child.pid);
-  if (await untilGone([pid, ...children], clock, immediateMs)) return;
-  // Suspended first, so that it cannot start another child process.
-  sendSignal(pid, 'SIGSTOP');
-  const all = [...new Set([pid, ...children, ...childrenOf({ pid }).map((child) => child.pid)])];
-  for (const each of all) sendSignal(each, 'SIGKILL');
-  if (await untilGone(all, clock, killedMs)) return;
-  throw new ServerError(`stop the server: process ${pid} or one of its children cannot be killed`, 'other', null);
+  const { trouble } = await killServer(directory.root, limits, clock);
+  if (trouble !== null) throw new ServerError(`stop the server: ${trouble}`, 'other', null);
 }
