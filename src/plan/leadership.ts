@@ -1,5 +1,6 @@
 import type { Reason } from '../domain/reason.ts';
 import type { ServerTrouble } from '../domain/server.ts';
+import { answeringServer } from '../view/health.ts';
 import { leadingTerm } from '../view/lead/lease.ts';
 import { standbyClusterOf } from '../view/lead/standby-cluster.ts';
 import { freshLook, holdsLeader, primaries, sessionId } from '../view/select.ts';
@@ -23,14 +24,14 @@ export function planLeadership(view: View): readonly Intent[] {
   if (session === null) return [hold('leader key', { code: 'no_session' })];
   const former = formerSession(view, session);
   if (former !== null) return [former];
-  const look = freshLook(view.local);
+  const role = answeringServer(view.local)?.role;
   if (holdsLeader(view)) {
     if (isDeposed(view)) return [act({ kind: 'release_leader', session })];
     // Somebody has overwritten the key's value, but this session still holds the lock.
-    const isOverwritten = look?.role === 'primary' && keys.leader?.value !== view.self.name;
+    const isOverwritten = role === 'primary' && keys.leader?.value !== view.self.name;
     return isOverwritten ? [acquireLeader(view, session)] : [];
   }
-  if (look?.role !== 'primary') return [];
+  if (role !== 'primary') return [];
   const refusal = refusalOf(view);
   if (refusal !== null) return [hold('leader key', refusal)];
   const rivals = rivalsOf(view);
@@ -56,8 +57,8 @@ export function acquireLeader(view: View, session: string): Intent {
  * primary.
  */
 function isDeposed(view: View): boolean {
-  const look = freshLook(view.local);
-  if (look !== null) return look.role === 'standby';
+  const server = answeringServer(view.local);
+  if (server !== null) return server.role === 'standby';
   const { trouble } = view.local;
   return (trouble !== null && downTroubles.has(trouble)) || rivalsOf(view).length > 0;
 }

@@ -65,6 +65,8 @@ function hasComeToRest({ local: { look }, memory: { movedAtMs, walMovedAtMs }, n
 
 function nextLook(view: View): number | Pick<LookAgain, 'afterMs' | 'glance'> {
   const { look, contact } = view.local;
+  // PostgreSQL logs every refused login.
+  if (view.nowMs - (view.local.health.lockedOutSinceMs ?? Infinity) >= emptyMs) return emptyMs;
   if (contact.kind !== 'good') return look === null ? quietMs : settlingMs;
   if (look?.role === 'standby') return standbyMs(view);
   const { movedAtMs, walMovedAtMs, membersIndex } = view.memory;

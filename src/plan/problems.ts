@@ -1,4 +1,5 @@
 import { configProblems } from './config-problems.ts';
+import { healthProblems } from './health-problems.ts';
 import { patroniProblems } from './patroni-problems.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import { heartbeat } from '../domain/heartbeat.ts';
@@ -45,6 +46,7 @@ export function problemsOf(view: View): readonly Problem[] {
   const look = freshLook(view.local);
   return [
     ...view.reported.values(),
+    ...healthProblems(view),
     ...clusterProblems(view),
     ...(look === null ? [] : serverProblems(view, look)),
     ...declaredSlotProblems(view),

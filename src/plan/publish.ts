@@ -6,6 +6,7 @@ import { asTold, withoutNumbers } from '../domain/reason.ts';
 import { furthestOf, receivesSince, replicationStateOf } from '../domain/server.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import { patroniFormatVersion } from '../domain/version.ts';
+import { answeringServer } from '../view/health.ts';
 import { ownRollCall } from '../view/lead/handover.ts';
 import { statusTokens } from '../view/memory.ts';
 import { isOutdated } from '../view/restored.ts';
@@ -18,7 +19,7 @@ import type { View, LocalView, ConsulView } from '../view/view.ts';
 import type { Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
 import { isFormerRunOver } from './lead/former-run.ts';
-import { managedRole, managedState } from './lead/member-state.ts';
+import { answeringState, managedRole, managedState } from './lead/member-state.ts';
 import { ownBid, ownCandidacy } from './lead/race.ts';
 import { handoverWaits } from './lead/switchover.ts';
 import { isTakenByAnother, mayPublish, severalPrimaries } from './leadership.ts';
@@ -59,7 +60,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
     extras: {
       agentVersion: self.agentVersion,
       serverVersionNum: look?.versionNum ?? null,
-      systemIdentifier: look?.systemIdentifier ?? null,
+      systemIdentifier: (look ?? answeringServer(view.local))?.systemIdentifier ?? null,
       upstream: ownUpstream(view),
       primarySlotName:
         look?.role === 'standby' && look.settings.primarySlotName !== '' ? look.settings.primarySlotName : null,
@@ -87,8 +88,8 @@ function toldVerdict(found: SlotVerdict): SlotVerdict {
 /** Patroni's words for the state of the server. */
 function stateOf(view: View): string {
   if (view.running.has('server')) return 'restarting';
-  const { contact, trouble } = view.local;
-  if (contact.kind === 'good') return 'running';
+  const { trouble } = view.local;
+  if (answeringServer(view.local) !== null) return answeringState(view.local);
   switch (trouble) {
     case 'not_running':
       return 'stopped';
@@ -106,9 +107,9 @@ function stateOf(view: View): string {
 }
 
 function roleOf(local: LocalView): MemberRole {
-  const look = freshLook(local);
-  if (local.look === null) return 'uninitialized';
-  return look?.role === 'primary' ? 'primary' : 'replica';
+  const server = answeringServer(local);
+  if ((server ?? local.look) === null) return 'uninitialized';
+  return server?.role === 'primary' ? 'primary' : 'replica';
 }
 
 export function planMember(view: View, member: Member): readonly Intent[] {

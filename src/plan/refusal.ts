@@ -11,7 +11,10 @@ import type { View } from '../view/view.ts';
  */
 export function refusalOf(view: View): Reason | null {
   const look = freshLook(view.local);
-  if (look === null) return null;
+  if (look === null) {
+    const identity = view.local.health.probe?.identity ?? null;
+    return identity === null ? null : foreignBecause(view, identity.systemIdentifier);
+  }
   if (majorOf(look.versionNum) < oldestMajor) {
     return { code: 'server_too_old', version: versionText(look.versionNum), oldest: oldestMajor };
   }

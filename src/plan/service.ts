@@ -1,8 +1,9 @@
 import { equal } from '../base/equal.ts';
 import { checkStateOf, checkStatusOf } from '../domain/check.ts';
 import type { CheckState, ServiceState } from '../domain/service.ts';
+import { answeringServer } from '../view/health.ts';
 import { standbyClusterOf } from '../view/lead/standby-cluster.ts';
-import { freshLook, holdsLeader } from '../view/select.ts';
+import { holdsLeader } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import type { Intent } from './intent.ts';
 import { act } from './intent.ts';
@@ -37,8 +38,8 @@ function wantedCheck(view: View): CheckState {
 
 /** The role in Patroni's terms, for the service's tag and the path of its health check. */
 function roleOfHolder(view: View): 'primary' | 'standby-leader' | 'replica' {
-  const look = freshLook(view.local);
-  if (look?.role === 'primary') return 'primary';
+  const server = answeringServer(view.local);
+  if (server?.role === 'primary') return 'primary';
   const isStandbyCluster = view.self.ha === 'manage' && standbyClusterOf(view) !== null;
-  return look !== null && isStandbyCluster ? 'standby-leader' : 'replica';
+  return server !== null && isStandbyCluster ? 'standby-leader' : 'replica';
 }

@@ -8,6 +8,7 @@ import { createFileCopy } from './file-copy.ts';
 import { emptyLedger, readLedgerFile, withPlacedSlots, writeLedgerFile } from './ledger.ts';
 import { type SeenOnDisk, logicalSlotNames, primaryTimeline, restartPositions, serverLook } from './look.ts';
 import { createLooker } from './looker.ts';
+import { createMonitor } from './monitor/monitor.ts';
 import { nativeActions } from './native-actions.ts';
 import { watchPlugins } from './plugin-watch.ts';
 import { passPositions } from './pass-positions.ts';
@@ -114,6 +115,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   };
 
   return {
+    ...(directory === null ? {} : { monitor: createMonitor(directory.root, settings) }),
     look: async (signal) => {
       const { row, seen } = await lookWithFiles(signal);
       systemIdentifier = row.systemIdentifier;

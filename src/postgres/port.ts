@@ -2,6 +2,7 @@ import type { CopyRequest, CopyResult, Ledger, TimelineSwitch } from '../domain/
 import type { Lsn } from '../domain/lsn.ts';
 import type { FeedbackMode, Glance, Role, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
 import type { SlotPosition } from '../domain/slot.ts';
+import type { ServerMonitor } from './monitor-port.ts';
 import type { WriteListener } from './write-watch.ts';
 
 /**
@@ -9,6 +10,8 @@ import type { WriteListener } from './write-watch.ts';
  * Every call is over soon after its signal is aborted.
  */
 export interface LocalServer {
+  /** Absent = the server can only be observed through a login. */
+  readonly monitor?: ServerMonitor;
   /** Reads the whole state of the server. Throws ServerError when the server does not answer. */
   look(signal: AbortSignal): Promise<ServerLook>;
   /** The few values that cannot wait for the next look. Throws ServerError, on a standby always. */

@@ -30,7 +30,7 @@ function codeOf(error: unknown): string | null {
 }
 
 function troubleOf(error: unknown, state: string | null): ServerTrouble {
-  if (state !== null) return troubleOfState(state, describeError(error));
+  if (state !== null) return troubleOfState(state);
   switch (codeOf(error)) {
     case 'ECONNREFUSED':
     // The Unix socket or its folder does not exist.
@@ -44,11 +44,11 @@ function troubleOf(error: unknown, state: string | null): ServerTrouble {
   }
 }
 
-function troubleOfState(state: string, message: string): ServerTrouble {
+function troubleOfState(state: string): ServerTrouble {
   switch (state) {
     case sqlstate.cannotConnectNow:
-      // PostgreSQL has one code for starting and stopping; only the message tells which. In another language it counts as starting.
-      return /shutting down/i.test(message) ? 'stopping' : 'starting';
+      // PostgreSQL has one code for starting and stopping; `monitor/probe.ts` tells them apart by the lock file.
+      return 'starting';
     case sqlstate.adminShutdown:
     case sqlstate.crashShutdown:
       return 'stopping';

@@ -21,6 +21,8 @@ export function confirmed(view: View, observation: Observation): View | null {
   const lostMs = wallJumpMs({ atMs: view.nowMs, wallMs: view.nowWallMs }, { atMs, wallMs });
   const deadlineMs = leaseDeadlineMs(view);
   if (atMs < view.nowMs || lostMs !== 0 || deadlineMs === null || atMs >= deadlineMs) return null;
+  // While a fault is suspected, a new WAL position is news.
+  if (view.local.health.fault !== null) return null;
   const timed = { ...view, nowMs: atMs, nowWallMs: wallMs };
   switch (observation.kind) {
     case 'tick':

@@ -6,6 +6,7 @@ import type { DiskState } from '../domain/disk.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { AgentRequest } from '../domain/request.ts';
 import type { ServerLook } from '../domain/server.ts';
+import { healthAfterLook, healthAfterProbe, healthAfterVitals, noHealth } from './health.ts';
 import { withLastGoodConfig, withSavedConfig } from './last-good-config.ts';
 import { failsafeAfterRequest } from './lead/failsafe.ts';
 import {
@@ -13,6 +14,7 @@ import {
   leadAfterLook,
   leadAfterNotes,
   leadAfterOutcome,
+  leadAfterProbe,
   leadAfterStart,
   rememberLead,
 } from './lead/lead-memory.ts';
@@ -62,6 +64,7 @@ export function initialView(self: Self, nowMs: number, nowWallMs: number): View 
       look: null,
       lookedAtMs: null,
       copyInterrupted: false,
+      health: noHealth,
       disk: null,
       history: null,
     },
@@ -104,15 +107,9 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
     case 'look':
       return withLook(view, observation.look, observation.startedAtMs);
     case 'server_trouble':
-      return {
-        ...view,
-        local: {
-          ...view.local,
-          contact: broken(view.local.contact, view.nowMs, observation.why),
-          trouble: observation.trouble,
-          copyInterrupted: observation.copyInterrupted || isAtCopy(view.running),
-        },
-      };
+      return withTrouble(view, observation);
+    case 'vitals':
+      return { ...view, local: { ...view.local, health: healthAfterVitals(view, observation.vitals) } };
     case 'timeline_history':
       return {
         ...view,
@@ -174,6 +171,23 @@ function withoutRefusedSlots(failures: ReadonlyMap<string, Failure>): ReadonlyMa
   return new Map([...failures].filter(([key]) => !key.startsWith('create_')));
 }
 
+function withTrouble(view: View, failed: Extract<Observation, { kind: 'server_trouble' }>): View {
+  const { trouble, why, copyInterrupted, probed } = failed;
+  const lead = probed === undefined ? view.memory.lead : leadAfterProbe(view, probed.probe, probed.startedAtMs);
+  return {
+    ...view,
+    local: {
+      ...view.local,
+      contact: broken(view.local.contact, view.nowMs, why),
+      trouble,
+      copyInterrupted: copyInterrupted || isAtCopy(view.running),
+      health: healthAfterProbe(view, probed?.probe ?? null),
+      disk: probed?.probe.processes === 'server' ? null : view.local.disk,
+    },
+    memory: { ...view.memory, lead },
+  };
+}
+
 function withLook(view: View, seen: ServerLook, startedAtMs: number): View {
   const look = withLaterMoves(seen, view.local.look, view.memory.slots, startedAtMs);
   const isConfirmed = (entry: Unconfirmed): boolean => entry.index === null && startedAtMs >= entry.sinceMs;
@@ -199,6 +213,7 @@ function withLook(view: View, seen: ServerLook, startedAtMs: number): View {
       trouble: null,
       look,
       lookedAtMs: startedAtMs,
+      health: healthAfterLook(view.local, look),
       copyInterrupted: false,
       disk: null,
     },

@@ -2,6 +2,7 @@ import type { Action, Outcome } from '../domain/action.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import type { DiskState, NotesOnDisk } from '../domain/disk.ts';
+import type { Probe, Vitals } from '../domain/health.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { AgentRequest } from '../domain/request.ts';
@@ -22,7 +23,10 @@ export type Observation = { readonly atMs: number; readonly wallMs: number } & (
       readonly trouble: ServerTrouble;
       readonly why: string;
       readonly copyInterrupted: boolean;
+      /** Absent = the server could not be probed. */
+      readonly probed?: { readonly probe: Probe; readonly startedAtMs: number };
     }
+  | { readonly kind: 'vitals'; readonly vitals: Vitals }
   | { readonly kind: 'timeline_history'; readonly timeline: number; readonly switches: readonly TimelineSwitch[] }
   | { readonly kind: 'ledger'; readonly ledger: Ledger }
   /** What is on disk while no server runs there (`ha: manage`). */

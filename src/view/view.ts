@@ -3,6 +3,7 @@ import type { ClusterKeys, Key, Member, SlotHistoryEntry, Status } from '../doma
 import type { DynamicConfig, Tags } from '../domain/config.ts';
 import type { DiskState } from '../domain/disk.ts';
 import type { FailsafeMemory } from '../domain/failsafe.ts';
+import type { Health } from '../domain/health.ts';
 import type { ClockJump, RestartRequest, Upstream } from '../domain/lead.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
@@ -10,6 +11,7 @@ import type { ManagedSelf, PendingRestart, ServerPlan } from '../domain/managed.
 import type { NativeMemory } from '../domain/native.ts';
 import type { PositionMemory } from '../domain/positions.ts';
 import type { Problem } from '../domain/problem.ts';
+import type { Reason } from '../domain/reason.ts';
 import type { RemoteReport } from '../domain/remote-slots.ts';
 import type { RequestOutcome } from '../domain/request.ts';
 import type { FeedbackMode, MemberStream, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
@@ -71,6 +73,7 @@ export interface LocalView {
   /** When that look began. */
   readonly lookedAtMs: number | null;
   readonly copyInterrupted: boolean;
+  readonly health: Health;
   /** The data directory of a server that is down (`ha: manage`); null = the server runs, or the directory was not read yet. */
   readonly disk: DiskState | null;
   /** The history of the present timeline, on a primary; null = not read yet. */
@@ -264,7 +267,9 @@ export interface LeadMemory {
   readonly mayWriteSinceMs: number | null;
   readonly data: DataMemory;
   readonly configured: ConfiguredMemory;
-  /** Since when the server has not answered; null = it answers. */
+  /** The term in which this leader began to stop its broken server. It then releases the key instead of restarting it. */
+  readonly gaveUp: { readonly term: number; readonly why: Reason } | null;
+  /** Since when the server has not served clients; null = it does, even if it refuses the agent. */
   readonly downSinceMs: number | null;
   /** Since when this standby receives no stream. `from`: the WAL position that the leader had published by then. */
   readonly streamless: { readonly sinceMs: number; readonly from: Lsn | null } | null;

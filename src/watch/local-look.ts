@@ -17,7 +17,7 @@ import { within } from './timeout.ts';
 type Undated<O> = O extends Observation ? Omit<O, 'atMs' | 'wallMs'> : never;
 export type LocalNews = Extract<
   Undated<Observation>,
-  { kind: 'look' | 'server_trouble' | 'disk' | 'notes' | 'ledger' | 'timeline_history' | 'problem' }
+  { kind: 'look' | 'server_trouble' | 'vitals' | 'disk' | 'notes' | 'ledger' | 'timeline_history' | 'problem' }
 >;
 
 /** What a look needs. */
@@ -74,6 +74,7 @@ export async function lookOnce(
   const seen = await answerOf(clock, stop, 'look at the server', (signal) => server.look(signal));
   if (!seen.ok) {
     const trouble = await troubleOf(server, clock, seen.error, stop);
+    if (trouble.probed?.probe.identity != null) await readNotes(place, remembered, emit, stop);
     emit(trouble);
     if (managed === null || trouble.trouble !== 'not_running') return null;
     await readNotes(place, remembered, emit, stop);
@@ -160,10 +161,17 @@ function inspectProblem(what: string): Problem {
 type Trouble = Extract<LocalNews, { kind: 'server_trouble' }>;
 
 async function troubleOf(server: LocalServer, clock: Clock, error: unknown, stop: AbortSignal): Promise<Trouble> {
-  const interrupted = await answerOf(clock, stop, 'look for an interrupted copy', () => server.copyWasInterrupted());
+  const { trouble, sqlstate } = error instanceof ServerError ? error : { trouble: 'other' as const, sqlstate: null };
+  const startedAtMs = clock.monotonicMs();
+  const [interrupted, probed] = await Promise.all([
+    answerOf(clock, stop, 'look for an interrupted copy', () => server.copyWasInterrupted()),
+    stop.aborted ? undefined : server.monitor?.probe({ trouble, sqlstate }).catch(() => null),
+  ]);
   return {
     kind: 'server_trouble',
-    trouble: error instanceof ServerError ? error.trouble : 'other',
+    // If the probe fails, a closed port does not prove that the server has stopped.
+    trouble: probed === null ? 'other' : (probed?.trouble ?? trouble),
+    ...(probed == null ? {} : { probed: { probe: probed.probe, startedAtMs } }),
     why: describeError(error),
     // If this is not known, somebody else is assumed to have stopped the server.
     copyInterrupted: interrupted.ok && interrupted.value,

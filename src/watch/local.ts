@@ -2,6 +2,7 @@ import { Observable, Subject, Subscription, throttleTime } from 'rxjs';
 import type { Observation } from '../view/observation.ts';
 import { type Emit, hasNews, type LocalPlace, lookOnce, nothingRemembered } from './local-look.ts';
 import { type Pace, Rhythm } from './rhythm.ts';
+import { watchVitals } from './vitals.ts';
 
 export interface LocalWatch extends LocalPlace {
   /** How long to wait between two looks. A new value also applies to a wait that has begun. */
@@ -34,7 +35,13 @@ export function watchLocal({ pace$, nudge$, ...place }: LocalWatch): Observable<
       return () => heard$.next();
     };
     inputs.add(server.onLost(nudgeEvery(lostPauseMs)));
-    const emit: Emit = (news) => subscriber.next({ ...news, atMs: clock.monotonicMs(), wallMs: clock.wallMs() });
+    let isSilent = false;
+    const emit: Emit = (news) => {
+      if (news.kind === 'look') isSilent = false;
+      if (news.kind === 'server_trouble') isSilent = true;
+      subscriber.next({ ...news, atMs: clock.monotonicMs(), wallMs: clock.wallMs() });
+    };
+    watchVitals(place, () => isSilent, emit, stop.signal).catch(error);
     look(place, rhythm, nudgeEvery(slotsPauseMs), emit, stop.signal).catch(error);
     return inputs;
   });

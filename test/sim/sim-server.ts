@@ -30,6 +30,7 @@ export function simServer(
   server: PgServer,
   link: LinkContext,
   changes: ServerChanges,
+  requireLogin: () => void = () => undefined,
 ): LocalServer {
   const requireUp = (): void => {
     if (server.panic !== null || server.state === 'down')
@@ -37,6 +38,7 @@ export function simServer(
     if (server.state === 'starting') {
       throw new ServerError('the database system is starting up', 'starting', sqlstate.cannotConnectNow);
     }
+    requireLogin();
   };
   const call = <T>(signal: AbortSignal, effect: () => T): Promise<T> =>
     callOver(link, signal, () => {

@@ -9,6 +9,7 @@ import type { LogicalSlot, PhysicalSlot, SlotPosition } from '../../src/domain/s
 import { plan, type Plan, type Turn } from '../../src/plan/plan.ts';
 import { initialView } from '../../src/view/fold.ts';
 import { defaultConfig } from '../../src/domain/default-config.ts';
+import { noHealth } from '../../src/view/health.ts';
 import { verdictsOf } from '../../src/view/slots/verdict.ts';
 import type { Self, View } from '../../src/view/view.ts';
 
@@ -316,6 +317,7 @@ export function aView(name: string, over: Partial<View> = {}): View {
       look: name === 'alpha' ? aPrimaryLook() : aStandbyLook(),
       lookedAtMs: nowMs - 60,
       copyInterrupted: false,
+      health: noHealth,
       disk: null,
       history: name === 'alpha' ? { timeline: 1, switches: [] } : null,
     },

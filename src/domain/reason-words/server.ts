@@ -8,7 +8,11 @@ export const serverReasons = {
   unfinished: ({ what }: What) => `a ${what} was not finished`,
   down_in_pause: () => 'it does not run, and the cluster is paused',
   stop_timeout: () => 'it takes longer to stop than primary_stop_timeout allows',
-  start_timeout: () => 'it has not answered for as long as primary_start_timeout allows',
+  start_timeout: () => 'it has not answered within primary_start_timeout, and is making no progress',
+  server_faulty: ({ detail }: { readonly detail: string }) => `it cannot serve clients: ${detail}`,
+  forced_failover: () => 'an operator has requested a failover',
+  gives_up: ({ cause }: { readonly cause: Cause }, say: Say) => `${say(cause)}; another member takes over`,
+  orphaned_backends: () => 'backends are still running although the postmaster has exited',
   primary_in_standby_cluster: () => 'this is a standby cluster',
 
   // Requests of operators.

@@ -25,7 +25,20 @@ export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverRe
     toDo: '`slotkeeper resume`, or start it by hand.',
   },
   stop_timeout: { means: 'The server takes too long to stop, and is stopped at once.' },
-  start_timeout: { means: 'The server takes too long to start, and another member takes over.' },
+  start_timeout: {
+    means: "The leader's server has accepted no connections for `primary_start_timeout`, and its processes are idle.",
+  },
+  server_faulty: {
+    means: "The leader's storage has failed or stalled, or its postmaster hangs.",
+    toDo: 'Check the kernel log and the storage of that host.',
+  },
+  forced_failover: { means: 'An operator has requested a failover from a leader that cannot hand over normally.' },
+  gives_up: {
+    means: 'The leader stops its server immediately, and releases the leader key once it can no longer commit.',
+  },
+  orphaned_backends: {
+    means: 'The postmaster has exited. Its remaining backends are terminated before the next start.',
+  },
   primary_in_standby_cluster: {
     means: 'In a standby cluster no server accepts writes, so this one is stopped and made a standby.',
   },

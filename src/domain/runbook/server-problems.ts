@@ -6,6 +6,17 @@ export const serverProblems = {
     means: 'This PostgreSQL is too old to move a logical slot. The agent leaves the server alone.',
     toDo: 'Upgrade PostgreSQL.',
   },
+  login_refused: {
+    means:
+      'PostgreSQL accepts connections, but the agent cannot log in or run its query. The server keeps its role and its clients. Slots and synchronous standbys are not maintained on it, and a standby cannot be promoted.',
+    toDo: "Correct what the message names: `pg_hba`, the password, the role, the database, TLS or the connection limit. After changing the agent's file, run `slotkeeper reload`. Neither that nor `slotkeeper edit-config` needs a database connection.",
+  },
+  server_broken: {
+    means: 'The storage has failed or does not complete writes, or the postmaster hangs. Health checks answer 503.',
+    byItself:
+      'With `ha: manage`, a leader is replaced if another member can take over: within seconds after a storage error, otherwise after `primary_start_timeout`.',
+    toDo: 'Check the kernel log and the storage of this host. To replace a leader at once, run `slotkeeper failover --candidate <member> --force`.',
+  },
   wal_level: {
     means:
       'The server does not write what logical decoding needs. No logical slot can be made, or works after a failover to it.',

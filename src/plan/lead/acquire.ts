@@ -1,8 +1,9 @@
 import type { Reason } from '../../domain/reason.ts';
+import { answeringServer } from '../../view/health.ts';
 import { boundBecause, unlistedBecause } from '../../view/lead/failsafe.ts';
 import { hasLeaseLeft } from '../../view/lead/lease.ts';
 import { ledElsewhere } from '../../view/lead/takeover.ts';
-import { freshLook, holdsLeader, isPaused, sessionId } from '../../view/select.ts';
+import { holdsLeader, isPaused, sessionId } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { hold } from '../intent.ts';
@@ -17,8 +18,7 @@ import { ledSince } from './terms.ts';
  */
 export function planPrimaryAcquires(view: View): readonly Intent[] {
   const session = sessionId(view.session);
-  const look = freshLook(view.local);
-  if (session === null || look?.role !== 'primary' || holdsLeader(view)) return [];
+  if (session === null || answeringServer(view.local)?.role !== 'primary' || holdsLeader(view)) return [];
   const why = cannotLeadOn(view);
   if (why !== null) return [hold('leader key', why)];
   return view.memory.lead.vacant === null ? [] : [acquireLeader(view, session)];
@@ -35,7 +35,7 @@ export function cannotLeadOn(view: View): Reason | null {
   if (refusal !== null) return refusal;
   const since = ledSince(view);
   if (since !== null) return { code: 'led_since', leader: since };
-  const timeline = freshLook(view.local)?.timeline ?? 0;
+  const timeline = answeringServer(view.local)?.timeline ?? 0;
   const newest = newestTimeline(view.consul);
   if (timeline < newest) return { code: 'old_timeline', timeline, newest };
   const rivals = rivalsOf(view);

@@ -3,6 +3,7 @@ import type { FailsafeCall } from '../../domain/failsafe.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
+import { servingServer } from '../../view/health.ts';
 import { silentAfterTtls } from '../../view/lead/acceptance.ts';
 import { failsafeOthers, unlistedBecause } from '../../view/lead/failsafe.ts';
 import { agreedTerm, leadingTerm, leaseMs, leasedTerm } from '../../view/lead/lease.ts';
@@ -66,7 +67,7 @@ function ttlAtStake(view: View): number | null {
   const config = configOf(view);
   if (config === null) return null;
   const { pause, lead } = config;
-  if (!lead.failsafeMode || pause || standbyClusterOf(view) !== null || freshLook(view.local)?.role !== 'primary')
+  if (!lead.failsafeMode || pause || standbyClusterOf(view) !== null || servingServer(view.local)?.role !== 'primary')
     return null;
   if (session.kind === 'none') return view.memory.lead.failsafe.agreement?.ttlSeconds ?? null;
   const { ttlSeconds, renewedAtMs } = session;

@@ -1,5 +1,5 @@
+import { answeringServer } from '../../view/health.ts';
 import { mayWrite } from '../../view/lead/lease.ts';
-import { freshLook } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -36,9 +36,12 @@ export function isFormerRunOver(view: View, session: string, former: string): bo
 }
 
 function leaderKey(view: View, session: string, former: string): readonly Intent[] {
-  const look = freshLook(view.local);
-  if (look === null && view.local.disk === null) return [hold('leader key', { code: 'not_looked_at' })];
-  if (look?.role === 'primary' && refusalOf(view) === null && ledSince(view) === null)
+  const { disk, trouble, health } = view.local;
+  // A primary in crash recovery keeps its key, too.
+  const server = answeringServer(view.local) ?? (trouble === 'starting' ? health.probe?.identity : null);
+  if (server == null && disk === null && health.probe?.processes !== 'none')
+    return [hold('leader key', { code: 'not_looked_at' })];
+  if (server?.role === 'primary' && refusalOf(view) === null && ledSince(view) === null)
     return [act({ kind: 'take_over_leader', session, former })];
   if (mayWrite(view)) return [hold('leader key', { code: 'earlier_run_may_write' })];
   return [act({ kind: 'release_leader', session: former })];

@@ -1,4 +1,5 @@
-import { configOf, freshLook, sessionId } from '../../view/select.ts';
+import { answeringServer } from '../../view/health.ts';
+import { configOf, sessionId } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -57,7 +58,7 @@ function planAgain(view: View): readonly Intent[] {
 
 function planCandidacy(view: View): readonly Intent[] {
   if (isMadeElsewhere(view)) return [hold('leader key', beingBootstrapped)];
-  return freshLook(view.local)?.role === 'primary' ? planPrimaryAcquires(view) : planRace(view);
+  return answeringServer(view.local)?.role === 'primary' ? planPrimaryAcquires(view) : planRace(view);
 }
 
 /** In the order in which the leader's keys must be written (C2). */
@@ -78,13 +79,13 @@ function planLeading(view: View, session: string): readonly Intent[] {
 
 /** Publishes what the other members need from a new cluster: its configuration and its system identifier. */
 function planInitialize(view: View, session: string): readonly Intent[] {
-  const look = freshLook(view.local);
+  const server = answeringServer(view.local);
   const text = missingConfig(view);
   // First the configuration: once the cluster is visible, operators may change it.
   if (text !== null) {
     const index = view.consul.keys?.config?.modifyIndex ?? 0;
     return [act({ kind: 'publish_config', session, text, index })];
   }
-  if (look === null || !isInitializing(view)) return [];
-  return [act({ kind: 'finish_initialize', session, systemIdentifier: look.systemIdentifier })];
+  if (server === null || !isInitializing(view)) return [];
+  return [act({ kind: 'finish_initialize', session, systemIdentifier: server.systemIdentifier })];
 }

@@ -1,9 +1,9 @@
 import type { ActionKind } from '../../domain/action.ts';
 import type { MemberRole } from '../../domain/cluster.ts';
+import { answeringServer, confirmedFault } from '../../view/health.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { freshLook } from '../../view/select.ts';
-import type { View } from '../../view/view.ts';
+import type { LocalView, View } from '../../view/view.ts';
 
 /** Patroni's terms for a server's state during an action. */
 const whileRunning: Readonly<Partial<Record<ActionKind, string>>> = {
@@ -32,8 +32,8 @@ export function managedState(view: View): string {
   if (reinitialize !== null && (action !== undefined || !hasFailed)) return 'creating replica';
   const doing = action === undefined ? undefined : whileRunning[action];
   if (doing !== undefined) return doing;
-  const { contact, trouble } = view.local;
-  if (contact.kind === 'good') return 'running';
+  const { trouble } = view.local;
+  if (answeringServer(view.local) !== null) return answeringState(view.local);
   switch (trouble) {
     case 'not_running':
       if (view.failures.has('start_server')) return 'start failed';
@@ -50,11 +50,17 @@ export function managedState(view: View): string {
   }
 }
 
+/** The state of a server that answers. A broken one is not `running`, so that neither clients nor a leader choose it. */
+export function answeringState(local: LocalView): string {
+  const fault = confirmedFault(local);
+  return fault === null ? 'running' : fault.kind === 'closed' ? 'stopping' : 'unknown';
+}
+
 export function managedRole(view: View): MemberRole {
-  const look = freshLook(view.local);
+  const role = answeringServer(view.local)?.role;
   const isLeading = leadingTerm(view) !== null;
-  if (look?.role === 'primary') return 'primary';
-  if (look?.role === 'standby') return isLeading && standbyClusterOf(view) !== null ? 'standby_leader' : 'replica';
+  if (role === 'primary') return 'primary';
+  if (role === 'standby') return isLeading && standbyClusterOf(view) !== null ? 'standby_leader' : 'replica';
   const { disk } = view.local;
   const isEmpty = disk === null ? view.local.look === null : disk.kind !== 'cluster';
   if (isEmpty) return 'uninitialized';

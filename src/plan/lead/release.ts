@@ -8,6 +8,7 @@ import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { refusalOf } from '../refusal.ts';
+import { abdicatesBecause, hasSuccessor } from './broken.ts';
 import { leadsAloneBesideRemote } from './empty.ts';
 import { planSyncRestore } from './failed-handover.ts';
 import { behindOffer, failedPromotion, lacksBecause } from './fitness.ts';
@@ -32,7 +33,7 @@ export function planRelease(view: View): readonly Intent[] {
 export function releaseBecause(view: View): Reason | null {
   const term = leadingTerm(view);
   if (term === null) return { code: 'term_over' };
-  const refusal = refusalOf(view);
+  const refusal = refusalOf(view) ?? abdicatesBecause(view);
   if (refusal !== null) return refusal;
   const look = freshLook(view.local);
   if (look?.role === 'standby') return failedPromotion(view) ?? lostTimeline(view) ?? lacking(view, look);
@@ -45,7 +46,7 @@ export function releaseBecause(view: View): Reason | null {
   // This agent cannot start the server. Another member may know the configuration.
   if (configOf(view) === null && view.memory.lead.data.savedConfig !== null) return { code: 'no_config' };
   const downMs = view.nowMs - (view.memory.lead.downSinceMs ?? view.nowMs);
-  if (downMs >= startTimeoutSecondsOf(view) * 1_000) return { code: 'down_too_long' };
+  if (downMs >= startTimeoutSecondsOf(view) * 1_000 && hasSuccessor(view)) return { code: 'down_too_long' };
   return (view.failures.get('start_server')?.count ?? 0) >= mostStarts ? { code: 'server_unstartable' } : null;
 }
 

@@ -1,16 +1,18 @@
+import { equal } from '../../base/equal.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { leadingTerm, mayWrite } from '../../view/lead/lease.ts';
-import { startTimeoutSecondsOf } from '../../view/lead/requests.ts';
+import { answeringServer, lockedOutAfterMs, lockedOutMs } from '../../view/health.ts';
+import { leadingTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { freshLook, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
-import { foreignBecause } from '../refusal.ts';
+import { refusalOf, foreignBecause } from '../refusal.ts';
 import { planPositions } from '../slots/positions.ts';
+import { planOrphans } from './broken.ts';
 import { planConfiguration } from './configure.ts';
 import { isMendable } from './diverged.ts';
 import { furthest } from './fitness.ts';
@@ -56,10 +58,11 @@ function stopBecause(view: View, look: ServerLook): Reason | null {
   return relation.kind === 'diverged' ? relation.why : null;
 }
 
-/** The leader's server is stopped when it does not come up in time, so that another member can lead. */
-export function giveUpStart(view: View): readonly Intent[] {
-  const downMs = view.nowMs - (view.memory.lead.downSinceMs ?? view.nowMs);
-  const isLate = downMs >= startTimeoutSecondsOf(view) * 1_000;
-  const why: Reason = { code: 'start_timeout' };
-  return isLate && mayWrite(view) && !isPaused(view) ? [act({ kind: 'stop_server', mode: 'immediate', why })] : [];
+/** A server that the agent cannot query. If it only refuses the agent, the new configuration may be the remedy. */
+export function tendSilent(view: View, plan: ServerPlan): readonly Intent[] {
+  const server = answeringServer(view.local);
+  if (server === null) return planOrphans(view);
+  const isUnleased = server.role === 'primary' && leadingTerm(view) === null;
+  if (isUnleased || refusalOf(view) !== null || equal(view.memory.lead.configured.plan, plan)) return [];
+  return lockedOutMs(view) < lockedOutAfterMs ? [] : [act({ kind: 'configure_server', plan })];
 }

@@ -42,8 +42,8 @@ export function wantedServerPlan(view: View, config: DynamicConfig): ServerPlan 
 
 /** During a pause operators start servers themselves. */
 function primarySinceWallMs(view: View): number | null {
-  const look = freshLook(view.local);
-  return look?.role === 'primary' && !isPaused(view) ? look.startedAtWallMs : null;
+  const server = freshLook(view.local) ?? view.local.health.probe?.identity;
+  return server?.role === 'primary' && !isPaused(view) ? server.startedAtWallMs : null;
 }
 
 /**

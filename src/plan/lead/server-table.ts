@@ -4,7 +4,7 @@ import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { copyLeader, makeCluster } from './empty.ts';
-import { giveUpStart, serve, stream } from './running.ts';
+import { serve, tendSilent, stream } from './running.ts';
 import type { LeadershipState, ServerState } from './states.ts';
 import { startAlone, startBesideLeader, startToLead } from './stopped.ts';
 
@@ -51,13 +51,13 @@ const copy: ServerStep = { does: 'copies the leader', plan: copyLeader };
 const alone: ServerStep = { does: 'starts it as a standby, unless its WAL is in doubt', plan: startAlone };
 const beside: ServerStep = { does: 'rewinds, copies or starts it', plan: startBesideLeader };
 const lead: ServerStep = { does: 'starts it to lead', plan: startToLead };
-const giveUp: ServerStep = { does: 'stops it after primary_start_timeout', plan: giveUpStart };
+const tend: ServerStep = { does: 'configures it if it accepts connections', plan: tendSilent };
 const follow: ServerStep = { does: 'has it stream from the right server, configures it', plan: stream };
 const write: ServerStep = { does: 'configures it', plan: serve };
 
 /**
  * What is done to the server, by its own state and by who leads (`ha: manage`). Two things come first: stopping a server that
- * must not accept writes (`fence.ts`), and requests of operators (`requests.ts`). A server that is being handed over is handled
+ * must not accept writes (`fence.ts`) or is broken (`broken.ts`), and requests of operators (`requests.ts`). A server that is being handed over is handled
  * in `switchover.ts`.
  */
 // prettier-ignore
@@ -65,7 +65,7 @@ export const serverTable: Readonly<Record<ServerState, Row>> = {
   //            unknown vacant  following earlier  failsafe leading handing over deposed
   unseen:      [none,   none,   none,     none,    none,    none,   none,        none],
   in_work:     [none,   none,   none,     none,    none,    none,   none,        none],
-  silent:      [none,   none,   none,     none,    giveUp,  giveUp, none,        none],
+  silent:      [none,   tend,   tend,     tend,    tend,    tend,   none,        tend],
   uninspected: [look,   look,   look,     look,    look,    look,   none,        look],
   in_copy:     [none,   none,   none,     none,    none,    none,   none,        none],
   left_alone:  [pause,  pause,  pause,    pause,   pause,   pause,  none,        pause],

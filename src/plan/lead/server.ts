@@ -4,6 +4,7 @@ import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { hold } from '../intent.ts';
 import { isTakenByAnother } from '../leadership.ts';
+import { planBrokenLeader } from './broken.ts';
 import { planComparison } from './comparison.ts';
 import { planFence, planLateStop } from './fence.ts';
 import { planRemoteLine } from './remote-line.ts';
@@ -22,6 +23,8 @@ export function planServer(view: View): readonly Intent[] {
   const late = planLateStop(view);
   const fence = late.length > 0 ? late : planFence(view);
   if (fence.length > 0) return fence;
+  const broken = planBrokenLeader(view);
+  if (broken.length > 0) return broken;
   const leadership = leadershipOf(view);
   // During a switchover, `switchover.ts` plans what happens to the server.
   if (leadership === 'handing_over') return [];

@@ -23,7 +23,7 @@ export type LeadershipState = keyof typeof leadershipStates;
 export const serverStates = {
   unseen: 'it has not been looked at since the agent was started',
   in_work: 'it does not run, and something is being done to it',
-  silent: 'it runs, or starts, and does not answer',
+  silent: 'it runs or starts, and the agent cannot query it',
   uninspected: 'it does not run, and its data directory has not been looked at',
   in_copy: 'it was stopped to copy slots',
   left_alone: 'it does not run, and the cluster is paused',

@@ -1,5 +1,6 @@
 import { equal } from '../../base/equal.ts';
 import type { Term } from '../../domain/lead.ts';
+import { answeringServer } from '../../view/health.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { isOutdated } from '../../view/restored.ts';
@@ -33,7 +34,7 @@ export function ledSince(view: View): string | null {
   const { keys } = view.consul;
   const last = keys?.terms?.value?.at(-1) ?? null;
   if (last === null || last.leader === view.self.name) return null;
-  const timeline = freshLook(view.local)?.timeline ?? 0;
+  const timeline = answeringServer(view.local)?.timeline ?? 0;
   const began = keys?.history?.value?.at(-1) ?? null;
   const isOurs = began?.newLeader === view.self.name && began.timeline === timeline - 1;
   return isOurs && last.timeline !== null && last.timeline < timeline ? null : last.leader;
@@ -45,7 +46,7 @@ export function ledSince(view: View): string | null {
  */
 export function planTermRecord(view: View): readonly Intent[] {
   const term = leadingTerm(view);
-  if (term === null || freshLook(view.local)?.role !== 'primary' || !isListed(view, term)) return [];
+  if (term === null || answeringServer(view.local)?.role !== 'primary' || !isListed(view, term)) return [];
   return view.memory.lead.data.recordedTerm === term ? [] : [act({ kind: 'record_term', term })];
 }
 

@@ -118,7 +118,7 @@ export function createManagedServer(
       mode === 'fast'
         ? doing('stop the server', (work) => stopServer(work, signal, successors))
         : // Not through `doing`, which reads the disk.
- urgentStop.stopWith(() => stopImmediately(place.directory, settings.clock)),
+          urgentStop.stopWith(() => stopImmediately(place.directory, settings.clock)),
     promote: (term, newestTimeline, beyond, signal) =>
       fenced('promote', signal, (work, limited) => promoteServer(work, term, newestTimeline, beyond, limited)),
     passPositions: (beyond, signal) =>

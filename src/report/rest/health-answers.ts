@@ -2,6 +2,7 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { SyncState } from '../../domain/lead.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { replicationStateOf } from '../../domain/server.ts';
+import { answeringServer, confirmedFault, isLockedOut } from '../../view/health.ts';
 import { agreedTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs } from '../../view/lead/lease.ts';
 import { receivesNoWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
@@ -22,7 +23,9 @@ export function no(why: string): HealthAnswer {
 
 export function runs({ turn: { view } }: AnswerContext): HealthAnswer {
   const { contact } = view.local;
-  if (contact.kind === 'good') return yes;
+  const fault = confirmedFault(view.local);
+  if (fault !== null) return no(`PostgreSQL cannot serve clients: ${fault.detail}`);
+  if (contact.kind === 'good' || isLockedOut(view.local)) return yes;
   return no(
     contact.kind === 'never' ? 'PostgreSQL has not been asked yet' : `PostgreSQL does not answer: ${contact.why}`,
   );
@@ -37,7 +40,7 @@ export function isPrimary(moment: AnswerContext): HealthAnswer {
   const { view } = moment.turn;
   const running = runs(moment);
   if (running.kind === 'no') return running;
-  if (freshLook(view.local)?.role !== 'primary') return no('PostgreSQL is in recovery');
+  if (answeringServer(view.local)?.role !== 'primary') return no('PostgreSQL is in recovery');
   const closed = closedBecause(view);
   return closed === null ? leads(moment) : no(sentenceOf(closed));
 }
@@ -48,7 +51,7 @@ export function isStandbyLeader(moment: AnswerContext): HealthAnswer {
   if (standbyClusterOf(view) === null) return no('this is no standby cluster');
   const running = runs(moment);
   if (running.kind === 'no') return running;
-  if (freshLook(view.local)?.role !== 'standby') return no('PostgreSQL is not in recovery');
+  if (answeringServer(view.local)?.role !== 'standby') return no('PostgreSQL is not in recovery');
   return leads(moment);
 }
 
@@ -93,7 +96,7 @@ export function isReplica(moment: AnswerContext, query: URLSearchParams): Health
   const running = runs(moment);
   if (running.kind === 'no') return running;
   const { view } = moment.turn;
-  if (freshLook(view.local)?.role !== 'standby') return no('PostgreSQL is not in recovery');
+  if (answeringServer(view.local)?.role !== 'standby') return no('PostgreSQL is not in recovery');
   if (isStandbyLeader(moment).kind === 'yes') return no('this member leads the standby cluster');
   const starved = receivesNoWalBecause(view);
   if (starved !== null) return no(sentenceOf(starved));

@@ -2,9 +2,11 @@ import { wallJumpMs } from '../../base/clock.ts';
 import { type Action, type ActionOf, type Done, isDone, letsWrite, type Outcome } from '../../domain/action.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { DiskState, NotesOnDisk } from '../../domain/disk.ts';
+import type { Probe } from '../../domain/health.ts';
 import { deadlineAfterJump, lifelineGraceMs, noTerm } from '../../domain/lead.ts';
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { servingServer } from '../health.ts';
 import { freshLook, isPaused, sessionId } from '../select.ts';
 import type { ConfiguredMemory, LeadMemory, View, Memory } from '../view.ts';
 import { type DataMemory, newData } from './data-memory.ts';
@@ -29,6 +31,7 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     mayWriteSinceMs: nowMs,
     data: { ...newData, savedConfig: null },
     configured: { plan: null, atMs: nowMs, isSeen: false, pendingRestart: new Map() },
+    gaveUp: null,
     downSinceMs: null,
     streamless: null,
     streamedRun: null,
@@ -54,6 +57,8 @@ export function leadAfterStart(view: View, action: Action): LeadMemory {
     // The term ends with the request already, since the answer may never arrive.
     return { ...lead, deposed: { term, why: 'released' } };
   }
+  if (action.kind === 'stop_server' && action.why.code === 'gives_up' && term !== null)
+    return { ...lead, gaveUp: { term, why: action.why } };
   if (action.kind === 'acquire_leader') return { ...lead, offered: offerOf(view) };
   const isHandingOver = action.kind === 'stop_server' && action.why.code === 'switchover';
   if (isHandingOver && term !== null) return { ...lead, handover: { term } };
@@ -155,7 +160,9 @@ function pendingIn(result: unknown): PendingRestart {
 export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number): LeadMemory {
   const before = view.memory.lead;
   const isStreaming = look.receiver?.status === 'streaming';
-  const configured = configuredAfterLook(before, look, startedAtMs);
+  // A configuration without a login could not ask which settings need a restart, so it is repeated.
+  const wasBlind = before.configured.atMs > (view.local.health.lockedOutSinceMs ?? Infinity);
+  const configured = wasBlind ? { ...before.configured, plan: null } : configuredAfterLook(before, look, startedAtMs);
   const memberStreams = memberStreamsAfter(view, look);
   const known = { ...before, configured, memberStreams, synchronous: synchronousAfter(view, look, memberStreams) };
   // A server that streams has the same cluster as its upstream, so its data is not a new cluster of its own.
@@ -170,6 +177,13 @@ export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number)
     mayWriteSinceMs: isNews ? null : lead.mayWriteSinceMs,
     handover: isOver ? null : lead.handover,
   };
+}
+
+/** What a probe that began at `startedAtMs` proves about writes: a standby accepts none, nor does a server without processes. */
+export function leadAfterProbe({ memory: { lead }, nowMs }: View, probe: Probe, startedAtMs: number): LeadMemory {
+  if (probe.identity?.role === 'primary') return { ...lead, mayWriteSinceMs: lead.mayWriteSinceMs ?? nowMs };
+  const isHarmless = probe.processes === 'none' || probe.identity?.role === 'standby';
+  return isHarmless && startedAtMs >= (lead.mayWriteSinceMs ?? Infinity) ? { ...lead, mayWriteSinceMs: null } : lead;
 }
 
 /**
@@ -209,7 +223,7 @@ export function rememberLead(before: View, view: View): View {
     ...afterClocks(before, view),
     deposed: deposedAfter(before, view),
     lastLeader: lastLeaderAfter(view),
-    downSinceMs: view.local.contact.kind === 'good' ? null : (view.memory.lead.downSinceMs ?? view.nowMs),
+    downSinceMs: servingServer(view.local) !== null ? null : (view.memory.lead.downSinceMs ?? view.nowMs),
     streamless: streamlessAfter(view),
     request: requestAfter(view),
     syncAttempted: syncAttemptedAfter(view),

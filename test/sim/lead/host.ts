@@ -20,6 +20,8 @@ export interface HostWitness {
 
 /** What makes a server slow, or keeps it from starting. */
 export interface HostFaults {
+  /** The agent cannot log in; clients and standbys can. */
+  refusesLogins: boolean;
   startFails: boolean;
   startMs: number;
   promoteMs: number;
@@ -27,7 +29,11 @@ export interface HostFaults {
   cloneMs: number;
 }
 
+/** `deadlocked`: the postmaster runs, but no login completes. */
+export const defects = ['storage_failed', 'storage_stalled', 'hung', 'deadlocked'] as const;
+
 export const usualFaults: Readonly<HostFaults> = {
+  refusesLogins: false,
   startFails: false,
   startMs: 600,
   promoteMs: 400,
@@ -50,6 +56,8 @@ export class Host {
   readonly server: PgServer;
   readonly faults: HostFaults = { ...usualFaults };
   directory: 'empty' | 'cluster' | UnfinishedWork = 'empty';
+  /** No commit completes. A defect of the processes ends with them, one of the storage stays. */
+  defect: (typeof defects)[number] | null = null;
   systemIdentifier = '';
   term: TermOnDisk | null = null;
   /** What initdb's cluster is noted as until a term takes the note's place. */
@@ -273,6 +281,7 @@ export class Host {
 
   /** No write is accepted from now on. */
   crash(why: string): void {
+    if (this.defect === 'hung' || this.defect === 'deadlocked') this.defect = null;
     this.epoch += 1;
     this.#work = null;
     this.isClosing = false;

@@ -106,6 +106,7 @@ export const standbyRunsAlone = toMember((world, random, member) => {
 
 export const serverIsSlow = toMember((world, random, { name, host }) => {
   const faults = random.pick([
+    { refusesLogins: true },
     { startFails: true },
     { startMs: 15_000 },
     { promoteMs: 12_000 },

@@ -34,6 +34,7 @@ import type { LeadSceneName } from './lead-scenes.ts';
 import { leadSlotMutants } from './lead-slot-mutants.ts';
 import type { LeadRule } from './lead-violation.ts';
 import type { LeadSabotage } from './lead-world.ts';
+import { livenessMutants } from './liveness-mutants.ts';
 
 /** A rule that is broken on purpose: `finds` = what the checks then may find, in histories of the scene. */
 export interface LeadMutant {
@@ -396,4 +397,5 @@ export const leadMutants: readonly LeadMutant[] = [
     },
   },
   ...leadSlotMutants,
+  ...livenessMutants,
 ];

@@ -1,6 +1,7 @@
 import type { Random } from '../random.ts';
 import type { LeadScopeConfig } from './lead-config.ts';
 import type { LeadWorld } from './lead-world.ts';
+import { livenessScenes } from './liveness-scenes.ts';
 import { outlookScenes } from './outlook-scenes.ts';
 import { returnScenes } from './return-scenes.ts';
 import { ruleScenes } from './rule-scenes.ts';
@@ -36,6 +37,7 @@ export const leadScenes = {
   ...slotScenes,
   ...siteScenes,
   ...outlookScenes,
+  ...livenessScenes,
 
   /** Its agent stands still for longer than any lease. */
   leaderFrozen: {

@@ -26,6 +26,7 @@ import { LeadSlots, type SlotWitness } from './lead-slots.ts';
 import { type Pair, Pairs } from './pairs.ts';
 import { type LifelineMode, SimLifelines } from './sim-lifeline.ts';
 import { simManaged } from './sim-managed.ts';
+import { requireLogin, simMonitor, withDefects } from './sim-monitor.ts';
 import { simPeers } from './sim-peers.ts';
 import { SimMachine, SimProcess } from './sim-process.ts';
 import { Writers } from './writers.ts';
@@ -217,7 +218,7 @@ export class LeadWorld {
         this.tally.count(`agent and Consul: ${trouble}`);
       }),
       server: this.#localServer(member, process),
-      managed,
+      managed: withDefects(managed, member.host),
       lifeline: member.lifeline.connect(process),
       peers: simPeers(this, member, process, random.fork()),
       clock: process.clock(() => member.wallJumpMs),
@@ -373,13 +374,16 @@ export class LeadWorld {
         this.tally.count(`agent and server: ${trouble}`);
       },
     };
-    const port = simServer(this.cluster, host.server, link, this.#witness.slots);
+    const port = simServer(this.cluster, host.server, link, this.#witness.slots, () => {
+      requireLogin(host);
+    });
     const requireOpen = (): void => {
       if (host.isPrivate) throw new ServerError('connection refused', 'not_running', null);
       if (host.isClosing) throw new ServerError('the database system is shutting down', 'stopping', '57P03');
     };
     return {
       ...port,
+      monitor: simMonitor(host),
       look: async (signal) => {
         const look = await port.look(signal);
         requireOpen();

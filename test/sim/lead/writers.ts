@@ -55,7 +55,7 @@ export class Writers {
   #write(): void {
     if (this.isAtRest) return;
     for (const host of this.#cluster.hosts.values()) {
-      if (!host.isWritable) continue;
+      if (!host.isWritable || host.defect !== null) continue;
       const { server } = host;
       server.end(server.begin(60n), 'commit', 40n);
       this.#waiting.push({ host, branch: server.branch, end: server.branch.end, starts: server.starts });

@@ -9,7 +9,7 @@ function coded(code: string, message: string): Error {
 describe('what an error says of the server', () => {
   test.each([
     ['57P03', 'the database system is starting up', 'starting', '57P03'],
-    ['57P03', 'the database system is shutting down', 'stopping', '57P03'],
+    ['57P03', 'the database system is shutting down', 'starting', '57P03'],
     ['57P03', 'Das Datenbanksystem startet', 'starting', '57P03'],
     ['57P01', 'terminating connection due to administrator command', 'stopping', '57P01'],
     ['57014', 'canceling statement due to statement timeout', 'timeout', '57014'],

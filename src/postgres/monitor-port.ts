@@ -1,0 +1,23 @@
+import type { Probe, Vitals } from '../domain/health.ts';
+import type { ServerTrouble } from '../domain/server.ts';
+
+/** Why a look failed. */
+export interface LookFailure {
+  readonly trouble: ServerTrouble;
+  readonly sqlstate: string | null;
+}
+
+export interface VitalsQuestion {
+  /** Whether to test the storage with a write. */
+  readonly testsStorage: boolean;
+  /** Whether the last look failed. Activity is measured only then, because that reads every process. */
+  readonly isSilent: boolean;
+}
+
+/** Observes the server from outside. Both calls return within seconds, also when the disk or the server hangs. */
+export interface ServerMonitor {
+  /** `trouble`: that of the failure, corrected by what the probe found. */
+  probe(failure: LookFailure): Promise<{ readonly trouble: ServerTrouble; readonly probe: Probe }>;
+  /** Each call is compared with the previous one. */
+  vitals(question: VitalsQuestion): Promise<Vitals>;
+}

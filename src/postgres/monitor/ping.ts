@@ -1,0 +1,46 @@
+import { connect, type Socket } from 'node:net';
+import { socketFile } from '../local-sockets.ts';
+import type { Address } from '../settings.ts';
+import { sqlstate } from '../sqlstate.ts';
+
+/** `rejecting`: the server is starting or stopping. */
+export type PingAnswer = 'accepting' | 'rejecting' | 'none';
+
+const protocolVersion = 3 << 16;
+
+/** Like pg_isready: sends a startup message and reads the first reply. It needs no password, no certificate and no file. */
+export function ping(address: Address, user: string, timeoutMs: number): Promise<PingAnswer> {
+  const packet = Buffer.concat([Buffer.alloc(8), Buffer.from(`user\0${user}\0database\0${address.database}\0\0`)]);
+  packet.writeInt32BE(packet.length, 0);
+  packet.writeInt32BE(protocolVersion, 4);
+  return new Promise((resolve) => {
+    const socket = socketTo(address);
+    const timer = setTimeout(() => socket.destroy(), timeoutMs);
+    let reply = '';
+    socket.on('data', (chunk: Buffer) => {
+      reply += chunk.toString('latin1');
+      // After an error the server closes the connection itself.
+      if (!reply.startsWith('E')) socket.destroy();
+    });
+    socket.on('close', () => {
+      clearTimeout(timer);
+      if (reply.includes(`\0C${sqlstate.cannotConnectNow}\0`)) resolve('rejecting');
+      else resolve(/^[RE]/.test(reply) ? 'accepting' : 'none');
+    });
+    socket.write(packet);
+  });
+}
+
+/**
+ * Opens a connection and sends nothing, which PostgreSQL 12 and later do not log as an error. The socket is destroyed when
+ * the postmaster has accepted and closed it, or when it fails.
+ */
+export function knock(address: Address): Socket {
+  return socketTo(address).unref().resume().end();
+}
+
+function socketTo({ host, port }: Address): Socket {
+  const socket = host.startsWith('/') ? connect(socketFile({ folder: host, port })) : connect(port, host);
+  // `close` follows every error.
+  return socket.on('error', () => undefined);
+}

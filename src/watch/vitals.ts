@@ -1,0 +1,27 @@
+import type { Emit, LocalPlace } from './local-look.ts';
+import { pause } from './timeout.ts';
+
+const everyMs = 2_000;
+
+/**
+ * Checks the server's processes and storage until `stop` is aborted, independently of the looks, which may hang or succeed on a
+ * broken server. A healthy server is not reported again. `isSilent`: whether the last look failed.
+ */
+export async function watchVitals(
+  { server: { monitor }, managed, clock }: LocalPlace,
+  isSilent: () => boolean,
+  emit: Emit,
+  stop: AbortSignal,
+): Promise<void> {
+  if (monitor === undefined) return;
+  let wasHealthy = true;
+  for (await pause(clock, everyMs, stop); !stop.aborted; await pause(clock, everyMs, stop)) {
+    // A check that fails, for example for lack of file descriptors, is no evidence of a fault.
+    const vitals = await monitor
+      .vitals({ testsStorage: managed !== null, isSilent: isSilent() })
+      .catch(() => ({ fault: null, isIdle: false }));
+    const isHealthy = vitals.fault === null && !vitals.isIdle;
+    if (!isHealthy || !wasHealthy) emit({ kind: 'vitals', vitals });
+    wasHealthy = isHealthy;
+  }
+}

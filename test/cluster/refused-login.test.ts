@@ -1,0 +1,120 @@
+import pg from 'pg';
+import { describe, expect, test } from 'vitest';
+import { leaderName } from '../../src/domain/cluster.ts';
+import type { SandboxCluster, SandboxMember } from '../sandbox/cluster.ts';
+import { timeoutMs } from '../support/cluster-state.ts';
+import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
+import { eventually } from '../support/eventually.ts';
+import { completePostgres } from '../support/majors.ts';
+import { untilWhole } from '../support/managed-cluster.ts';
+import { editFile } from '../support/member-file.ts';
+
+const [postgres] = await completePostgres();
+
+const withoutAgent = ['local all all trust', 'host replication all 127.0.0.1/32 trust'];
+const withAgent = [...withoutAgent, 'host all all 127.0.0.1/32 trust'];
+const endAgentSessions = `select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'slotkeeper'`;
+
+/** Runs SQL as a client that is still admitted: over the socket, in another database than the agent's. */
+async function asClient({ server }: SandboxMember, sql: string): Promise<void> {
+  const client = new pg.Client({ host: server.home, port: server.port, user: 'postgres', database: 'template1' });
+  await client.connect();
+  await client.query(sql).finally(() => client.end());
+}
+
+async function statusOf({ agent }: SandboxMember, path: string): Promise<number> {
+  return (await fetch(`${agent.restUrl}${path}`, { method: 'HEAD' })).status;
+}
+
+async function untilLogin(cluster: SandboxCluster, { name }: SandboxMember, is: 'refused' | 'accepted'): Promise<void> {
+  await eventually(
+    async () => {
+      const problems = (await cluster.read()).members.get(name)?.value?.extras?.problems;
+      return problems?.includes('login_refused') === (is === 'refused');
+    },
+    { what: `${name} to report that its login is ${is}`, timeoutMs, intervalMs: 100 },
+  );
+}
+
+async function restartAgent(member: SandboxMember, path: string): Promise<void> {
+  await member.agent.kill();
+  await member.agent.start();
+  await eventually(async () => (await statusOf(member, path)) === 200, { what: `${path} to answer 200`, timeoutMs });
+}
+
+describe('ha: manage, servers that refuse their agents', { timeout: 4 * timeoutMs }, () => {
+  const cluster = useCluster({
+    members: oneStandby,
+    ha: 'manage',
+    major: postgres!.major,
+    dynamicConfig: { primary_start_timeout: 0 },
+  });
+  const alpha = (): SandboxMember => cluster().member('alpha');
+  const beta = (): SandboxMember => cluster().member('beta');
+  const setHba = (member: SandboxMember, lines: readonly string[] | undefined): Promise<void> =>
+    editFile(member, (file) => void (file.postgresql['pg_hba'] = lines));
+  const setClusterHba = (lines: readonly string[]): Promise<string> =>
+    slotkeeper(alpha(), 'edit-config', '--force', '--set', `postgresql.pg_hba=${JSON.stringify(lines)}`);
+
+  test('a pg_hba that locks the agent out at bootstrap is corrected by a reload', async () => {
+    await setHba(alpha(), withoutAgent);
+    await cluster().startAgents('alpha');
+    await untilLogin(cluster(), alpha(), 'refused');
+    await eventually(async () => (await statusOf(alpha(), '/primary')) === 200, { what: 'a leader', timeoutMs });
+    await setHba(alpha(), withAgent);
+    alpha().agent.process().signal('SIGHUP');
+    await untilLogin(cluster(), alpha(), 'accepted');
+    await cluster().startAgents('beta');
+    expect(await untilWhole(cluster())).toBe('alpha');
+  });
+
+  test('both keep serving through restarts of their agents, until the cluster configuration is corrected', async () => {
+    const members = [alpha(), beta()];
+    const postmasters = (): Promise<unknown> => Promise.all(members.map(({ server }) => server.postmasterPid()));
+    const before = await postmasters();
+    await setClusterHba(withoutAgent);
+    for (const member of members) {
+      await setHba(member, undefined);
+      member.agent.process().signal('SIGHUP');
+      const isRefused = (): Promise<boolean> =>
+        member.server.query('select 1').then(
+          () => false,
+          () => true,
+        );
+      await eventually(isRefused, { what: 'the new pg_hba', timeoutMs });
+      await asClient(member, endAgentSessions);
+      await untilLogin(cluster(), member, 'refused');
+    }
+    expect([await statusOf(alpha(), '/primary'), await statusOf(beta(), '/replica')]).toEqual([200, 200]);
+    await restartAgent(alpha(), '/primary');
+    await restartAgent(beta(), '/replica');
+    await asClient(alpha(), 'create table written ()');
+
+    await setClusterHba(withAgent);
+    for (const member of members) await untilLogin(cluster(), member, 'accepted');
+    expect(await untilWhole(cluster())).toBe('alpha');
+    expect(await postmasters()).toEqual(before);
+  });
+});
+
+describe('ha: observe, a primary that refuses its agent', { timeout: 4 * timeoutMs }, () => {
+  const cluster = useCluster({ members: [{ name: 'alpha', upstream: null }] });
+
+  test('keeps the leader key when the database is dropped, and when TLS fails after a restart', async () => {
+    const alpha = cluster().member('alpha');
+    await cluster().startAgents();
+    await untilWhole(cluster());
+    await asClient(alpha, 'drop database postgres with (force)');
+    await untilLogin(cluster(), alpha, 'refused');
+    expect(await statusOf(alpha, '/primary')).toBe(200);
+
+    await asClient(alpha, 'create database postgres');
+    await untilLogin(cluster(), alpha, 'accepted');
+    await editFile(alpha, (file) => {
+      file.postgresql.authentication['superuser'] = { username: 'postgres', sslmode: 'require' };
+    });
+    await restartAgent(alpha, '/primary');
+    await untilLogin(cluster(), alpha, 'refused');
+    expect(leaderName(await cluster().read())).toBe('alpha');
+  });
+});

@@ -1,0 +1,32 @@
+import { abdicatesBecause, brokenBecause } from '../../../src/plan/lead/broken.ts';
+import { answeringServer } from '../../../src/view/health.ts';
+import { freshLook } from '../../../src/view/select.ts';
+import { replace } from '../breakable.ts';
+import type { LeadMutant } from './lead-mutants.ts';
+
+export const livenessMutants: readonly LeadMutant[] = [
+  {
+    name: 'L15: a broken leader keeps the lock',
+    scene: 'leaderBroken',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(brokenBecause, () => () => null);
+    },
+  },
+  {
+    name: 'L15: releasing the lock needs a readable data directory',
+    scene: 'brokenLeaderForcedOut',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(abdicatesBecause, (real) => (view) => (view.local.disk === null ? null : real(view)));
+    },
+  },
+  {
+    name: 'L15: a server that refuses its agent counts as down',
+    scene: 'loginsRefused',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(answeringServer, () => freshLook);
+    },
+  },
+];

@@ -1,0 +1,42 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { MutantPool } from '../mutant-pool.ts';
+import { defects } from './host.ts';
+import type { LeadScene } from './lead-scenes.ts';
+import { livenessMutants } from './liveness-mutants.ts';
+import { livenessScenes } from './liveness-scenes.ts';
+import { explainLead, runLeadSeed } from './run-lead-seed.ts';
+
+/** Resolves to the kinds of events that happened. For more seeds: SLOTKEEPER_LEAD_SCENE and SLOTKEEPER_LEAD_SEEDS. */
+async function play(scene: LeadScene, seeds: number): Promise<readonly string[]> {
+  const happened: string[] = [];
+  for (let seed = 1; seed <= seeds; seed += 1) {
+    const report = await runLeadSeed(seed, { scene });
+    expect(report.violation, explainLead(report)).toBeNull();
+    happened.push(...report.counts.keys());
+  }
+  return happened;
+}
+
+describe('liveness', { timeout: 600_000 }, () => {
+  test.each(['leaderBroken', 'brokenLeaderForcedOut'] as const)('%s: writes resume in time', async (name) => {
+    const happened = await play(livenessScenes[name], 16);
+    expect(defects.filter((defect) => !happened.includes(`leaders broken: ${defect}`))).toEqual([]);
+  });
+
+  test.each(['loginsRefused', 'recoveryIsSlow'] as const)('%s: the leader stays', async (name) => {
+    expect(await play(livenessScenes[name], 5)).not.toContain('servers stopped at once by their agent');
+  });
+});
+
+describe('mutants', { timeout: 600_000 }, () => {
+  let pool: MutantPool;
+  beforeAll(async () => {
+    pool = await MutantPool.start();
+  }, 600_000);
+  afterAll(() => pool.end());
+
+  test.each(livenessMutants)('$name', async ({ name, finds }) => {
+    const { rule, message } = await pool.find({ name, first: 1, seeds: 16 });
+    expect(finds, message).toContain(rule);
+  });
+});
