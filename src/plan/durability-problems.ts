@@ -1,3 +1,4 @@
+import { syncSays } from '../cluster/sync.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
 import { isOverruled } from '../view/lead/lead-memory.ts';
@@ -86,8 +87,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
 const aloneAfterMs = 10_000;
 
 function isLongAlone({ consul, self, config, memory: { lead }, nowMs }: View): boolean {
-  const sync = consul.keys?.sync?.value ?? null;
-  const isAlone = config?.lead.synchronousMode === true && sync?.leader === self.name && sync.standbys.length === 0;
+  const isAlone = config?.lead.synchronousMode === true && syncSays(consul.keys, { leader: self.name, standbys: [] });
   return isAlone && nowMs - lead.configured.atMs >= aloneAfterMs;
 }
 

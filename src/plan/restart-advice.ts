@@ -1,6 +1,7 @@
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { configIn } from '../cluster/config.ts';
+import { standbysUnder, syncLeaderIn } from '../cluster/sync.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { slotNameFromMemberName } from '../domain/slot.ts';
@@ -60,7 +61,7 @@ function whoRestarts({ restartTurn, members }: ClusterKeys, name: string): strin
 
 function commitsWait(keys: ClusterKeys, name: string): readonly string[] {
   const lead = configIn(keys)?.lead;
-  const standbys = keys.sync?.value?.standbys ?? [];
+  const standbys = standbysUnder(keys, syncLeaderIn(keys));
   if (lead?.synchronousMode === false || !standbys.includes(name)) return [];
   if (lead === undefined) return ['commits may wait until it is back'];
   return [

@@ -1,3 +1,4 @@
+import { synchronyIn } from '../../cluster/sync.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import type { Problem } from '../../domain/problem.ts';
@@ -203,7 +204,7 @@ function mixedProblems(view: View): readonly Problem[] {
   );
   if (others.length === 0) return [];
   const names = others.map(([name]) => name).sort();
-  if ((view.consul.keys?.sync?.value?.quorum ?? 0) > 0) {
+  if (synchronyIn(view.consul.keys).kind === 'quorum') {
     const what = `${names.join(', ')} of this cluster: managed by Patroni with quorum commit, in which this member can not be elected`;
     const fix = 'first `patronictl edit-config -s synchronous_mode=on`';
     return [{ code: 'mixed_managers', severity: 'error', what, fix }];

@@ -1,3 +1,4 @@
+import { standbysUnder, synchronyIn, syncLeaderIn, syncSays } from '../../cluster/sync.ts';
 import type { Tags } from '../../domain/config.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { SyncState } from '../../domain/lead.ts';
@@ -21,7 +22,7 @@ export function planSync(view: View, config: DynamicConfig): readonly Intent[] {
   if (session === null || leadingTerm(view) === null) return [];
   const wanted = wantedSync(view, config);
   const before = view.consul.keys?.sync ?? null;
-  const isSaid = before !== null && before.value !== null && wanted !== null && isSame(before.value, wanted);
+  const isSaid = wanted !== null && syncSays(view.consul.keys, wanted);
   // A new write over the same version makes sure that no earlier one can still succeed.
   const isSettled = view.memory.lead.syncAttempted === null && !isOutdated(view, 'sync');
   if (wanted === null || (isSaid && isSettled)) return [];
@@ -31,33 +32,32 @@ export function planSync(view: View, config: DynamicConfig): readonly Intent[] {
 /** Whether this leader may be promoted: the key must name it alone. Nobody else has its commits until standbys are synchronous. */
 export function isSyncReady(view: View, config: DynamicConfig): boolean {
   if (!config.lead.synchronousMode) return true;
-  const sync = view.consul.keys?.sync?.value ?? null;
-  return sync !== null && sync.leader === view.self.name && sync.standbys.length === 0;
+  return syncSays(view.consul.keys, { leader: view.self.name, standbys: [] });
 }
 
 /** The next value of the key; null = it may stay as it is. */
 function wantedSync(view: View, config: DynamicConfig): SyncState | null {
-  const sync = view.consul.keys?.sync?.value ?? null;
+  const isOurs = syncLeaderIn(view.consul.keys) === view.self.name;
   if (!config.lead.synchronousMode) {
-    const isEmpty = sync === null || (sync.leader === null && sync.standbys.length === 0);
+    const isEmpty = synchronyIn(view.consul.keys).kind === 'off';
     return isEmpty && view.memory.lead.syncAttempted === null && !isOutdated(view, 'sync')
       ? null
       : { leader: null, standbys: [] };
   }
   const alone: SyncState = { leader: view.self.name, standbys: [] };
   const look = freshLook(view.local);
-  if (look === null) return sync?.leader === view.self.name ? null : alone;
-  if (look.role === 'standby' || sync?.leader !== view.self.name) return alone;
+  if (look === null) return isOurs ? null : alone;
+  if (look.role === 'standby' || !isOurs) return alone;
   const wanted = wantedStandbys(view, config, look);
   const isReady = (name: string): boolean => hasEveryCommit(view, look, name);
   const ready = wanted.filter(isReady);
   // A standby that will be replaced but still streams stays listed until its successor has all acknowledged changes.
-  const kept = sync.standbys.filter((name) => !wanted.includes(name) && isReady(name));
+  const kept = listedStandbys(view).filter((name) => !wanted.includes(name) && isReady(name));
   const standbys = [...ready, ...kept.slice(0, wanted.length - ready.length)];
   // In strict mode commits wait for the last listed standby. It still has every commit when it comes back, and may lead.
   const isToStay = (name: string): boolean =>
     hasCaughtUp(view.memory, name) && view.consul.keys?.members.get(name)?.value?.tags.nosync !== true;
-  const last = standbys.length === 0 && config.lead.synchronousModeStrict ? sync.standbys.filter(isToStay) : [];
+  const last = standbys.length === 0 && config.lead.synchronousModeStrict ? listedStandbys(view).filter(isToStay) : [];
   return { leader: view.self.name, standbys: [...standbys, ...last] };
 }
 
@@ -130,11 +130,5 @@ function wantedStandbys(view: View, config: DynamicConfig, look: ServerLook): re
 
 /** The standbys that the key lists under this leader, as last read. */
 function listedStandbys({ consul: { keys }, self }: View): readonly string[] {
-  const sync = keys?.sync?.value ?? null;
-  return sync?.leader === self.name ? sync.standbys : [];
-}
-
-function isSame(a: SyncState, b: SyncState): boolean {
-  const names = ({ standbys }: SyncState): string => standbys.toSorted().join(',');
-  return a.leader === b.leader && names(a) === names(b);
+  return standbysUnder(keys, self.name);
 }

@@ -1,3 +1,4 @@
+import { isSyncStandby } from '../../cluster/sync.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
@@ -6,7 +7,6 @@ import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { configOf, isPaused } from '../../view/select.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
 import { contactStatus } from './member-status.ts';
-import { isListed } from './health-answers.ts';
 
 /** `/cluster`: all members by their keys, under Patroni's names, as old as `slotkeeper.consul` says. */
 export function answerCluster({ turn: { view }, nowMs }: AnswerContext): Answer {
@@ -37,9 +37,7 @@ export function roleIn(
 ): 'leader' | 'standby_leader' | 'sync_standby' | 'replica' {
   if (name === leaderName(keys))
     return config?.lead.standbyCluster != null || key?.value?.role === 'standby_leader' ? 'standby_leader' : 'leader';
-  return config?.lead.synchronousMode !== false && isListed(keys.sync?.value ?? null, name)
-    ? 'sync_standby'
-    : 'replica';
+  return config?.lead.synchronousMode !== false && isSyncStandby(keys, name) ? 'sync_standby' : 'replica';
 }
 
 /** `scheduled_switchover`, if an operator has scheduled one. */

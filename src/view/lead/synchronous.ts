@@ -1,3 +1,4 @@
+import { standbysUnder } from '../../cluster/sync.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { namesWaitedFor, synchronousStandbys } from '../../domain/synchronous.ts';
@@ -17,8 +18,7 @@ export function synchronousAfter(
 ): LeadMemory['synchronous'] {
   if (look.role !== 'primary' || keys === null) return null;
   const before = memory.lead.synchronous;
-  const sync = keys.sync?.value ?? null;
-  const listed = before === null && sync?.leader === self.name ? sync.standbys : [];
+  const listed = before === null ? standbysUnder(keys, self.name) : [];
   const known = before ?? new Map(listed.map((name) => [name, 0n]));
   const confirming = synchronousStandbys(look);
   const after = new Map<string, Lsn | null>();

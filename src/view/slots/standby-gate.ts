@@ -1,3 +1,4 @@
+import { standbysUnder } from '../../cluster/sync.ts';
 import type { ActionOf } from '../../domain/action.ts';
 import type { Member } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -147,8 +148,7 @@ function stateOf(view: View, look: ServerLook, { name, member }: AskedSlot): Gat
  * acknowledged only when they have it, so consumers must not get it earlier.
  */
 export function listedAsSynchronous({ consul: { keys }, memory, self }: View): ReadonlySet<string> {
-  const sync = keys?.sync?.value ?? null;
-  const listed = sync?.leader === self.name ? sync.standbys : [];
+  const listed = standbysUnder(keys, self.name);
   return new Set([...listed, ...(memory.lead.syncAttempted?.standbys ?? [])]);
 }
 

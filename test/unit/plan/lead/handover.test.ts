@@ -5,7 +5,19 @@ import type { ClusterKeys, Key, Member, MemberExtras } from '../../../../src/dom
 import { ownBid } from '../../../../src/plan/lead/race.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import type { View } from '../../../../src/view/view.ts';
-import { aRequest, aTerm, bidding, joined, leadConfig, managed, managedKeys, memberKeyOf, membersKey, term, vacantKeys } from '../../../support/lead.ts';
+import {
+  aRequest,
+  aTerm,
+  bidding,
+  joined,
+  leadConfig,
+  managed,
+  managedKeys,
+  memberKeyOf,
+  membersKey,
+  term,
+  vacantKeys,
+} from '../../../support/lead.ts';
 import { actionsOf, after, done, failed, holdOf, kindsOf, later } from '../../../support/situations.ts';
 import { aKey, aMember, aStandbyLook, aStatus, because, nowMs, nowWallMs, sessionOf } from '../../../support/turns.ts';
 
@@ -15,7 +27,9 @@ const index = 150;
 const at = (offsetMs: number): string => new Date(nowWallMs + offsetMs).toISOString();
 const saying = (name: string, extras: Partial<MemberExtras>): Key<Member> =>
   memberKeyOf(name, { extras: { ...aMember(name).extras!, ...extras } });
-const withBeta = (key: Key<Member>): Partial<ClusterKeys> => ({ members: new Map([...membersKey('alpha'), ['beta', key]]) });
+const withBeta = (key: Key<Member>): Partial<ClusterKeys> => ({
+  members: new Map([...membersKey('alpha'), ['beta', key]]),
+});
 
 /** The leader after the checkpoint for a request. `beta` has confirmed it, unless the WAL ends later. */
 function leader(keys: Partial<ClusterKeys>, over: Pieces = {}, currentLsn = 0x4f00n): View {
@@ -50,18 +64,23 @@ describe('the primary keeps running', () => {
     const verdict = { kind: 'not_ready', reason: because('x') } as const;
     const slots = new Map([['orders', { slot: 'orders', type: 'logical', verdict, position: null } as const]]);
     const forced = (from: string | null): View =>
-      leader({ ...withBeta(memberKeyOf('beta', { slots })), failover: aRequest({ leader: from, force: true }) }, { config: leadConfig({ promotionGuard: 'require' }) });
+      leader(
+        { ...withBeta(memberKeyOf('beta', { slots })), failover: aRequest({ leader: from, force: true }) },
+        { config: leadConfig({ promotionGuard: 'require' }) },
+      );
     expect(stops(forced('alpha'))).toBe(false);
     expect(stops(forced(null))).toBe(true);
   });
 
-  test.each(['{"leader":"alpha","member":5}', '{"leader":5,"member":"beta"}', '{"leader":"alpha","scheduled_at":1}', '{'])(
-    'if the request is not fully readable: %s',
-    (text) => {
-      const failover = { ...aRequest(), ...readWith('failover', (complain) => decodeFailover(text, complain)) };
-      expect(droppedAs(leader({ failover }))).toBe('request_unreadable');
-    },
-  );
+  test.each([
+    '{"leader":"alpha","member":5}',
+    '{"leader":5,"member":"beta"}',
+    '{"leader":"alpha","scheduled_at":1}',
+    '{',
+  ])('if the request is not fully readable: %s', (text) => {
+    const failover = { ...aRequest(), ...readWith('failover', (complain) => decodeFailover(text, complain)) };
+    expect(droppedAs(leader({ failover }))).toBe('request_unreadable');
+  });
 
   test('if the scheduled time is long past', () => {
     expect(droppedAs(leader({ failover: aRequest({ scheduledAt: at(-3_600_000) }) }))).toBe('request_stale');
@@ -112,28 +131,39 @@ describe('the election', () => {
 
   test('passes over a candidate that missed the last WAL', () => {
     const beside = (alpha: Key<Member>): View =>
-      standby('beta', { failover, status: aKey(aStatus({ optime: 0x5100n })), members: new Map([...membersKey('beta'), ['alpha', alpha]]) });
+      standby('beta', {
+        failover,
+        status: aKey(aStatus({ optime: 0x5100n })),
+        members: new Map([...membersKey('beta'), ['alpha', alpha]]),
+      });
     expect(holdOf(beside(bidding('alpha', { unfit: 'down' })), 'leader key')).toContain('lacks the last WAL of alpha');
     expect(holdOf(beside(bidding('alpha', { position: 0x5178n })), 'leader key')).toBe('alpha is before it');
   });
 
   test.each([false, true])('returns to the former leader once all others have declined (pause: %s)', (pause) => {
     const over: Pieces = { config: leadConfig({}, { pause }), lead: { deposed: { term, why: 'released' } } };
-    const former = (unfit: string | null): View => standby('alpha', { failover, ...withBeta(bidding('beta', { unfit })) }, over);
+    const former = (unfit: string | null): View =>
+      standby('alpha', { failover, ...withBeta(bidding('beta', { unfit })) }, over);
     expect(acquires(former('its promotion failed'))).toBe(true);
     expect(ownBid(former(null))?.unfitCode).toBe('has_handed_over');
   });
 
-  test.each(['{', '{"leader":5,"sync_standby":"gamma"}'])('admits only the last leader if sync is unreadable: %s', (text) => {
-    const sync = { ...aKey(null), ...readWith('sync', (complain) => decodeSync(text, complain)) };
-    const config = leadConfig({ synchronousMode: true });
-    expect(acquires(standby('beta', { sync }, { config }))).toBe(false);
-    expect(ownBid(standby('alpha', { sync }, { config }))?.unfit).toBeNull();
-    expect(acquires(standby('beta', { sync, failover: aRequest({ leader: null }) }, { config }))).toBe(true);
-  });
+  test.each(['{', '{"leader":5,"sync_standby":"gamma"}'])(
+    'admits only the last leader if sync is unreadable: %s',
+    (text) => {
+      const sync = { ...aKey(null), ...readWith('sync', (complain) => decodeSync(text, complain)) };
+      const config = leadConfig({ synchronousMode: true });
+      expect(acquires(standby('beta', { sync }, { config }))).toBe(false);
+      expect(ownBid(standby('alpha', { sync }, { config }))?.unfit).toBeNull();
+      expect(acquires(standby('beta', { sync, failover: aRequest({ leader: null }) }, { config }))).toBe(true);
+    },
+  );
 
   test('waits for a former leader whose member key is unreadable', () => {
-    const members = new Map([...membersKey('beta'), ['alpha', { ...memberKeyOf('alpha'), value: null, problem: 'not JSON' }]]);
+    const members = new Map([
+      ...membersKey('beta'),
+      ['alpha', { ...memberKeyOf('alpha'), value: null, problem: 'not JSON' }],
+    ]);
     expect(holdOf(standby('beta', { members }), 'leader key')).toContain('may still accept writes');
   });
 });
