@@ -67,7 +67,13 @@ const consulVariables: readonly Variable[] = [
   fallback('CONSUL_HTTP_ADDR', 'url', ['host', 'url', 'port']),
   fallback('CONSUL_HTTP_TOKEN', 'token', ['token', 'token_file']),
   fallback('CONSUL_HTTP_TOKEN_FILE', 'token_file', ['token', 'token_file']),
-  fallback('CONSUL_CACERT', 'cacert', ['cacert']),
+  fallback('CONSUL_HTTP_SSL', 'ssl', ['ssl']),
+  fallback('CONSUL_HTTP_AUTH', 'http_auth', ['http_auth']),
+  fallback('CONSUL_NAMESPACE', 'enterprise_namespace', ['enterprise_namespace']),
+  fallback('CONSUL_PARTITION', 'partition', ['partition']),
+  fallback('CONSUL_TLS_SERVER_NAME', 'tls_server_name', ['tls_server_name']),
+  fallback('CONSUL_CAPATH', 'capath', ['cacert', 'capath']),
+  fallback('CONSUL_CACERT', 'cacert', ['cacert', 'capath']),
   fallback('CONSUL_CLIENT_CERT', 'cert', ['cert']),
   fallback('CONSUL_CLIENT_KEY', 'key', ['key']),
   fallback('CONSUL_HTTP_SSL_VERIFY', 'verify', ['verify']),
@@ -93,7 +99,17 @@ export function overlayEnvironment(file: Readonly<Record<string, unknown>>, env:
     const store = env[name] === '' ? undefined : otherStores.exec(name)?.[1]?.toLowerCase();
     return store === undefined ? [] : [[name, [store], {}]];
   });
-  return overlay(patroni, [...settingsFrom(unsaid, env), ...stores]);
+  return overlay(patroni, [...settingsFrom(unsaid, withConsulPrecedence(env)), ...stores]);
+}
+
+/** As in Consul's own client, a token file overrides a token, and `http://` does not override CONSUL_HTTP_SSL. */
+function withConsulPrecedence(env: Environment): Environment {
+  const isSet = (name: string): boolean => (env[name] ?? '') !== '';
+  return {
+    ...env,
+    ...(isSet('CONSUL_HTTP_TOKEN_FILE') ? { CONSUL_HTTP_TOKEN: '' } : {}),
+    ...(isSet('CONSUL_HTTP_SSL') ? { CONSUL_HTTP_ADDR: env['CONSUL_HTTP_ADDR']?.replace(/^http:\/\//, '') } : {}),
+  };
 }
 
 /** Lays single settings over a document. One that has no place (a section is not an object) is left out. */

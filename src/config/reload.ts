@@ -17,6 +17,10 @@ const consulParts: Readonly<Record<string, keyof ConsulConfig>> = {
   host: 'host',
   port: 'port',
   scheme: 'scheme',
+  url: 'socketPath',
+  tls_server_name: 'tlsServerName',
+  enterprise_namespace: 'enterpriseNamespace',
+  partition: 'partition',
   dc: 'dc',
   consistency: 'consistency',
   verify: 'verify',
@@ -89,8 +93,14 @@ export function adopt(running: AgentConfig, read: AgentConfig): Adopted {
 
 /** A change of the scheme waits for the next start, and so do the TLS files that come with it. */
 function adoptConsul(running: ConsulConfig, read: ConsulConfig): ConsulConfig {
-  const { token, tokenFile, cacert, cert, key } = read;
-  return { ...running, token, tokenFile, ...(running.scheme === read.scheme ? { cacert, cert, key } : {}) };
+  const { token, tokenFile, httpAuth, cacert, capath, cert, key } = read;
+  return {
+    ...running,
+    token,
+    tokenFile,
+    httpAuth,
+    ...(running.scheme === read.scheme ? { cacert, capath, cert, key } : {}),
+  };
 }
 
 function adoptRest(running: RestConfig, read: RestConfig): RestConfig {

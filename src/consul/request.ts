@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { RequestOptions } from 'node:https';
+import { isIP } from 'node:net';
 import type { TlsMaterial } from '../credentials/tls.ts';
 
 /** Where the Consul agent is and how to authenticate to it: part of the configuration's section `consul`. */
@@ -18,12 +19,24 @@ export interface ConsulEndpoint {
   readonly cacert: string | null;
   readonly cert: string | null;
   readonly key: string | null;
+  /** A Unix socket, used instead of `host` and `port`. */
+  readonly socketPath?: string | undefined;
+  /** A directory of authorities, used if there is no `cacert`. */
+  readonly capath?: string | undefined;
+  /** The name expected in Consul's certificate, instead of `host`. */
+  readonly tlsServerName?: string | undefined;
+  /** `user:password` for a proxy in front of Consul. */
+  readonly httpAuth?: string | undefined;
+  /** For Consul Enterprise. */
+  readonly enterpriseNamespace?: string | undefined;
+  readonly partition?: string | undefined;
 }
 
 /** What a request authenticates with: contents, not paths. */
 export interface ConsulSecrets {
   readonly token: string | null;
   readonly tls: TlsMaterial;
+  readonly httpAuth?: string | undefined;
 }
 
 export interface ConsulRequest {
@@ -44,13 +57,29 @@ const timeoutMs = 2_000;
 export function withAccess(
   options: RequestOptions,
   endpoint: ConsulEndpoint,
-  { token, tls }: ConsulSecrets,
+  { token, tls, httpAuth }: ConsulSecrets,
 ): RequestOptions {
+  const { socketPath, enterpriseNamespace: ns, partition } = endpoint;
+  const tenant = new URLSearchParams({
+    ...(ns === undefined ? {} : { ns }),
+    ...(partition === undefined ? {} : { partition }),
+  });
+  const path = options.path ?? '';
   return {
     ...options,
-    ...(endpoint.scheme === 'https' ? { ...tls, rejectUnauthorized: endpoint.verify } : {}),
+    socketPath,
+    path: tenant.size === 0 ? path : `${path}${path.includes('?') ? '&' : '?'}${tenant.toString()}`,
+    auth: httpAuth === undefined || httpAuth.includes(':') ? httpAuth : `${httpAuth}:`,
+    ...(endpoint.scheme === 'https' ? { ...tls, ...expectedName(endpoint), rejectUnauthorized: endpoint.verify } : {}),
     headers: Object.assign({}, options.headers, token === null ? {} : { 'x-consul-token': token }),
   };
+}
+
+function expectedName({ tlsServerName: name }: ConsulEndpoint): RequestOptions {
+  if (name === undefined) return {};
+  if (isIP(name) === 0) return { servername: name };
+  // TLS allows no address as a server name. The module is loaded on demand to keep the lifeline small.
+  return { checkServerIdentity: (_host, cert) => process.getBuiltinModule('node:tls').checkServerIdentity(name, cert) };
 }
 
 /**

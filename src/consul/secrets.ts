@@ -61,20 +61,29 @@ export function keepSecrets(endpoint: () => ConsulEndpoint, onTlsReplaced: () =>
         throw new CredentialError(`${name} cannot be tested while Consul is unavailable`);
     }
   };
+  const verifyAuth = async (httpAuth: string | undefined): Promise<void> => {
+    const secrets = { ...peek(), token: null, httpAuth };
+    const reply = await requestOnce(endpoint(), secrets, { method: 'GET', path: '/status/leader' }).catch(() => null);
+    if (reply?.status !== 200) throw new CredentialError('cannot reach Consul with the new consul.http_auth');
+  };
+  const auth = rotating(() => literal(endpoint().httpAuth), { verify: verifyAuth });
   const tls = rotating(() => consulTls(endpoint()), { verify: verifyTls, onReplaced: onTlsReplaced });
   const token = rotating(() => consulToken(endpoint()), { verify: verifyToken });
-  const peek = (): ConsulSecrets => ({ token: token.peek() ?? null, tls: tls.peek() ?? {} });
+  const peek = (): ConsulSecrets => ({ token: token.peek() ?? null, tls: tls.peek() ?? {}, httpAuth: auth.peek() });
 
   tls.loadAtStart();
+  auth.loadAtStart();
   try {
     token.loadAtStart();
   } catch {
     // The file may be written after the start. Until then `get` reports the error for each request.
   }
   return {
-    ...combined([tls, token]),
+    ...combined([tls, auth, token]),
     // In this order, because testing a token needs a working certificate.
-    refresh: () => tls.refresh().then(() => token.refresh()),
+    refresh: async () => {
+      for (const part of [tls, auth, token]) await part.refresh();
+    },
     peek,
     get: () =>
       token.get().then(peek, (error: unknown) => {
@@ -87,10 +96,12 @@ export function keepSecrets(endpoint: () => ConsulEndpoint, onTlsReplaced: () =>
   };
 }
 
-function consulTls({ scheme, cacert, cert, key }: ConsulEndpoint): Source<TlsMaterial> {
+function consulTls({ scheme, cacert, capath, cert, key }: ConsulEndpoint): Source<TlsMaterial> {
   if (scheme === 'http') return literal({});
   return tlsSource({
-    ca: fileOf('consul.cacert', cacert),
+    ca:
+      fileOf('consul.cacert', cacert) ??
+      (capath === undefined ? null : { setting: 'consul.capath', path: capath, isDirectory: true }),
     cert: fileOf('consul.cert', cert),
     key: fileOf('consul.key', key),
   });

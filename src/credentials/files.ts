@@ -1,5 +1,6 @@
-import { readFileSync } from 'node:fs';
-import { readFile, stat } from 'node:fs/promises';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { describeError } from '../base/errors.ts';
 
 /** A certificate, key, token or password cannot be used. The message names the setting, never the secret. */
@@ -13,6 +14,8 @@ export interface CredentialFile {
   readonly path: string;
   /** The file is refused if group or others have access to it. */
   readonly isPrivate?: boolean;
+  /** The contents are those of all regular files in this directory. */
+  readonly isDirectory?: boolean;
 }
 
 export type ReadCredential = (file: CredentialFile) => Promise<string>;
@@ -53,18 +56,36 @@ export function boundedReader(read: ReadCredential, timeoutMs: number): ReadCred
 }
 
 /** Reads by path, so a rename or a swapped symbolic link is followed. Throws CredentialError. */
-export const readCredential: ReadCredential = boundedReader(async ({ path, isPrivate = false }) => {
+export const readCredential: ReadCredential = boundedReader(
+  (file) => (file.isDirectory === true ? readDirectory(file) : readRegularFile(file)),
+  5_000,
+);
+
+async function readDirectory({ setting, path: directory }: CredentialFile): Promise<string> {
+  const texts: string[] = [];
+  for (const name of (await readdir(directory)).sort()) {
+    const path = join(directory, name);
+    if ((await stat(path)).isFile()) texts.push(await readRegularFile({ setting, path }));
+  }
+  return texts.join('\n');
+}
+
+async function readRegularFile({ path, isPrivate = false }: CredentialFile): Promise<string> {
   const found = await stat(path);
   if (!found.isFile()) throw new Error(`${path} is not a regular file`);
   if (found.size > maxBytes) throw new Error(`${path} is larger than 4 MB`);
   if (isPrivate && (found.mode & 0o077) !== 0) throw new Error(`${path} is open to group or others: chmod 0600 it`);
   return readFile(path, 'utf8');
-}, 5_000);
+}
 
 /** Blocks, so it is only for the start of a program. The file may be a pipe. Throws CredentialError. */
 export function readCredentialAtStart(file: CredentialFile): string {
   try {
-    return readFileSync(file.path, 'utf8');
+    if (file.isDirectory !== true) return readFileSync(file.path, 'utf8');
+    const paths = readdirSync(file.path)
+      .sort()
+      .map((name) => join(file.path, name));
+    return paths.flatMap((path) => (statSync(path).isFile() ? [readFileSync(path, 'utf8')] : [])).join('\n');
   } catch (error) {
     throw unreadable(file, error);
   }

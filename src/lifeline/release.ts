@@ -68,6 +68,7 @@ async function configuredSecrets(consul: ConsulAccess): Promise<ConsulSecrets> {
     isSecure ? read('consul.key', consul.key, inUse?.tls.key) : null,
   ]);
   return {
+    httpAuth: consul.httpAuth,
     token: token?.trim() ?? null,
     tls: { ...(ca === null ? {} : { ca }), ...(cert === null || key === null ? {} : { cert, key }) },
   };

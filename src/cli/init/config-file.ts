@@ -54,13 +54,15 @@ export function settingsFor(answers: Answers): readonly Line[] {
     ['name', name],
     // `observe` is the default, unless a Patroni leads.
     ...given('ha', ha === 'observe' ? null : ha),
-    consul.scheme === 'http'
-      ? ['consul.host', formatAddress(consul)]
-      : ['consul.url', `${consul.scheme}://${formatAddress(consul)}`],
+    consulAddress(consul),
     ...given('consul.token_file', consul.tokenFile),
     ...given('consul.dc', consul.dc),
     ['consul.verify', consul.verify],
     ...given('consul.cacert', consul.cacert),
+    ...given('consul.capath', consul.capath ?? null),
+    ...given('consul.tls_server_name', consul.tlsServerName ?? null),
+    ...given('consul.enterprise_namespace', consul.enterpriseNamespace ?? null),
+    ...given('consul.partition', consul.partition ?? null),
     ...given('consul.cert', consul.cert),
     ...given('consul.key', consul.key === consul.cert ? null : consul.key),
     ...rest,
@@ -110,6 +112,12 @@ export function configFileText(settings: readonly Line[]): string {
     return line.length <= width ? [line] : [`${/^ */.exec(text)?.[0] ?? ''}# ${comment}`, text];
   });
   return ['# Written by slotkeeper init. All that may stand here: slotkeeper settings', '', ...written, ''].join('\n');
+}
+
+function consulAddress(consul: ConsulConfig): [setting: string, value: string] {
+  if (consul.socketPath !== undefined) return ['consul.url', `unix://${consul.socketPath}`];
+  const address = formatAddress(consul);
+  return consul.scheme === 'http' ? ['consul.host', address] : ['consul.url', `https://${address}`];
 }
 
 const passwordFile = "a password file, as PostgreSQL's .pgpass";

@@ -32,6 +32,17 @@ export interface ConsulConfig {
   /** Client certificate and its key; both or none. */
   readonly cert: string | null;
   readonly key: string | null;
+  /** A Unix socket, used instead of `host` and `port`. */
+  readonly socketPath?: string | undefined;
+  /** A directory of authorities, used if there is no `cacert`. */
+  readonly capath?: string | undefined;
+  /** The name expected in Consul's certificate, instead of `host`. */
+  readonly tlsServerName?: string | undefined;
+  /** `user:password` for a proxy in front of Consul. */
+  readonly httpAuth?: string | undefined;
+  /** For Consul Enterprise. */
+  readonly enterpriseNamespace?: string | undefined;
+  readonly partition?: string | undefined;
   /** Node checks that the session is bound to. */
   readonly checks: readonly string[];
   readonly registerService: boolean;
@@ -44,12 +55,14 @@ export interface ConsulConfig {
 
 const defaultPort = 8500;
 
-const url: Field<HostPort & { scheme: 'http' | 'https' }> = parsed(
-  'http(s)://host:port without user and path',
+const url: Field<HostPort & { scheme: 'http' | 'https' | null; socketPath?: string }> = parsed(
+  'http(s)://host:port without user and path, or unix:///path',
   (raw) => {
+    const socketPath = /^unix:\/\/(\/.+)$/.exec(raw)?.[1];
+    if (socketPath !== undefined) return { host: 'localhost', port: defaultPort, scheme: 'http', socketPath };
     const match = /^(?:(https?):\/\/)?([^/]+)\/?$/.exec(raw);
     const address = parseAddress(match?.[2] ?? '', defaultPort);
-    return address === undefined ? undefined : { ...address, scheme: match?.[1] === 'https' ? 'https' : 'http' };
+    return address === undefined ? undefined : { ...address, scheme: (match?.[1] ?? null) as 'http' | 'https' | null };
   },
 );
 
@@ -72,15 +85,24 @@ const declaration = object(
     port: setting('its HTTP port', optional(integer(1, 65_535), null), { fallback: defaultPort }),
     scheme: setting('how it is spoken to', optional(choice('http', 'https'), null), { fallback: 'http' }),
     url: setting('`scheme`, `host` and `port` in one; counts more than they do', optional(url, null)),
+    ssl: setting('use HTTPS unless `scheme` or `url` names a scheme', optional(bool, false)),
     token: setting('the ACL token', optional(secret(name), null)),
     token_file: setting('a file that holds the token; it is read again when it changes', optional(file, null)),
     dc: setting("the datacentre, where it is not the agent's own", optional(name, null)),
+    http_auth: setting('`user:password` for a proxy in front of Consul', optional(secret(name), null)),
+    enterprise_namespace: setting('the namespace in Consul Enterprise', optional(name, null)),
+    partition: setting('the admin partition in Consul Enterprise', optional(name, null)),
     consistency: setting(
       "Consul's consistency mode for what is read",
       optional(choice('default', 'consistent', 'stale'), 'default'),
     ),
     verify: setting("Consul's certificate must be good", optional(bool, true)),
     cacert: setting("the authorities that vouch for Consul's certificate", optional(file, null)),
+    capath: setting(
+      'a directory of such authorities, used if `cacert` is not set',
+      optional(text('a directory name'), null),
+    ),
+    tls_server_name: setting("the name expected in Consul's certificate, instead of the host", optional(name, null)),
     cert: setting("slotkeeper's own certificate", optional(file, null)),
     key: setting('the key of `consul.cert`, where that file does not hold it', optional(file, null)),
     checks: setting(
@@ -118,7 +140,13 @@ export const consulSection: Field<ConsulConfig> = transform(declaration, (read, 
   return {
     host: address.host,
     port: read.url === null ? (read.port ?? address.port) : address.port,
-    scheme: read.url?.scheme ?? read.scheme ?? 'http',
+    scheme: read.url?.scheme ?? read.scheme ?? (read.ssl ? 'https' : 'http'),
+    socketPath: read.url?.socketPath,
+    capath: read.capath ?? undefined,
+    tlsServerName: read.tls_server_name ?? undefined,
+    httpAuth: read.http_auth ?? undefined,
+    enterpriseNamespace: read.enterprise_namespace ?? undefined,
+    partition: read.partition ?? undefined,
     token: read.token,
     tokenFile: read.token_file,
     dc: read.dc,
