@@ -1,7 +1,8 @@
 import { readFile, realpath, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join, resolve, dirname } from 'node:path';
 import { bootId, isAlive, isSame, type ProcessIdentity, processWith } from '../process/process-table.ts';
 import { openOwned } from './guard-file.ts';
+import { existingSidePaths, sidePath } from '../postgres/side-files.ts';
 
 /** Which agent works on a data directory. */
 interface Holder {
@@ -28,7 +29,7 @@ export class SharedDataError extends Error {
 export async function refuseSharedData(dataDir: string): Promise<void> {
   const root = await rootOf(dataDir);
   const self = processWith(process.pid);
-  for (const path of pathsOf(root)) {
+  for (const path of [...(await existingSidePaths(root, 'agent', null)), innerPath(root)]) {
     const holder = await readHolder(path);
     if (holder === null || holder.root !== root || holder.bootId !== bootId()) continue;
     if (!isSame(holder.agent, self) && isAlive(holder.agent)) throw new SharedDataError(holder);
@@ -49,11 +50,16 @@ export async function holdData(dataDir: string, member: string): Promise<void> {
 
 /** Errors are ignored: the lifeline, too, refuses to guard one server for two agents. */
 async function writeHolder(root: string, text: string): Promise<void> {
-  const [beside, within] = pathsOf(root);
+  const path = await sidePath(root, 'agent', null);
+  const isBeside = (await writeTo(path, root, text)) && dirname(path) === dirname(root);
   const holdsData = (await stat(join(root, 'PG_VERSION')).catch(() => null)) !== null;
-  const file = await openOwned(beside, root)
-    .catch(() => (holdsData ? openOwned(within, root) : null))
-    .catch(() => null);
+  // Agents of other users, and of earlier versions, do not look in this user's private directory.
+  if (!isBeside && holdsData) await writeTo(innerPath(root), root, text);
+}
+
+/** False = it cannot be opened. */
+async function writeTo(path: string, root: string, text: string): Promise<boolean> {
+  const file = await openOwned(path, root).catch(() => null);
   try {
     await file?.truncate();
     await file?.write(text, 0);
@@ -62,10 +68,11 @@ async function writeHolder(root: string, text: string): Promise<void> {
   } finally {
     await file?.close();
   }
+  return file !== null;
 }
 
-function pathsOf(root: string): readonly [beside: string, within: string] {
-  return [`${root}.slotkeeper-agent`, join(root, 'slotkeeper.agent')];
+function innerPath(root: string): string {
+  return join(root, 'slotkeeper.agent');
 }
 
 /** The real path, because the second agent may use a symbolic link. */

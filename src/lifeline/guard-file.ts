@@ -3,6 +3,7 @@ import { type FileHandle, open, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isMissing } from '../postgres/durable-file.ts';
 import { bootId, type ProcessIdentity } from '../process/process-table.ts';
+import { existingSidePaths, sidePath } from '../postgres/side-files.ts';
 
 /** The guard that is in force, for the process that replaces this one. */
 export interface GuardRecord {
@@ -34,7 +35,11 @@ function innerPath(root: string): string {
 
 /** What the last lifeline of this data directory guarded; null = nothing, or the machine was restarted since. */
 export async function readGuard(root: string): Promise<GuardRecord | null> {
-  for (const path of [guardPath(root), innerPath(root)]) {
+  return (await readFirst([guardPath(root), innerPath(root)], root)) ?? readFirst(await existingSidePaths(root, 'guard', null), root);
+}
+
+async function readFirst(paths: readonly string[], root: string): Promise<GuardRecord | null> {
+  for (const path of paths) {
     try {
       const record = JSON.parse(await readFile(path, 'utf8')) as GuardRecord;
       if (record.bootId === bootId() && record.root === root) return record;
@@ -111,16 +116,15 @@ export function guardFile(onTrouble: (why: Error | null) => void): GuardFile {
 }
 
 async function removeGuard(root: string): Promise<void> {
-  for (const path of [guardPath(root), innerPath(root)]) await rm(path, { force: true }).catch(() => undefined);
+  for (const path of [...(await existingSidePaths(root, 'guard', null)), innerPath(root)]) await rm(path, { force: true }).catch(() => undefined);
 }
 
 async function openBeside(root: string): Promise<FileHandle> {
   try {
     return await openOwned(guardPath(root), root);
-  } catch (error) {
+  } catch {
     const holdsData = (await stat(join(root, 'PG_VERSION')).catch(() => null)) !== null;
-    if (!holdsData) throw error;
-    return openOwned(innerPath(root), root);
+    return openOwned(holdsData ? innerPath(root) : await sidePath(root, 'guard', null), root);
   }
 }
 

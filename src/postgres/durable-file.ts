@@ -61,7 +61,7 @@ async function inFolderOf<T>(path: string, uid: number, work: (entry: string) =>
 }
 
 /** Whether root owns every part of the path, and of the path that its links lead to. */
-async function isRootsPath(path: string): Promise<boolean> {
+export async function isRootsPath(path: string): Promise<boolean> {
   for (const way of new Set([resolve(path), await realpath(path)])) {
     for (let part = way; ; part = dirname(part)) {
       if ((await lstat(part)).uid !== 0) return false;

@@ -1,9 +1,10 @@
+import { existsSync } from 'node:fs';
 import { lstat, readFile, readdir, realpath, rm, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { replaceFile } from '../durable-file.ts';
 import { privateOwnership, type ServerUser } from '../server-user.ts';
 import { majorOnDisk } from './recovery-signal.ts';
-import { ownFiles, type Place } from './place.ts';
+import { ownFiles, type Place, withSideFiles } from './place.ts';
 
 /** The paths of a server's configuration and log, which a package may keep outside of the data directory. */
 export type Layout = Pick<Place, 'configDir' | 'otherConf' | 'log'>;
@@ -14,13 +15,19 @@ const mainName = 'postgresql.conf';
 const debianRoot = '/etc/postgresql';
 const debianLogs = '/var/log/postgresql';
 
+/** Where the server's configuration and slotkeeper's own files are on this host. */
+export async function layoutOf(usual: Place, given: string | null, user: ServerUser): Promise<Place> {
+  const place = await withSideFiles(usual, user);
+  return { ...place, ...(await configurationOf(place, given, user)) };
+}
+
 /**
  * Finds the configuration of the server on `place`, unless the agent's file says where it is (`given`). The server
  * keeps the options of its last start in the data directory (`postmaster.opts`). That file disappears with the data,
  * for example in a reinit, so the folder is also noted beside the data. Where nothing is known, Debian's folders are
  * searched.
  */
-export async function layoutOf(place: Place, given: string | null, user: ServerUser): Promise<Layout> {
+async function configurationOf(place: Place, given: string | null, user: ServerUser): Promise<Layout> {
   const { root } = place.directory;
   const outside = async (configDir: string, otherConf: string | null): Promise<Layout> => ({
     configDir,
@@ -40,15 +47,34 @@ export async function layoutOf(place: Place, given: string | null, user: ServerU
   }
   // A copy of the data may contain its configuration.
   const isWhole = (await majorOnDisk(place.directory)) === null || (await isFile(join(root, mainName)));
-  const found = isWhole ? null : ((await notedIn(place)) ?? (await debianConfigOf(root)));
+  // A new copy of another member may bring initdb's files along, which must not displace this member's configuration.
+  const isStandby = (await isFile(join(root, 'standby.signal'))) || (await isFile(join(root, 'recovery.conf')));
+  const own = isStandby ? await notedIn(place) : null;
+  const found = isWhole ? own : ((await notedIn(place)) ?? (await debianConfigOf(root)));
   if (found !== null && !(await isOf(found, user))) return outside(root, join(found, mainName));
   return outside(found ?? root, null);
 }
 
+async function lastArguments(root: string): Promise<readonly string[]> {
+  const line = await readFile(join(root, 'postmaster.opts'), 'utf8').catch(() => '');
+  return [...line.matchAll(/"([^"]*)"/g)].map(([, word = '']) => word);
+}
+
+/** The command line with which the data last served clients; null = none is known, or its configuration is gone. */
+export async function lastStartOptions(root: string): Promise<readonly string[] | null> {
+  const words = await lastArguments(root);
+  const file = await lastConfiguration(root);
+  // The private servers of slotkeeper and of pg_upgrade listen on no address, and may trust every local user.
+  if (file === null || words.includes('listen_addresses=') || !(await isFile(file))) return null;
+  // The working directory of that start is unknown, and the data may have been moved since.
+  const isUsable = (path: string): boolean => isAbsolute(path) && existsSync(path);
+  const options = words.map((word, index) => (words[index - 1] === '-D' && !isUsable(word) ? root : word));
+  return [...options, '-c', `config_file=${file}`];
+}
+
 /** The configuration file of the last start; null = the data has not been started here. */
 async function lastConfiguration(root: string): Promise<string | null> {
-  const line = await readFile(join(root, 'postmaster.opts'), 'utf8').catch(() => '');
-  const words = [...line.matchAll(/"([^"]*)"/g)].map(([, word = '']) => word);
+  const words = await lastArguments(root);
   if (words.length === 0) return null;
   const file = words
     .map((word) => /^(?:--)?config[_-]file=(.+)$/.exec(word)?.[1])

@@ -1,5 +1,7 @@
 import { join, resolve } from 'node:path';
 import { type DataDirectory, dataDirectory } from '../data-directory.ts';
+import type { ServerUser } from '../server-user.ts';
+import { sidePath } from '../side-files.ts';
 import type { ManagedServerSettings } from './settings.ts';
 
 /**
@@ -22,6 +24,10 @@ export interface Place {
   /** The process id of the program that is, or was, at that work. */
   readonly program: string;
   readonly pgpass: string;
+  /** The operator's links and authentication files, while the data is being replaced. */
+  readonly keptLayout: string;
+  /** A directory for WAL that waits to be archived. */
+  readonly walSpool: string;
 }
 
 export function placeOf(settings: ManagedServerSettings): Place {
@@ -36,7 +42,23 @@ export function placeOf(settings: ManagedServerSettings): Place {
     unfinished: `${root}.slotkeeper-unfinished`,
     program: `${root}.slotkeeper-program`,
     pgpass: settings.pgpass ?? `${root}.slotkeeper-pgpass`,
+    keptLayout: `${root}.slotkeeper-layout`,
+    walSpool: `${root}.slotkeeper-wal`,
   };
+}
+
+/** The same place, with the files beside the data directory where they exist or can be created. */
+export async function withSideFiles(place: Place, user: ServerUser): Promise<Place> {
+  const { root } = place.directory;
+  const prefix = `${root}.slotkeeper-`;
+  const located = { ...place };
+  const keys = ['configNote', 'environment', 'unfinished', 'program', 'pgpass', 'keptLayout', 'walSpool'] as const;
+  await Promise.all(
+    keys.map(async (key) => {
+      if (place[key].startsWith(prefix)) located[key] = await sidePath(root, place[key].slice(prefix.length), user);
+    }),
+  );
+  return located;
 }
 
 /** Files that slotkeeper keeps in a data directory. They describe this server, and no copy of it. */
@@ -46,6 +68,7 @@ export const ownFiles = {
   log: 'slotkeeper.postgresql.log',
   upstream: 'slotkeeper.upstream.conf',
   closed: 'slotkeeper.closed.conf',
+  authentication: 'slotkeeper.authentication.conf',
 } as const;
 
 /** All files of slotkeeper in a data directory begin like this. A directory that contains nothing else counts as empty. */

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ServerPlan } from '../../domain/managed.ts';
@@ -18,6 +19,7 @@ import type { ManagedContext } from './managed-context.ts';
 import { ownFiles } from './place.ts';
 import { usableParameters } from './start-check.ts';
 import { signalFilesSince } from './recovery-signal.ts';
+import { authenticationDefaults, carryAuthentication } from './authentication.ts';
 
 const mainName = 'postgresql.conf';
 const baseName = 'postgresql.base.conf';
@@ -54,6 +56,8 @@ async function writeFiles(
   signal: AbortSignal,
 ): Promise<WrittenConf> {
   const { configDir } = work.place;
+  if ((await textOf(join(configDir, mainName)))?.startsWith(ownHeader) !== true)
+    await carryAuthentication(work, planned, await originalLines(work), signal);
   await keepOriginal(work);
   const write = async (name: string, text: string): Promise<boolean> => {
     const path = join(configDir, name);
@@ -126,11 +130,13 @@ function wantedSettings({ place }: ManagedContext, plan: ServerPlan, major: numb
   return new Map(known.map(([name, value]) => [name.toLowerCase(), value]));
 }
 
-function serverConf({ settings }: ManagedContext, values: ReadonlyMap<string, string>, major: number): string {
+function serverConf(work: ManagedContext, values: ReadonlyMap<string, string>, major: number): string {
   const taken = [...values].sort(([a], [b]) => (a < b ? -1 : 1));
   return fileOf([
     ownHeader,
-    `include ${quoted(settings.customConf ?? baseName)}`,
+    ...authenticationDefaults(work),
+    `include ${quoted(work.settings.customConf ?? baseName)}`,
+    ...(existsSync(join(work.place.configDir, ownFiles.authentication)) ? [`include_if_exists ${quoted(ownFiles.authentication)}`] : []),
     ...taken.map(([name, value]) => settingLine(name, value)),
     ...(major >= signalFilesSince ? [`include_if_exists ${quoted(ownFiles.upstream)}`] : []),
     `include_if_exists ${quoted(ownFiles.closed)}`,
@@ -146,6 +152,13 @@ async function isAccepted(work: ManagedContext, text: string, signal: AbortSigna
   } finally {
     await rm(draft, { force: true });
   }
+}
+
+/** Lines that include the operator's configuration, before `keepOriginal` has run. */
+async function originalLines({ settings, place }: ManagedContext): Promise<readonly string[]> {
+  const name = settings.customConf ?? [baseName, mainName].find((one) => existsSync(join(place.configDir, one)));
+  if (name !== undefined) return [`include ${quoted(name)}`];
+  return place.otherConf === null ? [] : reading(place.otherConf);
 }
 
 async function keepOriginal({ settings, place }: ManagedContext): Promise<void> {

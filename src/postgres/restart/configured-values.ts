@@ -5,7 +5,7 @@ import { inEnglish, programFile, runProgram } from '../managed/program.ts';
 const printValues = `names=$1; shift
 for name in $names; do
   value=$("$@" -C "$name" 2> /dev/null) || { "$@" -C "$name"; exit 1; }
-  printf '%s=%s\\n' "$name" "$value"
+  printf '%s=<%s>\\n' "$name" "$value"
 done`;
 
 /**
@@ -21,7 +21,7 @@ export async function configuredValues(
   const server = [programFile(settings, 'postgres'), '-D', place.directory.root, ...options];
   const args = ['-c', printValues, 'sh', names.join(' '), ...server];
   const output = await runProgram({ file: '/bin/sh', args, user, environment: inEnglish }, settings.clock, signal);
-  const values = new Map([...output.matchAll(/^([\w.]+)=(.*)$/gm)].map(([, name = '', value = '']) => [name, value]));
+  const values = new Map([...output.matchAll(/^([\w.]+)=<(.*?)>$/gms)].map(([, name = '', value = '']) => [name, value]));
   const missing = names.find((name) => !values.has(name));
   if (missing !== undefined) throw new Error(`postgres -C printed no value for ${missing}`);
   return values;

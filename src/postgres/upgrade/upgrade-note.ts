@@ -7,7 +7,8 @@ import { systemIdentifierIn } from '../managed/control-data.ts';
 import { ownFiles } from '../managed/place.ts';
 import { majorOnDisk } from '../managed/recovery-signal.ts';
 import { textOf } from '../managed/server-conf.ts';
-import { privateOwnership, type ServerUser } from '../server-user.ts';
+import { privateOwnership, type ServerUser, serverUserOf } from '../server-user.ts';
+import { existingSidePaths, sidePath } from '../side-files.ts';
 
 const place = z.object({ dataDir: z.string(), binDir: z.string(), identifier: z.string() });
 
@@ -24,19 +25,23 @@ const schema = z.object({
 /** What the next command needs if this one is interrupted, and what an undo needs later. Written beside the data of both clusters. */
 export type UpgradeNote = Readonly<z.infer<typeof schema>>;
 
-function pathOf(dataDir: string): string {
-  return `${dataDir}.slotkeeper-upgrade`;
+const noteName = 'upgrade';
+
+/** Where the note is, or would usually be. */
+async function pathOf(dataDir: string): Promise<string> {
+  const [found] = await existingSidePaths(dataDir, noteName, await serverUserOf(dataDir, null).catch(() => null));
+  return found ?? `${dataDir}.slotkeeper-${noteName}`;
 }
 
 /** Null = no upgrade was begun. Throws when the file cannot be read: which of two clusters is valid must not be guessed. */
 export async function readUpgradeNote(dataDir: string): Promise<UpgradeNote | null> {
-  const text = await textOf(pathOf(dataDir));
+  const text = await textOf(await pathOf(dataDir));
   if (text === null) return null;
   try {
     const note = schema.parse(JSON.parse(text));
     return { ...note, new: { ...note.new, isOpen: await hasOwnData(note.new) } };
   } catch (error) {
-    throw new Error(`${pathOf(dataDir)} is not what slotkeeper writes there`, { cause: error });
+    throw new Error(`${await pathOf(dataDir)} is not what slotkeeper writes there`, { cause: error });
   }
 }
 
@@ -67,20 +72,20 @@ export async function expectMadeFor({ new: made }: UpgradeNote, major: number): 
 }
 
 /** The note that is beside that data now, for the next upgrade's `former`. */
-export function formerNote(dataDir: string): Promise<string | null> {
-  return textOf(pathOf(dataDir));
+export async function formerNote(dataDir: string): Promise<string | null> {
+  return textOf(await pathOf(dataDir));
 }
 
 export async function writeUpgradeNote(note: UpgradeNote, user: ServerUser): Promise<void> {
   for (const { dataDir } of [note.new, note.old])
-    await replaceFile(pathOf(dataDir), `${JSON.stringify(note)}\n`, privateOwnership(user));
+    await replaceFile(await sidePath(dataDir, noteName, user), `${JSON.stringify(note)}\n`, privateOwnership(user));
 }
 
 /** Deletes the notes of an upgrade. The upgrade before it can still be undone. */
 export async function forgetUpgrade({ old, new: made, former }: UpgradeNote, user: ServerUser): Promise<void> {
-  await rm(pathOf(made.dataDir), { force: true });
-  if (former === null) await rm(pathOf(old.dataDir), { force: true });
-  else await replaceFile(pathOf(old.dataDir), former, privateOwnership(user));
+  await rm(await pathOf(made.dataDir), { force: true });
+  if (former === null) await rm(await pathOf(old.dataDir), { force: true });
+  else await replaceFile(await pathOf(old.dataDir), former, privateOwnership(user));
 }
 
 /** How far an earlier command got. */
