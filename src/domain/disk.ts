@@ -41,6 +41,8 @@ export interface NotesOnDisk {
   readonly ledUnder: string | null;
   /** The last known text of the key `config`; null = it was never saved. */
   readonly configText: string | null;
+  /** WAL from this server's time as a primary waits to be archived. */
+  readonly hasPendingWal?: true;
 }
 
 /** What the data directory contains while no server runs there. */
@@ -70,3 +72,13 @@ export type DiskState =
     };
 
 export type UnfinishedWork = 'bootstrap' | 'clone' | 'rewind';
+
+export interface DiscardOptions {
+  /** The cluster may have written other WAL under the same file names, so this data's WAL must not reach the archive. */
+  readonly hasStrayWal?: boolean;
+}
+
+export interface RewindOptions extends DiscardOptions {
+  /** That of `standby_cluster`, for a server that has none of its own. */
+  readonly restoreCommand?: string;
+}

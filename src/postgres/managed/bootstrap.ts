@@ -23,6 +23,8 @@ import { writePrimary } from './upstream-conf.ts';
 import { replaceFile, writeSynced } from '../durable-file.ts';
 import { privateOwnership } from '../server-user.ts';
 import { ownershipOf } from '../data-directory.ts';
+import { forgetLayout } from './kept-layout.ts';
+import { withEmptyDirectories } from './staging.ts';
 
 /** Makes a cluster in an empty directory and starts it as a configured primary. If `mayOpen` rejects, it is not started. */
 export async function bootstrapServer(
@@ -36,10 +38,13 @@ export async function bootstrapServer(
   await endLeftProgram(place, settings.clock);
   const wasMissing = await makeDataDirectory(work);
   await expectEmpty(work);
+  await forgetLayout(work);
   await writePgpass(work);
   await asUnfinished(place, user, 'bootstrap', async (pidFile) => {
     if (method.kind === 'initdb') await initialize(work, method, pidFile, signal);
     else await withoutDirectory(work, wasMissing, () => restore(work, method, pidFile, signal));
+    // A restored backup may contain the command line of another server.
+    await rm(join(place.directory.root, 'postmaster.opts'), { force: true });
     const major = await majorOf(work);
     if (plan.hba === null && hba.length > 0) await appendHba(work, hba);
     // A restored backup first recovers like a standby, which needs some settings to be as high as on its former
@@ -60,7 +65,7 @@ export async function bootstrapServer(
 
 async function appendHba({ place }: ManagedContext, lines: readonly string[]): Promise<void> {
   const path = join(place.configDir, 'pg_hba.conf');
-  const text = (await textOf(path)) ?? '';
+  const text = (await textOf(path)) ?? (await textOf(join(place.directory.root, 'pg_hba.conf'))) ?? '';
   await replaceFile(path, `${text}${lines.join('\n')}\n`, await ownershipOf(place.directory));
 }
 
@@ -73,7 +78,7 @@ async function initialize(
   const { settings, place, user } = work;
   const { user: superuser, password } = settings.credentials;
   const passwordFile = `${place.unfinished}.password`;
-  const args = [`--pgdata=${place.directory.root}`, `--username=${superuser}`, ...longOptions(method.options)];
+  const args = [`--username=${superuser}`];
   const file = programFile(settings, 'initdb');
   try {
     if (password !== null) {
@@ -82,7 +87,7 @@ async function initialize(
       // By default initdb lets every local user in as any role, even when a password is set.
       if (!method.options.some(({ name }) => name.startsWith('auth'))) args.push('--auth=scram-sha-256');
     }
-    await runProgram({ file, args, user, pidFile }, settings.clock, signal);
+    await withEmptyDirectories(work, method.options, (options) => runProgram({ file, args: [...args, ...longOptions(options)], user, pidFile }, settings.clock, signal));
   } finally {
     await rm(passwordFile, { force: true });
   }

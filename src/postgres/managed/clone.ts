@@ -4,6 +4,7 @@ import type { Upstream } from '../../domain/lead.ts';
 import { parseUrl } from '../conninfo.ts';
 import { removeTree } from '../durable-file.ts';
 import { ServerError } from '../port.ts';
+import type { Address } from '../settings.ts';
 import { namesIn } from './inspect.ts';
 import { clearData, expectEmpty, giveUpAside, makeDataDirectory, withoutDirectory } from './empty-directory.ts';
 import type { ManagedContext } from './managed-context.ts';
@@ -17,6 +18,11 @@ import { needsNoLeader, type ReplicaMethod } from './settings.ts';
 import { syncData } from './sync-data.ts';
 import { asUnfinished, endLeftProgram } from './unfinished.ts';
 import { conninfoOf, replicationRole } from './upstream-conf.ts';
+import { freeBytesAt } from '../free-space.ts';
+import { pause } from './pause.ts';
+import { forgetLayout, type KeptLayout, keptLayout, restoreLayout } from './kept-layout.ts';
+import { layoutOptions } from './layout-options.ts';
+import { withEmptyDirectories } from './staging.ts';
 
 /**
  * Copies the data of `source` by the first method that succeeds: of those in `names`, or of all if it is empty. The
@@ -32,34 +38,38 @@ export async function cloneData(
   const { settings } = work;
   const database = parseUrl(url)?.database ?? settings.address.database;
   const connstring = conninfoOf(work, source, replicationRole(work), { dbname: database });
-  await copyByFirst(work, methodsNamed(settings, names), connstring, `copy the data of ${source.member}`, signal);
+  const address = { host: source.host, port: source.port, database };
+  await copyByFirst(work, methodsNamed(settings, names), { connstring, address }, `copy the data of ${source.member}`, signal);
 }
 
 /** Restores the data from a backup, by the first method that succeeds and needs no running server. */
 export async function restoreData(work: ManagedContext, signal: AbortSignal): Promise<void> {
   const methods = work.settings.replicaMethods.filter(needsNoLeader);
-  await copyByFirst(work, methods, '', 'restore the data', signal);
+  await copyByFirst(work, methods, { connstring: '', address: null }, 'restore the data', signal);
 }
 
 async function copyByFirst(
   work: ManagedContext,
   methods: readonly ReplicaMethod[],
-  connstring: string,
+  source: Pick<Copying, 'connstring' | 'address'>,
   what: string,
   signal: AbortSignal,
 ): Promise<void> {
   const { place, user, settings } = work;
   await endLeftProgram(place, settings.clock);
   const wasMissing = await makeDataDirectory(work);
-  if (methods.every((method) => method.kind === 'basebackup' || !method.keepData)) await expectEmpty(work);
+  // Also for a method with `keep_data`: if it fails, the directory is emptied.
+  await expectEmpty(work);
+  const layout = await keptLayout(work);
   await writePgpass(work);
   await asUnfinished(place, user, 'clone', async (pidFile) => {
     const failures: string[] = [];
     for (const method of methods) {
       signal.throwIfAborted();
       try {
-        await copyBy(work, method, { connstring, wasMissing, pidFile }, signal);
+        await copyBy(work, method, { ...source, layout, wasMissing, pidFile }, signal);
         await removeOwnFiles(work);
+        if (layout !== null) await restoreLayout(work, layout);
         await signalStandby(place.directory, await majorOf(work));
         return;
       } catch (error) {
@@ -68,19 +78,26 @@ async function copyByFirst(
     }
     throw new ServerError(`${what}: ${failures.join('; ')}`, 'other', null);
   });
+  await forgetLayout(work);
 }
 
 /** Deletes the slotkeeper files that came with a copy, because they describe the other server. */
 export async function removeOwnFiles({ place }: ManagedContext): Promise<void> {
   for (const name of await namesIn(place.directory.root)) {
-    if (!name.startsWith(ownPrefix) && name !== savedConfigName) continue;
+    if (!name.startsWith(ownPrefix) && name !== savedConfigName && name !== 'postmaster.opts') continue;
     await removeTree(join(place.directory.root, name));
   }
 }
 
+/** A fast copy writes about this much between two checks of the free space. */
+const fullBelowBytes = 128 * 2 ** 20;
+
 interface Copying {
   /** How to connect to the server that is copied; empty = there is none. */
   readonly connstring: string;
+  readonly address: Address | null;
+  /** That of the data which the copy replaces; null = there was none. */
+  readonly layout: KeptLayout | null;
   /** There was no data directory before. */
   readonly wasMissing: boolean;
   readonly pidFile: string;
@@ -89,7 +106,7 @@ interface Copying {
 async function copyBy(
   work: ManagedContext,
   method: ReplicaMethod,
-  { connstring, wasMissing, pidFile }: Copying,
+  { connstring, address, layout, wasMissing, pidFile }: Copying,
   signal: AbortSignal,
 ): Promise<void> {
   if (method.kind === 'command') {
@@ -99,9 +116,22 @@ async function copyBy(
     return;
   }
   await clearData(work);
-  const backup = (): Promise<string> => runBaseBackup(work, method.options, connstring, pidFile, signal);
-  await backup().catch(async (error: unknown) => {
-    if (!/No space left on device/.test(describeError(error)) || !(await giveUpAside(work))) throw error;
+  const backup = async (): Promise<void> => {
+    const options = layout === null || address === null ? method.options : await layoutOptions(work, layout, address, method.options, signal);
+    await withEmptyDirectories(work, options, (all) => runBaseBackup(work, all, connstring, pidFile, signal));
+  };
+  // pg_basebackup deletes its files when it fails, so a full disk shows only while it runs.
+  let leastFreeBytes = Infinity;
+  const ended = new AbortController();
+  const watch = async (): Promise<void> => {
+    while (!ended.signal.aborted) {
+      leastFreeBytes = Math.min(leastFreeBytes, await freeBytesAt(work.place.directory.root).catch(() => Infinity));
+      await pause(work.settings.clock, 100, ended.signal);
+    }
+  };
+  void watch();
+  await backup().finally(() => ended.abort()).catch(async (error: unknown) => {
+    if (signal.aborted || leastFreeBytes > fullBelowBytes || !(await giveUpAside(work))) throw error;
     await clearData(work);
     await backup();
   });
@@ -115,9 +145,8 @@ async function runBaseBackup(
   pidFile: string,
   signal: AbortSignal,
 ): Promise<string> {
-  const { settings, place, user } = work;
+  const { settings, user } = work;
   const own = [
-    `--pgdata=${place.directory.root}`,
     '--wal-method=stream',
     `--dbname=${connstring}`,
     '--no-password',

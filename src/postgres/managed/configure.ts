@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import type { PendingRestart, ServerPlan, SettingsObjection } from '../../domain/managed.ts';
 import { sendSignal } from '../../process/signals.ts';
 import { postmasterPid } from '../data-directory.ts';
@@ -19,6 +20,8 @@ import { writeServerConf } from './server-conf.ts';
 import { type StartablePlan, startableAsStandby } from './standby-minimums.ts';
 import { saveStartEnvironment } from './kept-environment.ts';
 import { refreshUpstream } from './upstream-conf.ts';
+import { forgetLayout } from './kept-layout.ts';
+import { unmark } from './unfinished.ts';
 
 /** The longest wait for a reload, which normally reaches new connections within milliseconds. */
 const reloadMs = 2_000;
@@ -45,6 +48,7 @@ export async function configureServer(
   await saveStartEnvironment(work, pid);
   const wasPinned = await work.alone(() => unpinSettings(directory, 'fallback'));
   const before = await askIfAdmitted(work, configurationRead(), signal);
+  await forgetUnfinished(work);
   const isStandby = await isStandbyOnDisk(directory, major);
   const isHeld = !isStandby && planned.primarySinceWallMs !== null;
   // A standby can be restarted at any time, for a slot or by hand, so its settings must allow a start. The same holds
@@ -95,6 +99,12 @@ async function review(
 
 function unraised(plan: ServerPlan): StartablePlan {
   return { plan, raised: new Map() };
+}
+
+/** A server answers on the data, so a marker of interrupted work is stale. It would have the data removed at the next stop. */
+async function forgetUnfinished(work: ManagedContext): Promise<void> {
+  if (existsSync(work.place.unfinished)) await unmark(work.place);
+  await forgetLayout(work);
 }
 
 /** A primary needs current passwords, too, because it may stream as a standby later. */

@@ -8,11 +8,11 @@ import { isMissing } from '../durable-file.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
 import { parseControlData } from './control-data.ts';
 import type { ManagedContext } from './managed-context.ts';
-import { ownPrefix } from './place.ts';
 import { inEnglish, programFile, runProgram } from './program.ts';
 import { isStandbyOnDisk, majorOnDisk } from './recovery-signal.ts';
 import { readLastTerm } from './term-file.ts';
 import { unfinishedWork } from './unfinished.ts';
+import { contentsOf } from './data-entries.ts';
 
 /** What the data directory contains. Throws when this cannot be determined, which must never be taken for an empty directory. */
 export async function inspect(work: ManagedContext, signal: AbortSignal): Promise<DiskState> {
@@ -22,9 +22,10 @@ export async function inspect(work: ManagedContext, signal: AbortSignal): Promis
   if (names.length === 0) return { kind: 'empty' };
   const unfinished = await unfinishedWork(place);
   if (unfinished !== null) return { kind: 'unfinished', what: unfinished };
-  if (names.every((name) => name.startsWith(ownPrefix))) return { kind: 'empty' };
+  const contents = await contentsOf(directory.root);
+  if (contents.length === 0) return { kind: 'empty' };
   const major = await majorOnDisk(directory);
-  if (major === null) return { kind: 'foreign', what: names.slice(0, 3).map(shorten).join(', ') };
+  if (major === null) return { kind: 'foreign', what: contents.slice(0, 3).map(shorten).join(', ') };
   const control = await controlData(work, signal);
   return {
     kind: 'cluster',

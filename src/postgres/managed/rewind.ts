@@ -1,9 +1,12 @@
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { ServerError } from '../port.ts';
+import type { RewindOptions } from '../../domain/disk.ts';
 import type { Upstream } from '../../domain/lead.ts';
 import { connect } from '../client.ts';
 import { parseUrl } from '../conninfo.ts';
-import { postmasterPid } from '../data-directory.ts';
-import { checkpoint, isTimelineInControlFile } from '../sql/recovery-state.ts';
+import { postmasterPid, ownershipOf } from '../data-directory.ts';
+import { checkpoint, isTimelineInControlFile, isInRecovery } from '../sql/recovery-state.ts';
 import { removeOwnFiles } from './clone.ts';
 import { controlData } from './inspect.ts';
 import { clearLeftLock } from './left-lock.ts';
@@ -16,6 +19,16 @@ import { configOptions } from './server-conf.ts';
 import { syncData } from './sync-data.ts';
 import { NothingChanged, asUnfinished, endLeftProgram } from './unfinished.ts';
 import { conninfoOf } from './upstream-conf.ts';
+import { nullWhenMissing, replaceFile } from '../durable-file.ts';
+import { serverError } from '../trouble.ts';
+import { settingLine } from './conf-text.ts';
+import { savedStartEnvironment } from './kept-environment.ts';
+import { detachLinks, forgetLayout, keepLayout, restoreLayout } from './kept-layout.ts';
+import { isTablespace } from './links.ts';
+import { rescueWal } from './pending-wal.ts';
+import { ownFiles } from './place.ts';
+import { dropLostAndFound } from './staging.ts';
+import { configuredValues } from '../restart/configured-values.ts';
 
 /**
  * pg_rewind prints this before it changes the first file, and while it does. If it fails earlier (WAL is gone, the
@@ -27,35 +40,137 @@ const changesFiles = /need to copy|%\) copied/;
 /** From this version on pg_rewind has `--no-sync`. */
 const noSyncSince = 12;
 
-/** Rewinds the data to where the history of `source` branched off. */
+/** The versions from which pg_rewind has `--restore-target-wal` and `--config-file`. */
+const [restoreSince, configFileSince] = [13, 15];
+
+/** The data itself cannot be rewound. */
+class NotRewindable extends Error {
+  override readonly name = 'NotRewindable';
+}
+
+/**
+ * Rewinds the data to where the history of `source` branched off. Only a failure that is due to the data has the
+ * trouble `other`, on which `remove_data_directory_on_rewind_failure` acts.
+ */
 export async function rewindData(
   work: ManagedContext,
   source: Upstream,
   url: string,
   signal: AbortSignal,
+  options: RewindOptions = {},
 ): Promise<void> {
-  const { settings, place, user } = work;
+  try {
+    await rewind(work, source, url, options, signal);
+  } catch (cause) {
+    const { message, sqlstate } = serverError('rewind', cause);
+    const isOfData = cause instanceof NotRewindable && !signal.aborted;
+    throw new ServerError(message, isOfData ? 'other' : 'refused', sqlstate, { cause });
+  }
+}
+
+async function rewind(
+  work: ManagedContext,
+  source: Upstream,
+  url: string,
+  { hasStrayWal, restoreCommand }: RewindOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { settings, place } = work;
   const running = await postmasterPid(place.directory);
-  if (running !== null) throw new ServerError(`rewind: process ${running} runs on the data`, 'other', null);
+  if (running !== null) throw new Error(`process ${running} runs on the data`);
   await endLeftProgram(place, settings.clock);
   const major = await majorOf(work);
   const database = parseUrl(url)?.database ?? settings.address.database;
+  const role = settings.rewind ?? settings.credentials;
   await untilTimelineIsKnown(work, source, database, signal);
-  await recoverAlone(work, major, signal);
+  await expectPrimary(work, source, database, signal);
+  await rescueWal(work, hasStrayWal === true ? 'stray' : 'own', signal);
   await writePgpass(work);
+  const args = [
+    `--target-pgdata=${place.directory.root}`,
+    `--source-server=${conninfoOf(work, source, role, { dbname: database })}`,
+    '--progress',
+    ...(major < noSyncSince ? [] : ['--no-sync']),
+    ...(await restoreOptions(work, major, restoreCommand, signal)),
+  ];
+  try {
+    await recoverAlone(work, major, signal);
+    await runRewind(work, args, major, signal);
+  } catch (cause) {
+    if (!(cause instanceof ProgramError || cause instanceof NothingChanged) || signal.aborted) throw cause;
+    await expectPrimary(work, source, database, signal);
+    throw new NotRewindable(cause.message);
+  }
+}
+
+async function runRewind(work: ManagedContext, args: readonly string[], major: number, signal: AbortSignal): Promise<void> {
+  const { settings, place, user } = work;
+  const { root, wal } = place.directory;
+  const layout = await keepLayout(work);
+  for (const folder of [root, wal, ...layout.links.filter(isTablespace).map(({ target }) => target)])
+    await dropLostAndFound(work, folder);
+  const like = await savedStartEnvironment(work);
+  // `restore_command` expects the server's working directory and environment.
+  const line = ['-c', 'cd "$0" && exec "$@"', root, programFile(settings, 'pg_rewind'), ...args];
   await asUnfinished(place, user, 'rewind', async (pidFile) => {
-    const connstring = conninfoOf(work, source, settings.rewind ?? settings.credentials, { dbname: database });
-    const toldHow = ['--progress', ...(major < noSyncSince ? [] : ['--no-sync'])];
-    const args = [`--target-pgdata=${place.directory.root}`, `--source-server=${connstring}`, ...toldHow];
-    const program = { file: programFile(settings, 'pg_rewind'), args, user, environment: inEnglish, pidFile };
-    await runProgram(program, settings.clock, signal).catch((error: unknown) => {
-      if (!(error instanceof ProgramError) || changesFiles.test(error.said)) throw error;
-      throw new NothingChanged(error.message, { cause: error });
+    await detachLinks(work, layout);
+    const program = { file: '/bin/sh', args: line, user, like, environment: inEnglish, pidFile };
+    const before = await fingerprint(root);
+    await runProgram(program, settings.clock, signal).catch(async (error: unknown) => {
+      if (!(error instanceof ProgramError)) throw error;
+      const message = error.message.replace(program.file, 'pg_rewind');
+      if (changesFiles.test(error.said) || (await fingerprint(root)) !== before) throw new ProgramError(message, error.said);
+      await restoreLayout(work, layout);
+      await forgetLayout(work);
+      throw new NothingChanged(message);
     });
     await removeOwnFiles(work);
+    await restoreLayout(work, layout);
     await signalStandby(place.directory, major);
     await syncData(work, pidFile, signal);
   });
+  await forgetLayout(work);
+}
+
+/** Evidence that does not depend on pg_rewind's output: every rewind rewrites these files. */
+async function fingerprint(root: string): Promise<string> {
+  const names = ['base/1/pg_filenode.map', 'global/pg_filenode.map', 'global/pg_control', 'postgresql.auto.conf'];
+  const found = await Promise.all(names.map((name) => stat(join(root, name)).catch(nullWhenMissing)));
+  return found.map((file) => file?.mtimeMs).join();
+}
+
+/** Lets pg_rewind fetch WAL that the server has recycled. It refuses the option without a `restore_command`. */
+async function restoreOptions(
+  work: ManagedContext,
+  major: number,
+  ofCluster: string | undefined,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { configDir, directory } = work.place;
+  if (major < restoreSince || (major < configFileSince && configDir !== directory.root)) return [];
+  const configured = async (): Promise<string> =>
+    (await configuredValues(work, configOptions(work), ['restore_command'], signal).catch(() => null))?.get('restore_command') ?? '';
+  // The configuration of a former primary has no recovery settings.
+  const command = work.settings.recoveryConf['restore_command'] ?? ((await configured()) || (ofCluster ?? ''));
+  if (command === '') return [];
+  // The next start rewrites this file.
+  const file = join(configDir, ownFiles.upstream);
+  const owner = await ownershipOf(directory);
+  await work.alone(() => replaceFile(file, `${settingLine('restore_command', command)}\n`, owner));
+  if (major >= configFileSince) return ['--restore-target-wal', `--config-file=${file}`];
+  return (await configured()) === '' ? [] : ['--restore-target-wal'];
+}
+
+/** Throws unless the source is a primary that admits the role of pg_rewind. */
+async function expectPrimary({ settings }: ManagedContext, { member, host, port }: Upstream, database: string, signal: AbortSignal): Promise<void> {
+  const { rewind: role, credentials, timeouts } = settings;
+  const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs };
+  const connection = await connect({ host, port, database }, role ?? credentials, options, signal);
+  try {
+    if (await connection.run(isInRecovery(), signal)) throw new Error(`${member} is not a primary`);
+  } finally {
+    await connection.close();
+  }
 }
 
 /**
@@ -92,7 +207,7 @@ async function recoverAlone(work: ManagedContext, major: number, signal: AbortSi
   await clearLeftLock(work, signal);
   const wasMarked = await isMarkedPrimary(place.directory.root);
   await removeRecoverySignals(place.directory);
-  // pg_rewind discards this WAL right afterwards, so it must not reach an archive.
+  // Keeps the checkpoint from removing files that are not archived.
   const noArchive = ['-c', 'archive_mode=on', '-c', 'archive_command=false'];
   // Otherwise the checkpoint would remove WAL that pg_rewind reads: back to the last checkpoint before the histories diverged.
   const allWal = ['-c', major >= 13 ? 'wal_keep_size=1000000' : 'wal_keep_segments=65536'];

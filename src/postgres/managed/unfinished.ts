@@ -1,30 +1,55 @@
 import { readFile, readdir, rm, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import type { Clock } from '../../base/clock.ts';
 import type { UnfinishedWork } from '../../domain/disk.ts';
 import { membersOf, startedAtWallMs } from '../../process/process-table.ts';
 import { sendSignal, untilGone } from '../../process/signals.ts';
-import { isMissing, renameDurably, syncDirectory, writeSynced } from '../durable-file.ts';
+import { isMissing, renameDurably, syncDirectory, writeSynced, nullWhenMissing } from '../durable-file.ts';
 import { privateOwnership, type ServerUser } from '../server-user.ts';
 import type { Place } from './place.ts';
 
-const marker = z.object({ work: z.enum(['bootstrap', 'clone', 'rewind']) });
+const marker = z.object({ work: z.enum(['bootstrap', 'clone', 'rewind']),
+  /** The `stampOf` what a failure has left. Absent while the work runs, and if the agent was killed. */
+  left: z.number().nullable().optional(),
+});
 
 /**
  * Which work on the data was begun and not finished; null = none. A mark that cannot be read counts as a rewind,
  * because the remains of a rewind are not deleted.
  */
 export async function unfinishedWork(place: Place): Promise<UnfinishedWork | null> {
+  const found = await readMarker(place);
+  if (found?.left === undefined) return found?.work ?? null;
+  // An operator has put another cluster there since the failure.
+  const stamp = await stampOf(place);
+  return stamp === null || stamp === found.left ? found.work : null;
+}
+
+/** Whether the directory is known to hold only the remains of a bootstrap or a copy. */
+export async function holdsOnlyRemains(place: Place): Promise<boolean> {
+  const found = await readMarker(place);
+  const stamp = await stampOf(place);
+  return found !== null && found.work !== 'rewind' && (stamp === null || stamp === found.left);
+}
+
+/** Tells one cluster in the directory from another; null = there is none that could be started. */
+async function stampOf({ directory: { root } }: Place): Promise<number | null> {
+  if ((await stat(join(root, 'global', 'pg_control')).catch(nullWhenMissing)) === null) return null;
+  const version = await stat(join(root, 'PG_VERSION')).catch(nullWhenMissing);
+  return version === null ? null : Math.floor(version.mtimeMs / 1_000);
+}
+
+async function readMarker(place: Place): Promise<z.infer<typeof marker> | null> {
   const text = await readFile(place.unfinished, 'utf8').catch((error: unknown) => {
     if (isMissing(error)) return null;
     throw error;
   });
   if (text === null) return null;
   try {
-    return marker.parse(JSON.parse(text)).work;
+    return marker.parse(JSON.parse(text));
   } catch {
-    return 'rewind';
+    return { work: 'rewind' };
   }
 }
 
@@ -53,18 +78,25 @@ export async function asUnfinished<T>(
   } catch (error) {
     // Programs may delete their files after a failure. What a person puts there later is not unfinished work.
     if (error instanceof NothingChanged || (await isGone(place))) await unmark(place);
+    else await noteRemains(place, user).catch(() => undefined);
     throw error;
   }
+}
+
+async function noteRemains(place: Place, user: ServerUser): Promise<void> {
+  const left = await stampOf(place);
+  const found = await readMarker(place);
+  if (found !== null) await mark(place, user, found.work, left);
 }
 
 async function isGone({ directory }: Place): Promise<boolean> {
   return (await readdir(directory.root).catch(() => ['?'])).length === 0;
 }
 
-export async function mark(place: Place, user: ServerUser, what: UnfinishedWork): Promise<void> {
+export async function mark(place: Place, user: ServerUser, what: UnfinishedWork, left?: number | null): Promise<void> {
   // The draft always has the same name, so that one left by a crash is overwritten.
   const draft = `${place.unfinished}.tmp`;
-  await writeSynced(draft, `${JSON.stringify({ work: what })}\n`, privateOwnership(user));
+  await writeSynced(draft, `${JSON.stringify({ work: what, left })}\n`, privateOwnership(user));
   await renameDurably(draft, place.unfinished);
 }
 

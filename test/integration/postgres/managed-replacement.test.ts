@@ -1,0 +1,185 @@
+import { existsSync } from 'node:fs';
+import { readFile, readdir, readlink, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import type { ServerPlan } from '../../../src/domain/managed.ts';
+import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
+import { Sandbox } from '../../sandbox/processes.ts';
+import { run } from '../../sandbox/run.ts';
+import { runAsServer } from '../../sandbox/server-user.ts';
+import { completePostgres } from '../../support/majors.ts';
+import { allowed, type ManagedMember, managedMember, role, upstreamOf } from './managed-members.ts';
+import { never } from './servers.ts';
+
+const shell = ({ home }: ManagedMember, line: string): Promise<void> => runAsServer('/bin/sh', ['-ec', line], home);
+const setting = async (member: ManagedMember, name: string): Promise<unknown> =>
+  Object.values((await member.query(`show ${name}`))[0] ?? {})[0];
+
+describe.each(await completePostgres())('replacing the data of a member, PostgreSQL $version', (postgres) => {
+  let sandbox: Sandbox;
+  let primary: ManagedMember;
+
+  beforeAll(async () => {
+    sandbox = await Sandbox.open();
+    primary = await managedMember(sandbox, postgres, 'primary');
+    await primary.server.bootstrap(primary.plan(), allowed, never);
+    await shell(primary, 'mkdir data/log; echo primary > data/log/today; echo primary > data/server.key');
+  });
+  afterAll(async () => {
+    vi.unstubAllEnvs();
+    await sandbox.close();
+  });
+
+  const clone = (member: ManagedMember): Promise<void> => member.server.clone(upstreamOf(primary), primary.url, never);
+  const ownHba = (member: ManagedMember, parameters = {}): ServerPlan => ({
+    ...member.plan(primary, parameters),
+    hba: null,
+  });
+  async function reinit(member: ManagedMember): Promise<void> {
+    await member.server.stop('immediate', never);
+    await member.server.removeData(never);
+    expect(await member.server.inspect(never)).toEqual({ kind: 'empty' });
+    await clone(member);
+    await member.server.start(ownHba(member), null, never);
+  }
+
+  test('bootstrap and reinit work in a volume with lost+found whose parent is not writable', async () => {
+    const home = await sandbox.makeFolder('account', 'server');
+    vi.stubEnv('HOME', home);
+    await runAsServer('/bin/mkdir', ['-p', 'mnt/data/lost+found'], home);
+    const parent = join(home, 'mnt');
+    await (process.geteuid?.() === 0 ? run('chown', ['0:0', parent]) : run('chmod', ['555', parent]));
+    try {
+      const member = await managedMember(sandbox, postgres, 'volume', { dataDir: join(parent, 'data') });
+      expect(await member.server.inspect(never)).toEqual({ kind: 'empty' });
+      await member.server.bootstrap(member.plan(), allowed, never);
+      await runAsServer('/bin/mkdir', ['-p', 'mnt/data/lost+found/#12'], home);
+      await reinit(member);
+      expect(await readdir(parent)).toEqual(['data']);
+      expect(await readdir(join(member.dataDir, 'lost+found'))).toEqual(['#12']);
+      await member.server.stop('immediate', never);
+    } finally {
+      await run('chmod', ['755', parent]);
+    }
+  });
+
+  test('a takeover and a reinit keep the authentication files in force', async () => {
+    const member = await managedMember(sandbox, postgres, 'taken');
+    const etc = join(member.home, 'etc');
+    await clone(member);
+    await member.server.start(member.plan(primary), null, never);
+    await member.server.stop('fast', never);
+    // Patroni names the files in the postgresql.conf that it generates. A unit file may do so on the command line.
+    await shell(
+      member,
+      `mkdir etc; cp data/pg_hba.conf data/postgresql.base.conf etc; touch etc/maps
+       grep -v 'slotkeeper\\|hba_file' data/postgresql.conf > etc/postgresql.conf
+       echo "hba_file = '${etc}/pg_hba.conf'" >> etc/postgresql.conf
+       ${postgres.binDir}/pg_ctl start -D ${member.dataDir} -l log -o '--config-file=${etc}/postgresql.conf -c ident_file=${etc}/maps'`,
+    );
+    const files = async (): Promise<unknown> => [await setting(member, 'hba_file'), await setting(member, 'ident_file')];
+    const before = await files();
+    await member.server.configure(ownHba(member), never);
+    await member.server.restart(ownHba(member), never);
+    expect.soft(await files()).toEqual(before);
+    await reinit(member);
+    expect.soft(await files()).toEqual(before);
+
+    await shell(member, 'cp etc/pg_hba.conf etc/strict');
+    await member.server.restart(ownHba(member, { hba_file: `${etc}/strict` }), never);
+    await member.server.restart(ownHba(member, { hba_file: `${etc}/typo` }), never);
+    expect(await setting(member, 'hba_file')).toBe(`${etc}/strict`);
+    await member.server.stop('immediate', never);
+  });
+
+  test('data that an operator has put in place of a failed copy is not taken for its remains', async () => {
+    const member = await managedMember(sandbox, postgres, 'by_hand');
+    await clone(member);
+    await shell(member, 'mv data backup; mkdir data');
+    const command = ['/bin/sh', '-c', `touch ${member.dataDir}/half; exit 1`] as const;
+    const method = { name: 'failing', command, options: [], noParams: true, keepData: false, noLeader: true };
+    const failing = createManagedServer({ ...member.settings, replicaMethods: [{ kind: 'command', ...method }] });
+    await expect(failing.restore(never)).rejects.toThrow(/failed with 1/);
+    expect((await member.server.inspect(never)).kind).toBe('unfinished');
+    await shell(member, 'rm -r data; mv backup data');
+    expect((await member.server.inspect(never)).kind).toBe('cluster');
+  });
+
+  test('a data directory that is a symbolic link stays one', async () => {
+    const member = await managedMember(sandbox, postgres, 'linked');
+    await shell(member, 'mkdir -m 750 real; ln -s real data');
+    await clone(member);
+    await reinit(member);
+    expect(await readlink(member.dataDir)).toBe('real');
+    expect((await stat(member.dataDir)).mode & 0o777).toBe(0o750);
+    await member.server.stop('immediate', never);
+  });
+
+  describe('with links, a tablespace and an archive', () => {
+    let member: ManagedMember;
+    let archive: string;
+    const text = (path: string): Promise<string> => readFile(join(member.home, path), 'utf8');
+
+    beforeAll(async () => {
+      archive = await sandbox.makeFolder('archive', 'server');
+      const recoveryConf = { restore_command: `cp ${archive}/%f %p` };
+      member = await managedMember(sandbox, postgres, 'spread', { recoveryConf });
+      await shell(primary, 'mkdir space');
+      await primary.query(`create tablespace far location '${primary.home}/space'`);
+      await primary.query('create table t tablespace far as select 1 as i');
+      const options = [{ name: 'tablespace-mapping', value: `${primary.home}/space=${member.home}/space` }];
+      const server = createManagedServer({ ...member.settings, replicaMethods: [{ kind: 'basebackup', options }] });
+      await clone({ ...member, server });
+      await shell(
+        member,
+        `mv data/pg_wal wal; ln -s ../wal data/pg_wal; mv data/log logs; ln -s ../logs data/log; chmod 750 data
+         echo own > logs/today; echo own > data/server.key; echo guest > data/banned
+         echo 'host all @banned all reject' >> data/pg_hba.conf`,
+      );
+    });
+
+    async function expectLayout(): Promise<void> {
+      const links = ['pg_wal', 'log'].map((name) => readlink(join(member.dataDir, name)));
+      expect(await Promise.all(links)).toEqual(['../wal', '../logs']);
+      expect([await text('logs/today'), await text('data/server.key')]).toEqual(['own\n', 'own\n']);
+      expect(await text('data/pg_hba.conf')).toContain('@banned');
+      expect((await stat(member.dataDir)).mode & 0o777).toBe(0o750);
+      expect(
+        await member.query(`select i, pg_tablespace_location(oid) as at from t, pg_tablespace where spcname = 'far'`),
+      ).toEqual([{ i: 1, at: join(member.home, 'space') }]);
+    }
+
+    test('a reinit keeps the layout, and the files of others in those directories', async () => {
+      await shell(member, 'mkdir space/PG_9.6_201608131; touch wal/README');
+      await reinit(member);
+      await expectLayout();
+      expect(existsSync(join(member.home, 'space/PG_9.6_201608131'))).toBe(true);
+      expect(existsSync(join(member.home, 'wal/README'))).toBe(true);
+      await shell(member, 'rmdir space/PG_9.6_201608131');
+    });
+
+    test('a rewind archives pending WAL, fetches missing WAL, and keeps the layout', async () => {
+      const archiving = { archive_mode: 'on', archive_command: `test -e ../works && cp %p ${archive}/%f` };
+      await member.server.stop('fast', never);
+      await member.server.start(ownHba(member, archiving), null, never);
+      await member.server.promote(2, 1, null, never);
+      const switchWal = async (): Promise<string> => {
+        await member.query('insert into t values (2)');
+        return (await member.query<{ name: string }>('select pg_walfile_name(pg_switch_wal()) as name'))[0]!.name;
+      };
+      const [first, second] = [await switchWal(), await switchWal()];
+      await member.server.stop('fast', never);
+      await shell(member, `touch works; mv wal/${first} ${archive}; rm wal/archive_status/${first}.ready`);
+      await primary.query('checkpoint');
+
+      const locked = createManagedServer({ ...member.settings, rewind: role('rewinder', 'outdated') });
+      await expect.soft(locked.rewind(upstreamOf(primary), primary.url, never)).rejects.toMatchObject({ trouble: 'refused' });
+      await member.server.rewind(upstreamOf(primary), primary.url, never);
+      expect(await readdir(archive)).toContain(second);
+      // The test has promoted the member instead of the source, whose timeline must be the latest in the archive.
+      await shell(member, `rm ${archive}/*`);
+      await member.server.start(ownHba(member), null, never);
+      await expectLayout();
+    });
+  });
+});
