@@ -35,7 +35,10 @@ function innerPath(root: string): string {
 
 /** What the last lifeline of this data directory guarded; null = nothing, or the machine was restarted since. */
 export async function readGuard(root: string): Promise<GuardRecord | null> {
-  return (await readFirst([guardPath(root), innerPath(root)], root)) ?? readFirst(await existingSidePaths(root, 'guard', null), root);
+  return (
+    (await readFirst([guardPath(root), innerPath(root)], root)) ??
+    readFirst(await existingSidePaths(root, 'guard', null), root)
+  );
 }
 
 async function readFirst(paths: readonly string[], root: string): Promise<GuardRecord | null> {
@@ -116,7 +119,8 @@ export function guardFile(onTrouble: (why: Error | null) => void): GuardFile {
 }
 
 async function removeGuard(root: string): Promise<void> {
-  for (const path of [...(await existingSidePaths(root, 'guard', null)), innerPath(root)]) await rm(path, { force: true }).catch(() => undefined);
+  for (const path of [...(await existingSidePaths(root, 'guard', null)), innerPath(root)])
+    await rm(path, { force: true }).catch(() => undefined);
 }
 
 async function openBeside(root: string): Promise<FileHandle> {

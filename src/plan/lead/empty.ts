@@ -20,6 +20,7 @@ export function makeCluster(view: View, plan: ServerPlan): readonly Intent[] {
   return withSession(view, plan, (session) => {
     const { initialize = null } = view.consul.keys ?? {};
     if (initialize !== null) {
+      if (initialize.session === null && isAloneBesideRemote(view)) return planRemoteClone(view);
       const why = initialize.session === null ? cannotRestore(view) : beingBootstrapped;
       return [why === null ? act({ kind: 'restore_data' }) : hold('server', why)];
     }
@@ -48,8 +49,12 @@ function withSession(view: View, plan: ServerPlan, begin: (session: string) => r
  * has a running server then.
  */
 export function leadsAloneBesideRemote(view: View): boolean {
+  return holdsLeader(view) && isAloneBesideRemote(view);
+}
+
+function isAloneBesideRemote(view: View): boolean {
   const others = [...(view.consul.keys?.members.keys() ?? [])].filter((name) => name !== view.self.name);
-  return holdsLeader(view) && remoteSource(view) !== null && !others.some((name) => isRunning(view.consul, name));
+  return remoteSource(view) !== null && !others.some((name) => isRunning(view.consul, name));
 }
 
 /**
@@ -71,6 +76,17 @@ function cannotRestore(view: View): Reason | null {
   const sync = view.consul.keys?.sync?.value ?? null;
   const isListed = sync !== null && [sync.leader, ...sync.standbys].includes(view.self.name);
   return isListed ? { code: 'no_leader_to_copy_synchronous' } : null;
+}
+
+/** Removes what interrupted work has left. A copy or a rewind may be all that is left of the cluster until it can be replaced. */
+export function clearUnfinished(view: View): readonly Intent[] {
+  const { disk } = view.local;
+  if (disk?.kind !== 'unfinished') return [];
+  const hasSource = (cloneSource(view) ?? remoteSource(view)) !== null;
+  const why = disk.what === 'bootstrap' || hasSource ? null : cannotRestore(view);
+  return [
+    why === null ? act({ kind: 'remove_data', why: { code: 'unfinished', what: disk.what } }) : hold('server', why),
+  ];
 }
 
 /** A standby cluster begins as a copy of the remote primary. */

@@ -54,8 +54,8 @@ function relationByWal(view: View, disk: Cluster): HistoryRelation {
   const diverged = (why: Reason): HistoryRelation => ({ kind: 'diverged', why, isAmbiguous: true });
   if (found === 'missing') return diverged({ code: 'stray_wal', leader });
   if (doubt === null || found === 'held') return { kind: 'on_it' };
-  const isVain = (view.failures.get('compare_wal')?.count ?? 0) >= mostComparisons;
-  return found === 'gone' || isVain
+  // A leader that cannot be asked is no evidence of divergence.
+  return found === 'gone'
     ? diverged({ code: 'wal_not_comparable', cause: doubt, leader })
     : unknown({ code: 'wal_being_compared', cause: doubt, leader });
 }
@@ -73,9 +73,6 @@ export function doubtOfLeader(view: View, disk: Cluster): Reason | null {
   if (failure !== undefined && view.nowMs - failure.sinceMs >= 3 * usualLeaseMs(view)) return null;
   return { code: 'newer_than_leader', leader: line.leader };
 }
-
-/** After this many failed attempts the leader counts as unable to compare. */
-const mostComparisons = 4;
 
 /** The result of the comparison with the present leader's WAL; null = none, or the server was restarted since. */
 export function foundAtLeader(view: View): CheckpointFound | null {

@@ -9,12 +9,13 @@ import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { foreignBecause } from '../refusal.ts';
 import { slotsBeforeStart } from '../slots/first-slots.ts';
-import { isMendable, planDiverged } from './diverged.ts';
+import { isMendable, planDiverged, remedyFor } from './diverged.ts';
 import { conflictWithoutLeader, relationOnDisk } from './history-relation.ts';
 import { leaseWaits, termWaits } from './promote.ts';
 import { releaseBecause } from './release.ts';
 import { isMadeElsewhere, upstreamMissing } from './upstream.ts';
 import { beingBootstrapped, unusedBootstrap, isUnusedBootstrap } from './unused-bootstrap.ts';
+import { awaitsRemoteLine, remoteLine } from './remote-line.ts';
 
 type Cluster = Extract<DiskState, { kind: 'cluster' }>;
 
@@ -27,6 +28,13 @@ export function startAlone(view: View, plan: ServerPlan): readonly Intent[] {
     // meanwhile.
     const isOver = view.memory.lead.deposed?.term === keys?.leader?.modifyIndex;
     if (isHeld && !isOver) return [hold('server', { code: 'earlier_run_holds_key' })];
+    // With a `restore_command`, diverged data may not even start, so this member would never lead and be rewound.
+    if (awaitsRemoteLine(view) || remoteLine(view)?.isPrimary === true) {
+      const relation = relationOnDisk(view, disk);
+      if (relation.kind === 'unknown') return [hold('server', relation.why)];
+      if (relation.kind === 'diverged' && remedyFor(view, disk, relation).kind !== 'nothing' && isMendable(view))
+        return planDiverged(view, disk, relation);
+    }
     // The server waits for a leader to compare its data with. As a leader it would undo what was written after it.
     const conflict = conflictWithoutLeader(view, disk);
     return conflict === null || isManualFailover(view)

@@ -87,7 +87,9 @@ async function initialize(
       // By default initdb lets every local user in as any role, even when a password is set.
       if (!method.options.some(({ name }) => name.startsWith('auth'))) args.push('--auth=scram-sha-256');
     }
-    await withEmptyDirectories(work, method.options, (options) => runProgram({ file, args: [...args, ...longOptions(options)], user, pidFile }, settings.clock, signal));
+    await withEmptyDirectories(work, method.options, (options) =>
+      runProgram({ file, args: [...args, ...longOptions(options)], user, pidFile }, settings.clock, signal),
+    );
   } finally {
     await rm(passwordFile, { force: true });
   }

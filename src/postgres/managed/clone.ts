@@ -39,7 +39,13 @@ export async function cloneData(
   const database = parseUrl(url)?.database ?? settings.address.database;
   const connstring = conninfoOf(work, source, replicationRole(work), { dbname: database });
   const address = { host: source.host, port: source.port, database };
-  await copyByFirst(work, methodsNamed(settings, names), { connstring, address }, `copy the data of ${source.member}`, signal);
+  await copyByFirst(
+    work,
+    methodsNamed(settings, names),
+    { connstring, address },
+    `copy the data of ${source.member}`,
+    signal,
+  );
 }
 
 /** Restores the data from a backup, by the first method that succeeds and needs no running server. */
@@ -117,7 +123,10 @@ async function copyBy(
   }
   await clearData(work);
   const backup = async (): Promise<void> => {
-    const options = layout === null || address === null ? method.options : await layoutOptions(work, layout, address, method.options, signal);
+    const options =
+      layout === null || address === null
+        ? method.options
+        : await layoutOptions(work, layout, address, method.options, signal);
     await withEmptyDirectories(work, options, (all) => runBaseBackup(work, all, connstring, pidFile, signal));
   };
   // pg_basebackup deletes its files when it fails, so a full disk shows only while it runs.
@@ -130,11 +139,13 @@ async function copyBy(
     }
   };
   void watch();
-  await backup().finally(() => ended.abort()).catch(async (error: unknown) => {
-    if (signal.aborted || leastFreeBytes > fullBelowBytes || !(await giveUpAside(work))) throw error;
-    await clearData(work);
-    await backup();
-  });
+  await backup()
+    .finally(() => ended.abort())
+    .catch(async (error: unknown) => {
+      if (signal.aborted || leastFreeBytes > fullBelowBytes || !(await giveUpAside(work))) throw error;
+      await clearData(work);
+      await backup();
+    });
   await syncData(work, pidFile, signal);
 }
 

@@ -17,7 +17,9 @@ export async function layoutOptions(
   given: readonly ProgramOption[],
   signal: AbortSignal,
 ): Promise<readonly ProgramOption[]> {
-  const options = links.filter(({ name }) => name === 'pg_wal').map(({ target }) => ({ name: 'waldir', value: target }));
+  const options = links
+    .filter(({ name }) => name === 'pg_wal')
+    .map(({ target }) => ({ name: 'waldir', value: target }));
   const spaces = links.filter(isTablespace);
   const locations = spaces.length === 0 ? null : await locationsAt(work, source, signal);
   const escaped = (path: string): string => path.replaceAll('=', '\\=');

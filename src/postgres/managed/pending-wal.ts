@@ -43,7 +43,9 @@ export async function rescueWal(work: ManagedContext, kind: 'own' | 'stray', sig
   // `archivePendingWal` retries what fails here, and reports it.
   if (kind === 'own') await archiveFolder(work, wal, withTimeout(signal, stoppedMs)).catch(() => undefined);
   const folder =
-    kind === 'own' ? await systemIdentifierIn(work.place.directory) : `diverged-${Math.round(work.settings.clock.wallMs())}`;
+    kind === 'own'
+      ? await systemIdentifierIn(work.place.directory)
+      : `diverged-${Math.round(work.settings.clock.wallMs())}`;
   await spool(work, folder, signal);
 }
 
@@ -70,7 +72,9 @@ export async function archivePendingWal(work: ManagedContext, signal: AbortSigna
   }
   const other = folders.find((name) => name !== own);
   if (other !== undefined)
-    throw new Error(`${join(walSpool, other)} holds WAL that is not part of this cluster's history; it is not archived`);
+    throw new Error(
+      `${join(walSpool, other)} holds WAL that is not part of this cluster's history; it is not archived`,
+    );
   await rmdir(walSpool).catch(nullWhenMissing);
 }
 
@@ -92,7 +96,12 @@ async function wasPrimary({ place: { directory } }: ManagedContext): Promise<boo
 
 /** If the configuration cannot be read, the `.ready` files show that archiving was on. */
 async function archiveMode(work: ManagedContext): Promise<string> {
-  const values = await configuredValues(work, configOptions(work), ['archive_mode'], new AbortController().signal).catch(() => null);
+  const values = await configuredValues(
+    work,
+    configOptions(work),
+    ['archive_mode'],
+    new AbortController().signal,
+  ).catch(() => null);
   return values?.get('archive_mode') ?? 'on';
 }
 
@@ -129,7 +138,11 @@ async function spool(work: ManagedContext, folder: string, signal: AbortSignal):
 async function archiveFolder(work: ManagedContext, folder: string, signal: AbortSignal): Promise<void> {
   const { directory } = work.place;
   const major = (await majorOnDisk(directory)) ?? 0;
-  const names = ['archive_command', ...(major >= 12 ? ['restore_command'] : []), ...(major >= 15 ? ['archive_library'] : [])];
+  const names = [
+    'archive_command',
+    ...(major >= 12 ? ['restore_command'] : []),
+    ...(major >= 15 ? ['archive_library'] : []),
+  ];
   const values = await configuredValues(work, configOptions(work), names, signal);
   const command = (values.get('archive_library') ?? '') === '' ? (values.get('archive_command') ?? '') : '';
   const failures: string[] = [];

@@ -103,7 +103,12 @@ async function rewind(
   }
 }
 
-async function runRewind(work: ManagedContext, args: readonly string[], major: number, signal: AbortSignal): Promise<void> {
+async function runRewind(
+  work: ManagedContext,
+  args: readonly string[],
+  major: number,
+  signal: AbortSignal,
+): Promise<void> {
   const { settings, place, user } = work;
   const { root, wal } = place.directory;
   const layout = await keepLayout(work);
@@ -119,7 +124,8 @@ async function runRewind(work: ManagedContext, args: readonly string[], major: n
     await runProgram(program, settings.clock, signal).catch(async (error: unknown) => {
       if (!(error instanceof ProgramError)) throw error;
       const message = error.message.replace(program.file, 'pg_rewind');
-      if (changesFiles.test(error.said) || (await fingerprint(root)) !== before) throw new ProgramError(message, error.said);
+      if (changesFiles.test(error.said) || (await fingerprint(root)) !== before)
+        throw new ProgramError(message, error.said);
       await restoreLayout(work, layout);
       await forgetLayout(work);
       throw new NothingChanged(message);
@@ -149,7 +155,9 @@ async function restoreOptions(
   const { configDir, directory } = work.place;
   if (major < restoreSince || (major < configFileSince && configDir !== directory.root)) return [];
   const configured = async (): Promise<string> =>
-    (await configuredValues(work, configOptions(work), ['restore_command'], signal).catch(() => null))?.get('restore_command') ?? '';
+    (await configuredValues(work, configOptions(work), ['restore_command'], signal).catch(() => null))?.get(
+      'restore_command',
+    ) ?? '';
   // The configuration of a former primary has no recovery settings.
   const command = work.settings.recoveryConf['restore_command'] ?? ((await configured()) || (ofCluster ?? ''));
   if (command === '') return [];
@@ -162,7 +170,12 @@ async function restoreOptions(
 }
 
 /** Throws unless the source is a primary that admits the role of pg_rewind. */
-async function expectPrimary({ settings }: ManagedContext, { member, host, port }: Upstream, database: string, signal: AbortSignal): Promise<void> {
+async function expectPrimary(
+  { settings }: ManagedContext,
+  { member, host, port }: Upstream,
+  database: string,
+  signal: AbortSignal,
+): Promise<void> {
   const { rewind: role, credentials, timeouts } = settings;
   const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs };
   const connection = await connect({ host, port, database }, role ?? credentials, options, signal);

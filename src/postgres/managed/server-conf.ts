@@ -136,7 +136,9 @@ function serverConf(work: ManagedContext, values: ReadonlyMap<string, string>, m
     ownHeader,
     ...authenticationDefaults(work),
     `include ${quoted(work.settings.customConf ?? baseName)}`,
-    ...(existsSync(join(work.place.configDir, ownFiles.authentication)) ? [`include_if_exists ${quoted(ownFiles.authentication)}`] : []),
+    ...(existsSync(join(work.place.configDir, ownFiles.authentication))
+      ? [`include_if_exists ${quoted(ownFiles.authentication)}`]
+      : []),
     ...taken.map(([name, value]) => settingLine(name, value)),
     ...(major >= signalFilesSince ? [`include_if_exists ${quoted(ownFiles.upstream)}`] : []),
     `include_if_exists ${quoted(ownFiles.closed)}`,

@@ -9,7 +9,8 @@ import { isMissing, renameDurably, syncDirectory, writeSynced, nullWhenMissing }
 import { privateOwnership, type ServerUser } from '../server-user.ts';
 import type { Place } from './place.ts';
 
-const marker = z.object({ work: z.enum(['bootstrap', 'clone', 'rewind']),
+const marker = z.object({
+  work: z.enum(['bootstrap', 'clone', 'rewind']),
   /** The `stampOf` what a failure has left. Absent while the work runs, and if the agent was killed. */
   left: z.number().nullable().optional(),
 });

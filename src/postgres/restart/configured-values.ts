@@ -21,7 +21,9 @@ export async function configuredValues(
   const server = [programFile(settings, 'postgres'), '-D', place.directory.root, ...options];
   const args = ['-c', printValues, 'sh', names.join(' '), ...server];
   const output = await runProgram({ file: '/bin/sh', args, user, environment: inEnglish }, settings.clock, signal);
-  const values = new Map([...output.matchAll(/^([\w.]+)=<(.*?)>$/gms)].map(([, name = '', value = '']) => [name, value]));
+  const values = new Map(
+    [...output.matchAll(/^([\w.]+)=<(.*?)>$/gms)].map(([, name = '', value = '']) => [name, value]),
+  );
   const missing = names.find((name) => !values.has(name));
   if (missing !== undefined) throw new Error(`postgres -C printed no value for ${missing}`);
   return values;

@@ -198,7 +198,9 @@ export function cannotReinitialize(view: View): Reason | null {
   const { keys } = view.consul;
   if (keys === null || leaderName(keys) === null) return { code: 'reinitialize_without_leader' };
   if (configOf(view) === null) return { code: 'no_config' };
-  return leaderName(keys) === view.self.name ? { code: 'reinitialize_leader' } : null;
+  if (leaderName(keys) === view.self.name) return { code: 'reinitialize_leader' };
+  const isRunning = keys.members.get(leaderName(keys) ?? '')?.value?.state === 'running';
+  return isRunning ? null : { code: 'leader_server_awaited' };
 }
 
 /** Whether the conditions that came with a restart do not hold. */

@@ -15,11 +15,13 @@ export type NotTakenOver = ReasonOf<'led_elsewhere' | 'not_taken_over'>;
  */
 export function notTakenOverBecause(view: View): NotTakenOver | null {
   if (isManualFailover(view)) return null;
+  // The leader of a standby cluster accepts no writes.
+  if (standbyClusterOf(view) !== null) return null;
   const elsewhere = ledElsewhere(view);
   if (elsewhere !== null) return elsewhere;
   const { keys } = view.consul;
   const wasLed = view.memory.lead.lastLeader !== null || (keys?.terms?.value ?? []).length > 0;
-  if (wasLed || standbyClusterOf(view) !== null) return null;
+  if (wasLed) return null;
   const source = sourceOutside(view);
   if (source === null) return null;
   // If Consul has lost all keys, a cluster that was led here before goes on once the stream has ended.
@@ -60,13 +62,22 @@ function sourceOutside(view: View): string | null {
   }
 }
 
-/** The scope to record next to the data; null = none. Somebody must lead in it, and this server must be that primary or stream. */
+/** The scope to record next to the data; null = none. Somebody must lead in it, and this server must be the leader's or stream. */
 export function scopeToNote(view: View): string | null {
   const { keys } = view.consul;
   const here = view.self.managed?.home ?? null;
   if (keys === null || here === null || here === view.memory.lead.data.ledUnder) return null;
   const look = freshLook(view.local);
+  const leadingRole = standbyClusterOf(view) === null ? 'primary' : 'standby';
   const isOfIt =
-    leaderName(keys) === view.self.name ? look?.role === 'primary' : look?.receiver?.status === 'streaming';
+    leaderName(keys) === view.self.name ? look?.role === leadingRole : look?.receiver?.status === 'streaming';
   return leaderName(keys) !== null && isOfIt ? here : null;
+}
+
+/**
+ * Whether the agent's file makes this data a standby cluster under a new scope. The saved configuration is then that of the
+ * former cluster, and does not apply.
+ */
+export function isMovedToStandbyCluster({ self: { managed } }: View, ledUnder: string | null): boolean {
+  return managed?.bootstrapConfig?.lead.standbyCluster != null && ledUnder !== null && ledUnder !== managed.home;
 }

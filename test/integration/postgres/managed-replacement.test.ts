@@ -77,7 +77,10 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
        echo "hba_file = '${etc}/pg_hba.conf'" >> etc/postgresql.conf
        ${postgres.binDir}/pg_ctl start -D ${member.dataDir} -l log -o '--config-file=${etc}/postgresql.conf -c ident_file=${etc}/maps'`,
     );
-    const files = async (): Promise<unknown> => [await setting(member, 'hba_file'), await setting(member, 'ident_file')];
+    const files = async (): Promise<unknown> => [
+      await setting(member, 'hba_file'),
+      await setting(member, 'ident_file'),
+    ];
     const before = await files();
     await member.server.configure(ownHba(member), never);
     await member.server.restart(ownHba(member), never);
@@ -173,7 +176,9 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
       await primary.query('checkpoint');
 
       const locked = createManagedServer({ ...member.settings, rewind: role('rewinder', 'outdated') });
-      await expect.soft(locked.rewind(upstreamOf(primary), primary.url, never)).rejects.toMatchObject({ trouble: 'refused' });
+      await expect
+        .soft(locked.rewind(upstreamOf(primary), primary.url, never))
+        .rejects.toMatchObject({ trouble: 'refused' });
       await member.server.rewind(upstreamOf(primary), primary.url, never);
       expect(await readdir(archive)).toContain(second);
       // The test has promoted the member instead of the source, whose timeline must be the latest in the archive.
