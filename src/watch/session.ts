@@ -3,6 +3,7 @@ import { backoffMs, type BackoffPolicy } from '../base/backoff.ts';
 import type { Clock } from '../base/clock.ts';
 import { describeError } from '../base/errors.ts';
 import type { ConsulPort, SessionSpec } from '../consul/port.ts';
+import { leaseSeconds } from '../domain/lead.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { Observation } from '../view/observation.ts';
 import type { SessionState } from '../view/view.ts';
@@ -175,15 +176,16 @@ class Keeper {
     }
   }
 
-  /** A third of the TTL; less when the lease ends earlier, so that its end is never waited past. */
+  /** A third of the lease; less when the lease ends earlier, so that its end is never waited past. */
   #renewalLimitMs(held: HeldSession, nowMs: number): number {
-    const thirdMs = (held.ttlSeconds * 1000) / 3;
-    const leftMs = held.renewedAtMs + held.ttlSeconds * 1000 - nowMs;
+    const thirdMs = (leaseSeconds(held.ttlSeconds) * 1000) / 3;
+    const leftMs = held.renewedAtMs + leaseSeconds(held.ttlSeconds) * 1000 - nowMs;
     return leftMs > 0 ? Math.min(thirdMs, leftMs) : thirdMs;
   }
 
+  /** By the lease, which is shorter than a long TTL. */
   #renewEveryMs({ ttlSeconds }: HeldSession): number {
-    return (ttlSeconds * 1000) / this.#keeping.renewalsInTtl();
+    return (leaseSeconds(ttlSeconds) * 1000) / this.#keeping.renewalsInTtl();
   }
 
   #renewed(held: HeldSession): void {

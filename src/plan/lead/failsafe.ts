@@ -71,7 +71,7 @@ function ttlAtStake(view: View): number | null {
     return null;
   if (session.kind === 'none') return view.memory.lead.failsafe.agreement?.ttlSeconds ?? null;
   const { ttlSeconds, renewedAtMs } = session;
-  const isRenewed = view.nowMs - renewedAtMs < ttlSeconds * 1_000 * silentAfterTtls;
+  const isRenewed = view.nowMs - renewedAtMs < leaseMs(ttlSeconds) * silentAfterTtls;
   return isRenewed && leasedTerm(view) !== null ? null : ttlSeconds;
 }
 

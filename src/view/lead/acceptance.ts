@@ -1,4 +1,5 @@
 import type { Acceptance } from '../../domain/failsafe.ts';
+import { leaseSeconds } from '../../domain/lead.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { View } from '../view.ts';
 
@@ -9,7 +10,7 @@ export function acceptanceOf(view: View): Acceptance | null {
 }
 
 /**
- * A leader that can't renew its session for this part of its TTL asks the other members. So it can ask several times within its
+ * A leader that can't renew its session for this part of its lease asks the other members. So it can ask several times within its
  * lease.
  */
 export const silentAfterTtls = 0.3;
@@ -17,7 +18,7 @@ export const silentAfterTtls = 0.3;
 /** Whether this member can't reach Consul either, judged by its own session. */
 export function isConsulSilent({ session, consul, nowMs }: View): boolean {
   if (session.kind === 'none' || consul.contact.kind !== 'good') return true;
-  return nowMs - session.renewedAtMs >= session.ttlSeconds * 1_000 * silentAfterTtls;
+  return nowMs - session.renewedAtMs >= leaseSeconds(session.ttlSeconds) * 1_000 * silentAfterTtls;
 }
 
 /**

@@ -110,6 +110,14 @@ describe('renewal', () => {
     expect(calls).toEqual([[60_000, 'create', 15]]);
   });
 
+  test('follows the lease where that is shorter than the TTL', async () => {
+    const long$ = new Subject<SessionSpec>();
+    run.follow(keepSession({ consul, clock: run.clock, random: () => 0, renewalsInTtl: () => 3, spec$: long$, suspect$ }));
+    long$.next({ ...spec, ttlSeconds: 200 });
+    await run.until(45_000);
+    expect(calls.map(([atMs]) => atMs)).toEqual([0, 20_000, 40_000]);
+  });
+
   test('a session that is gone is made again at once', async () => {
     renewals = ['gone'];
     keep();

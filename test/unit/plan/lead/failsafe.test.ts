@@ -88,6 +88,12 @@ describe('the key failsafe', () => {
 });
 
 describe('L11: a leader without Consul', () => {
+  test('asks before its lease ends, also where the TTL is much longer than the lease', () => {
+    const view = cutOff(20_000);
+    const session = { ...view.session, ttlSeconds: 200 };
+    expect(kindsOf({ ...view, session })).toContain('ask_failsafe');
+  });
+
   test('asks nobody as long as its session is renewed, or failsafe mode is off', () => {
     expect(kindsOf(cutOff(2_400))).not.toContain('ask_failsafe');
     expect(kindsOf(managed('alpha', { renewedAgoMs: 3_000 }))).not.toContain('ask_failsafe');
