@@ -61,7 +61,7 @@ export interface AgentPorts {
   /** The results of reloading the agent's file. */
   readonly reloads$: Observable<Reloaded>;
   /** Problems that are found outside the loop, such as a certificate that expires. */
-  readonly problems$?: Observable<Pick<Extract<Observation, { kind: 'problem' }>, 'problem' | 'present'>>;
+  readonly problems$?: Observable<Pick<Extract<Observation, { kind: 'problem' }>, 'problem' | 'present' | 'key'>>;
   readonly clock: Clock;
   /** A number in [0, 1). */
   readonly random: () => number;

@@ -71,7 +71,7 @@ export async function dryTurn(
     const credentials = agentCredentials(() => config, { ports });
     await credentials.refresh();
     for (const problem of credentialProblems(credentials.state(), clock.wallMs()))
-      learn({ kind: 'problem', problem, present: true });
+      learn({ kind: 'problem', problem, present: true, key: problem.what });
     return { view, plan: plan(view) };
   } finally {
     await server.close();

@@ -9,26 +9,25 @@ function noticeMs({ notBeforeMs, notAfterMs }: CertificateValidity): number {
   return Math.min(longestNoticeMs, Math.max(shortestNoticeMs, (notAfterMs - notBeforeMs) / 5));
 }
 
-/** At most one problem per code, because the View stores reported problems by code. */
+/** A certificate that several settings name is reported once, under the first of them. */
 export function credentialProblems({ errors, certificates }: CredentialState, nowWallMs: number): readonly Problem[] {
-  const expired = certificates.filter((it) => it.notAfterMs <= nowWallMs);
-  const expiring = certificates.filter((it) => !expired.includes(it) && it.notAfterMs - nowWallMs <= noticeMs(it));
-  const renew = 'replace the file with a renewed certificate';
-  const problems: readonly Problem[] = [
-    {
-      code: 'credential_unusable',
-      severity: 'warning',
-      what: errors.join('; '),
-      fix: 'correct the file or the setting before the previous credential is revoked or the agent restarts',
-    },
-    { code: 'certificate_expiring', severity: 'warning', what: listed(expiring, 'expires'), fix: renew },
-    { code: 'certificate_expired', severity: 'error', what: listed(expired, 'expired'), fix: renew },
+  const distinct = certificates.filter(
+    (it) => it === certificates.find(({ path, notAfterMs }) => path === it.path && notAfterMs === it.notAfterMs),
+  );
+  const fix = 'correct the file or the setting before the previous credential is revoked or the agent restarts';
+  return [
+    ...errors.map((what): Problem => ({ code: 'credential_unusable', severity: 'warning', what, fix })),
+    ...distinct.flatMap((certificate) => expiryProblem(certificate, nowWallMs) ?? []),
   ];
-  return problems.filter(({ what }) => what !== '');
 }
 
-function listed(certificates: readonly CertificateValidity[], verb: string): string {
-  return certificates
-    .map((it) => `the certificate from ${it.setting} (${it.path}) ${verb} at ${new Date(it.notAfterMs).toISOString()}`)
-    .join('; ');
+function expiryProblem(certificate: CertificateValidity, nowWallMs: number): Problem | null {
+  const { setting, path, notAfterMs } = certificate;
+  if (notAfterMs - nowWallMs > noticeMs(certificate)) return null;
+  const name = `the certificate from ${setting} (${path})`;
+  const time = new Date(notAfterMs).toISOString();
+  const fix = 'replace the file with a renewed certificate';
+  return notAfterMs > nowWallMs
+    ? { code: 'certificate_expiring', severity: 'warning', what: `${name} expires at ${time}`, fix }
+    : { code: 'certificate_expired', severity: 'error', what: `${name} expired at ${time}`, fix };
 }

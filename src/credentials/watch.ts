@@ -1,6 +1,5 @@
 import { concatMap, exhaustMap, map, type Observable, pairwise, startWith, timer } from 'rxjs';
 import type { Clock } from '../base/clock.ts';
-import { equal } from '../base/equal.ts';
 import type { Problem } from '../domain/problem.ts';
 import { waitAtMost } from './coalesced.ts';
 import type { Credential } from './credential.ts';
@@ -12,9 +11,10 @@ const pollMs = 2_000;
 export interface ProblemChange {
   readonly problem: Problem;
   readonly present: boolean;
+  readonly key: string;
 }
 
-/** Refreshes the credentials while subscribed, and emits each problem that appears, changes or ends. */
+/** Refreshes the credentials while subscribed, and emits each problem that appears or ends. */
 export function watchCredentials(credentials: Credential, clock: Clock): Observable<ProblemChange> {
   return timer(0, pollMs, clock.scheduler).pipe(
     // One slow credential must not delay the others.
@@ -23,12 +23,12 @@ export function watchCredentials(credentials: Credential, clock: Clock): Observa
     startWith<readonly Problem[]>([]),
     pairwise(),
     concatMap(([before, now]) => [
-      ...before
-        .filter(({ code }) => !now.some((it) => it.code === code))
-        .map((problem) => ({ problem, present: false })),
-      ...now
-        .filter((problem) => !before.some((it) => equal(it, problem)))
-        .map((problem) => ({ problem, present: true })),
+      ...without(before, now).map((problem) => ({ problem, present: false, key: problem.what })),
+      ...without(now, before).map((problem) => ({ problem, present: true, key: problem.what })),
     ]),
   );
+}
+
+function without(problems: readonly Problem[], others: readonly Problem[]): readonly Problem[] {
+  return problems.filter(({ what }) => !others.some((other) => other.what === what));
 }

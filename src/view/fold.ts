@@ -142,8 +142,9 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
       return withReloaded(view, observation.self, observation.problems);
     case 'problem': {
       const reported = new Map(view.reported);
-      if (observation.present) reported.set(observation.problem.code, observation.problem);
-      else reported.delete(observation.problem.code);
+      const key = observation.key ?? observation.problem.code;
+      if (observation.present) reported.set(key, observation.problem);
+      else reported.delete(key);
       return { ...view, reported };
     }
   }

@@ -38,7 +38,8 @@ export type Observation = { readonly atMs: number; readonly wallMs: number } & (
   | { readonly kind: 'notes'; readonly notes: NotesOnDisk; readonly config: DynamicConfig | null }
   | { readonly kind: 'started'; readonly action: Action }
   | { readonly kind: 'outcome'; readonly outcome: Outcome }
-  | { readonly kind: 'problem'; readonly problem: Problem; readonly present: boolean }
+  /** `key` distinguishes several problems with one code; absent = the code. */
+  | { readonly kind: 'problem'; readonly problem: Problem; readonly present: boolean; readonly key?: string }
   /** An operator asked something of this member, by REST (`ha: manage`). */
   | { readonly kind: 'request'; readonly request: AgentRequest }
   /**
