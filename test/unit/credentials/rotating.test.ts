@@ -105,7 +105,12 @@ describe('on a frozen disk', () => {
 });
 
 test('each expiring file is one problem, however many settings name it', () => {
-  const certificates = ['/a', '/a', '/b'].map((path, at) => ({ setting: `s${at}`, path, notBeforeMs: 0, notAfterMs: 1 }));
+  const certificates = ['/a', '/a', '/b'].map((path, at) => ({
+    setting: `s${at}`,
+    path,
+    notBeforeMs: 0,
+    notAfterMs: 1,
+  }));
   const texts = credentialProblems({ errors: [], certificates }, 0).map(({ what }) => what);
   expect(texts).toEqual([expect.stringContaining('s0 (/a)'), expect.stringContaining('s2 (/b)')]);
 });

@@ -112,7 +112,9 @@ describe('renewal', () => {
 
   test('follows the lease where that is shorter than the TTL', async () => {
     const long$ = new Subject<SessionSpec>();
-    run.follow(keepSession({ consul, clock: run.clock, random: () => 0, renewalsInTtl: () => 3, spec$: long$, suspect$ }));
+    run.follow(
+      keepSession({ consul, clock: run.clock, random: () => 0, renewalsInTtl: () => 3, spec$: long$, suspect$ }),
+    );
     long$.next({ ...spec, ttlSeconds: 200 });
     await run.until(45_000);
     expect(calls.map(([atMs]) => atMs)).toEqual([0, 20_000, 40_000]);
