@@ -11,6 +11,7 @@ import { unpackPackage } from '../test/sandbox/npm-package.ts';
 import { nodeReleases } from '../test/sandbox/releases.ts';
 import { run } from '../test/sandbox/run.ts';
 import { completionScript, manPage } from './package/man-page.ts';
+import { removeWhatOnlyDevelopersRead } from './package/prune.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const parts = join(root, 'scripts', 'package');
@@ -112,6 +113,7 @@ async function layOut(tree: string, arch: Arch): Promise<void> {
   const runtime = await mkdtemp(join(tmpdir(), 'slotkeeper-node-'));
   const unpacked = await unpackPackage(`node-linux-${arch}`, nodeReleases[arch], runtime);
   await put(tree, 'usr/lib/slotkeeper/node', await readFile(join(unpacked, 'bin/node')), 0o755);
+  await put(tree, 'usr/lib/slotkeeper/LICENSE.node', await readFile(join(unpacked, 'LICENSE')));
   await rm(runtime, { recursive: true });
 
   const part = (name: string): Promise<Buffer> => readFile(join(parts, name));
@@ -131,14 +133,6 @@ async function put(tree: string, path: string, content: Buffer | string, mode = 
   await mkdir(dirname(file), { recursive: true });
   await writeFile(file, content);
   await chmod(file, mode);
-}
-
-/** Types, source maps and documents of the libraries are half of their size. */
-async function removeWhatOnlyDevelopersRead(folder: string): Promise<void> {
-  for (const entry of await readdir(folder, { withFileTypes: true, recursive: true })) {
-    if (entry.isFile() && /\.(?:d\.[cm]?ts|map|md)$|^\.(?:npmrc|built-from)$|^package-lock\.json$/.test(entry.name))
-      await rm(join(entry.parentPath, entry.name));
-  }
 }
 
 const { values, positionals } = parseArgs({ options: { arch: { type: 'string' } }, allowPositionals: true });
