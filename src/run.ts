@@ -194,7 +194,7 @@ export async function runAgent(
     callbackEvents(() => latest, news$),
   ).pipe(tap((event) => rest.tell(event, name)));
   // The only subscription of the program. It completes when the agent has left, and fails on a bug.
-  await lastValueFrom(merge(turns$, logEvents(events$, logger, name)), { defaultValue: null })
+  await lastValueFrom(merge(turns$, logEvents(events$, logger, name, log.format)), { defaultValue: null })
     .catch((error: unknown) => {
       const left =
         config.managed === null ? 'runs on' : 'runs on as a standby, and is stopped by its lifeline as the primary';

@@ -95,6 +95,16 @@ export async function runCommandLine(
           .example('$0 metrics alerts > /etc/prometheus/slotkeeper.yml', 'For rule_files'),
       run(async ({ document = null }) => (await import('./metrics.ts')).showMetrics(document, terminal)),
     )
+    .command(
+      'demo',
+      'In a clone of the repository: run a cluster on this machine through a failover',
+      (y) =>
+        jsonOption(y)
+          .option('keep', { type: 'boolean', default: false, describe: 'Leave the cluster running at the end' })
+          .option('rows-per-second', { type: 'number', default: 200, describe: 'How fast rows are written' })
+          .option('major', { type: 'number', describe: "PostgreSQL's major version (default: what is found)" }),
+      run(async (options) => (await import('./demo.ts')).demo(options, terminal)),
+    )
     .completion('completion', 'Print what lets bash or zsh complete commands and options')
     .option('debug', { type: 'boolean', default: false, describe: 'Show where in the program an error arose' })
     .middleware(({ _: [name] }) => onCommand(String(name)))

@@ -1,3 +1,4 @@
+import { onlyCommandIn } from '../base/advice.ts';
 import { printable } from '../base/printable.ts';
 import type { AgentConfig } from '../config/agent.ts';
 import type { RestAccess } from '../config/sections/ctl.ts';
@@ -33,6 +34,9 @@ export async function doctor(
   if (options.json) {
     const said = findings.map((finding) => ({
       ...finding,
+      // Scripts run a fix that is a single command, and a shell would take backticks for a substitution.
+      fix: onlyCommandIn(finding.fix ?? '') ?? finding.fix,
+      advice: finding.fix,
       runbook: explained.includes(finding) ? `${runbookAt(config.restapi.apiUrl)}#${finding.subject}` : null,
     }));
     terminal.out(toJson({ scope, findings: said }));

@@ -36,6 +36,7 @@ export async function plan(
 function forMachines({ holds, member, ...rest }: Plan): object {
   return {
     ...rest,
+    lookAgainMs: rest.lookAgain.afterMs,
     holds: holds.map(saidHold),
     member: { ...member, slots: new Map([...member.slots].map(([name, found]) => [name, saidSlot(found)])) },
   };

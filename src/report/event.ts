@@ -71,8 +71,8 @@ export interface EventKinds {
 
   /** `from` null = this run of the agent sees the server for the first time. `isOwn`: slotkeeper has done it. */
   role_changed: { from: Role | null; to: Role; timeline: number; isOwn: boolean };
-  leader_changed: { from: string | null; to: string | null };
-  /** With `ha: manage`, instead of `leader_changed`. */
+  leader_changed: { from: string | null; to: string | null; isEcho?: boolean };
+  /** With `ha: manage`, in addition to `leader_changed`. */
   leadership_changed: LeadershipChange;
   /** What slotkeeper begins to do to the server that it manages. */
   server_work_begun: ServerWork;

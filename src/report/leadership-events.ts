@@ -10,14 +10,13 @@ import type { AgentEvent, LeadershipChange } from './event.ts';
 export function leaderEvents(before: View | null, next: View): AgentEvent[] {
   const nameIn = ({ consul: { keys } }: View): string | null => (keys === null ? null : leaderName(keys));
   const leader = nameIn(next);
-  if (next.self.ha === 'manage') {
-    const [from, to] = [before === null ? 'unknown' : leadershipOf(before), leadershipOf(next)];
-    return from === to
-      ? []
-      : [{ kind: 'leadership_changed', from, to, leader, ...circumstances(before ?? next, next) }];
-  }
-  const from = before === null ? null : nameIn(before);
-  return next.consul.keys === null || from === leader ? [] : [{ kind: 'leader_changed', from, to: leader }];
+  const former = before === null ? null : nameIn(before);
+  const changes = next.consul.keys === null || former === leader ? [] : [{ kind: 'leader_changed' as const, from: former, to: leader }];
+  if (next.self.ha !== 'manage') return changes;
+  // People read of it in `leadership_changed`.
+  const echoes = changes.map((change) => ({ ...change, isEcho: true }));
+  const [from, to] = [before === null ? 'unknown' : leadershipOf(before), leadershipOf(next)];
+  return from === to ? echoes : [{ kind: 'leadership_changed', from, to, leader, ...circumstances(before ?? next, next) }, ...echoes];
 }
 
 type Circumstances = Omit<LeadershipChange, 'from' | 'to' | 'leader'>;

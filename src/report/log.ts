@@ -1,6 +1,6 @@
 import { pino, stdTimeFunctions, type DestinationStream, type LevelWithSilent, type Logger } from 'pino';
 import { ignoreElements, tap, type Observable } from 'rxjs';
-import type { AgentEvent } from './event.ts';
+import type { AgentEvent, EventKind } from './event.ts';
 import { plainLine } from './log-line.ts';
 import { redact } from './redact.ts';
 import { fieldsOf, wordsOf } from './wording.ts';
@@ -68,17 +68,22 @@ function readable(output: DestinationStream): DestinationStream {
   };
 }
 
+/** The agent's individual steps, which only debugging needs. */
+const steps: ReadonlySet<EventKind> = new Set(['action_done', 'action_refused', 'held', 'released']);
+
 /** Writes an event of that member's agent to the log: a line with its sentence, and in JSON also with its code and data. */
-export function logEvent(event: AgentEvent, logger: Logger, member: string): void {
+export function logEvent(event: AgentEvent, logger: Logger, member: string, format: LogSettings['format'] = 'plain'): void {
   const { level, text } = wordsOf(event, member);
-  logger[level](fieldsOf(event), text);
+  // The plain log omits what another line already says. Programs wait for particular events, so they get each one.
+  const isRaised = format === 'json' && level === 'debug' && !steps.has(event.kind);
+  logger[isRaised ? 'info' : level](fieldsOf(event), text);
 }
 
 /** Writes every event to the log. Emits nothing; completes with the events. */
-export function logEvents(events$: Observable<AgentEvent>, logger: Logger, member: string): Observable<never> {
+export function logEvents(events$: Observable<AgentEvent>, logger: Logger, member: string, format: LogSettings['format'] = 'plain'): Observable<never> {
   return events$.pipe(
     tap((event) => {
-      logEvent(event, logger, member);
+      logEvent(event, logger, member, format);
     }),
     ignoreElements(),
   );

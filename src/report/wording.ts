@@ -43,10 +43,10 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
     return unless(isOwn || from === null, info(text));
   },
   // `role_changed` says that this member is the primary, and the slots say what waits for a leader.
-  leader_changed: ({ from, to }, member) =>
+  leader_changed: ({ from, to, isEcho = false }, member) =>
     to === null
       ? debug(`Nobody holds the leader key, which ${from ?? 'nobody'} had`)
-      : unless(to === member, info(`${to} leads`)),
+      : unless(isEcho || to === member, info(`${to} leads`)),
   leadership_changed: leadershipWords,
   server_work_begun: beginningWords,
   server_managed: endingWords,
@@ -198,6 +198,9 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
   rest_request_failed: ({ method, path, message }) =>
     error(`This is a bug in slotkeeper, please report it: ${method} ${path} over REST failed: ${message}`),
 };
+
+/** The code of every event. */
+export const eventKinds: readonly string[] = Object.keys(table);
 
 const troubles: Readonly<Record<ServerTrouble, string | null>> = {
   not_running: 'it does not run',

@@ -91,6 +91,13 @@ describe('doctor on real servers', () => {
     );
   });
 
+  it('gives a fix that is one command in a form that a shell can run', async () => {
+    await cluster.configure({ ttl: 'soon' });
+    const { findings } = await examined('beta');
+    expect(findings).toContainEqual(expect.objectContaining({ fix: 'slotkeeper edit-config', advice: '`slotkeeper edit-config`' }));
+    await cluster.configure({});
+  });
+
   it('with the server of this host down', async () => {
     await cluster.member('beta').server.stop();
     const { code, findings } = await examined('beta');

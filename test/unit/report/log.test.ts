@@ -8,7 +8,7 @@ import { createLogger, logEvents, logSettings, type LogSettings } from '../../..
 async function linesOf(settings: LogSettings, ...events: AgentEvent[]): Promise<readonly string[]> {
   const lines: string[] = [];
   const logger = createLogger({ ...settings, destination: { write: (line) => void lines.push(line) } });
-  await lastValueFrom(logEvents(of(...events), logger, 'beta'), { defaultValue: null });
+  await lastValueFrom(logEvents(of(...events), logger, 'beta', settings.format), { defaultValue: null });
   return lines;
 }
 
@@ -33,6 +33,13 @@ describe('a line', () => {
       isEcho: false,
       msg: sentence,
     });
+  });
+
+  test('of a routine event is written at INFO as JSON, and omitted for people', async () => {
+    const event: AgentEvent = { kind: 'rest_listening', url: 'http://127.0.0.1:8008' };
+    expect(await linesOf({ level: 'info', format: 'plain' }, event)).toEqual([]);
+    const [line] = await linesOf({ level: 'info', format: 'json' }, event);
+    expect(JSON.parse(line!)).toMatchObject({ level: 'info', event: 'rest_listening' });
   });
 
   test('for people: time, level and the sentence, and nothing else', async () => {
