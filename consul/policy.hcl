@@ -27,7 +27,8 @@ service "demo" {
   policy = "write"
 }
 
-# Beside a Patroni, whose service has the scope's name, the agent's is another one.
-# service "demo-slots" {
-#   policy = "write"
-# }
+# The service whose status is the health of the slots. Beside Patroni it is the only one that the agent registers. In the other
+# modes the agent works without it, and `slotkeeper doctor` warns.
+service "demo-slots" {
+  policy = "write"
+}

@@ -219,8 +219,9 @@ export function managedSelf({ namespace, scope, postgresql, managed }: AgentConf
 /** The part of the configuration that the loop needs. */
 export function agentSettings(config: AgentConfig, agentVersion: string): AgentSettings {
   const { consul, postgresql, restapi } = config;
+  const slotsService = `${config.scope}-slots`;
   // Patroni's own service already uses the scope's name and this id.
-  const service = config.ha === 'beside' ? `${config.scope}-slots` : config.scope;
+  const service = config.ha === 'beside' ? slotsService : config.scope;
   return {
     self: {
       scope: config.scope,
@@ -239,6 +240,8 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
     service: {
       id: `${service}/${config.name}`,
       name: serviceName(service),
+      monitoring:
+        config.ha === 'beside' ? null : { id: `${slotsService}/${config.name}`, name: serviceName(slotsService) },
       tags: consul.serviceTags,
       address: postgresql.connectAddress.host,
       port: postgresql.connectAddress.port,

@@ -4,33 +4,21 @@ import { encodeMember } from '../consul/codec/member.ts';
 import { encodeOptime, encodeStatus } from '../consul/codec/status.ts';
 import type { ScopeKeys } from '../consul/keys.ts';
 import { memberKey } from '../consul/keys.ts';
-import type { CheckSpec, ConsulPort, ServiceSpec, TxnOperation } from '../consul/port.ts';
-import type { ServiceState } from '../domain/service.ts';
+import type { ConsulPort, TxnOperation } from '../consul/port.ts';
 import { templatePlugin } from '../domain/template.ts';
 import { encodeFailsafe, encodeSync, encodeTerms } from '../consul/codec/lead.ts';
 import type { Peers } from '../peer/port.ts';
 import type { ManagedServer } from '../postgres/managed-port.ts';
 import type { LocalServer } from '../postgres/port.ts';
 import { askOthers } from './failsafe.ts';
+import { serviceReporter, type ServiceConfig } from './service.ts';
 
 /** One function for each kind of action. A kind without one does not compile. */
 export type Executors = {
   readonly [K in ActionKind]: (action: ActionOf<K>, signal: AbortSignal) => Promise<ResultOf<K>>;
 };
 
-/** What the service's registration needs to know besides its state. */
-export interface ServiceConfig {
-  readonly id: string;
-  readonly name: string;
-  readonly tags: readonly string[];
-  readonly address: string | null;
-  readonly port: number;
-  /** Base URL of the REST interface as Consul's agent reaches it, without a slash at its end. */
-  readonly restUrl: string;
-  readonly checkIntervalSeconds: number;
-  readonly tlsSkipVerify: boolean;
-  readonly tlsServerName: string | null;
-}
+export type { ServiceConfig };
 
 export interface ExecutorDeps {
   readonly consul: ConsulPort;
@@ -91,7 +79,7 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
     return managed;
   };
   const own = memberKey(keys, member);
-  const checks = checkIds(service);
+  const services = serviceReporter(consul, service);
   return {
     end_former_session: async ({ session }, signal) => {
       // Releases the member key first. Otherwise the end of the session would start the lock delay for it.
@@ -145,12 +133,8 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       publish(session, [{ key: keys.history, value: encodeHistory(history) }], signal),
     publish_slot_history: ({ session, slotHistory, index }, signal) =>
       replace(session, keys.slotHistory, encodeSlotHistory(slotHistory), index, signal),
-    register_service: async ({ service: state }, signal) => {
-      await consul.registerService(serviceSpec(service, state), signal);
-      await consul.updateTtlCheck(checks.slots, state.slots.status, state.slots.output, signal);
-      return null;
-    },
-    report_check: ({ check }, signal) => consul.updateTtlCheck(checks.slots, check.status, check.output, signal),
+    register_service: ({ service: state }, signal) => done(services.register(state, signal)),
+    report_check: ({ check }, signal) => services.report(check, signal),
     take_turn: ({ session }, signal) =>
       transact([{ verb: 'lock', key: keys.restartTurn, value: member, session }], keys.restartTurn, signal),
     give_turn: async ({ session }, signal) => {
@@ -340,38 +324,4 @@ export function handBack(key: string, session: string): readonly TxnOperation[] 
 async function done(work: Promise<unknown>): Promise<null> {
   await work;
   return null;
-}
-
-function checkIds(service: ServiceConfig): { readonly role: string; readonly slots: string } {
-  return { role: `${service.id}:role`, slots: `${service.id}:slots` };
-}
-
-/** Consul marks the check critical when the agent has not reported for this long. */
-const slotsCheckTtlSeconds = 60;
-
-function serviceSpec(service: ServiceConfig, state: ServiceState): ServiceSpec {
-  const ids = checkIds(service);
-  const checks: readonly CheckSpec[] = [
-    {
-      kind: 'http',
-      id: ids.role,
-      name: `${service.name} role`,
-      url: `${service.restUrl}${state.checkPath}`,
-      method: 'HEAD',
-      intervalSeconds: service.checkIntervalSeconds,
-      timeoutSeconds: Math.max(1, Math.min(10, service.checkIntervalSeconds)),
-      tlsSkipVerify: service.tlsSkipVerify,
-      tlsServerName: service.tlsServerName,
-      deregisterAfterSeconds: null,
-    },
-    { kind: 'ttl', id: ids.slots, name: `${service.name} slots`, ttlSeconds: slotsCheckTtlSeconds },
-  ];
-  return {
-    id: service.id,
-    name: service.name,
-    tags: [...new Set([...state.tags, ...service.tags])],
-    address: service.address,
-    port: service.port,
-    checks,
-  };
 }

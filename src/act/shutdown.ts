@@ -9,6 +9,7 @@ import { leaseDeadlineMs, mayWrite } from '../view/lead/lease.ts';
 import { holdsLeader, isPaused, sessionId } from '../view/select.ts';
 import type { Self, View } from '../view/view.ts';
 import { handBack } from './executors.ts';
+import { withdrawServices, type ServiceConfig } from './service.ts';
 
 interface ShutdownPorts {
   readonly consul: ConsulPort;
@@ -39,7 +40,7 @@ export async function shutDown(
     leaving,
   }: {
     readonly keys: ScopeKeys;
-    readonly service: { readonly id: string };
+    readonly service: Pick<ServiceConfig, 'id' | 'monitoring'>;
     readonly self: Pick<Self, 'registerService'>;
     readonly leaving: Leaving;
   },
@@ -69,7 +70,7 @@ export async function shutDown(
   }
   // The server is stopped or left alone, so the lifeline has nothing to guard.
   if (lifeline !== null && !isGuarded) steps.push(() => lifeline.guard({ kind: 'none' }));
-  if (self.registerService) steps.push((signal) => consul.deregisterService(service.id, signal));
+  if (self.registerService) steps.push((signal) => withdrawServices(consul, service, signal));
   const never = new AbortController().signal;
   for (const step of steps) await answerWithin(clock, stepMs, never, step).catch(() => undefined);
   await server.close();

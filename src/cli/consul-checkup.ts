@@ -3,6 +3,7 @@ import type { AgentConfig } from '../config/agent.ts';
 import { type ConsulClient, type ConsulClientConfig, createConsulClient } from '../consul/client.ts';
 import { scopeKeys } from '../consul/keys.ts';
 import { ConsulError } from '../consul/port.ts';
+import { slotsCheckId } from '../domain/service.ts';
 import { redact } from '../report/redact.ts';
 import type { Finding } from './checkup.ts';
 
@@ -17,7 +18,11 @@ type Place = Pick<AgentConfig, 'name' | 'namespace' | 'scope'> & {
 export async function consulFindings(config: Place, signal: AbortSignal): Promise<readonly Finding[]> {
   const consul = createConsulClient({ ...config.consul, requestTimeoutMs });
   try {
-    return [await rightsFinding(config, consul, signal), ...(await setupFindings(config, consul, signal))];
+    return [
+      await rightsFinding(config, consul, signal),
+      ...(await serviceFindings(config, consul, signal)),
+      ...(await setupFindings(config, consul, signal)),
+    ];
   } finally {
     consul.close();
   }
@@ -56,6 +61,21 @@ async function rightsFinding(
       fix: isRefused ? `give it the rights in consul/policy.hcl, with ${prefix} as the prefix of the keys` : null,
     };
   }
+}
+
+/** The agent tolerates a token that may not write `<scope>-slots`, but then no check changes status for a lost slot. */
+async function serviceFindings(
+  { name: member, scope }: Place,
+  consul: ConsulClient,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  // Other findings report that Consul does not answer.
+  const checks = await consul.localCheckIds(signal).catch((): readonly string[] => []);
+  const has = (service: string): boolean => checks.includes(slotsCheckId(`${service}/${member}`));
+  if (!has(scope) || has(`${scope}-slots`)) return [];
+  const found = `the service ${scope}-slots is not registered, so no Consul check changes status when a slot is lost`;
+  const fix = `allow the agent's token to write that service, as in consul/policy.hcl`;
+  return [{ member, subject: 'Consul service', state: 'warning', found, fix }];
 }
 
 /** With a longer TTL, clients keep the address of a former primary for too long. */

@@ -17,12 +17,17 @@ export interface DemoOptions {
 export async function demo({ json, keep, rowsPerSecond, major }: DemoOptions, terminal: Terminal): Promise<ExitCode> {
   const root = new URL('../../', import.meta.url);
   const script = fileURLToPath(new URL('test/demo/main.ts', root));
-  if (!existsSync(script)) throw new UsageError('the demonstration needs a clone of the repository: run "npm run demo" there');
+  if (!existsSync(script))
+    throw new UsageError('the demonstration needs a clone of the repository: run "npm run demo" there');
   const options = Object.entries({ json, keep, 'rows-per-second': rowsPerSecond, major }).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}=${String(value)}`],
   );
   // Detached, so that Ctrl-C reaches it only once, through us: a second signal would cut its cleanup short.
-  const child = spawn(process.execPath, ['--import', 'tsx', script, ...options], { cwd: root, stdio: 'inherit', detached: true });
+  const child = spawn(process.execPath, ['--import', 'tsx', script, ...options], {
+    cwd: root,
+    stdio: 'inherit',
+    detached: true,
+  });
   const interrupt = (): void => void child.kill('SIGINT');
   terminal.stop.addEventListener('abort', interrupt);
   terminal.onHangup(interrupt);

@@ -180,6 +180,18 @@ export function createConsulClient(
     registerService: registrations.registerService,
     deregisterService: registrations.deregisterService,
 
+    async localCheckIds(signal) {
+      const answer: unknown = await send('list the checks', timeoutMs, signal, (common) =>
+        client.agent.check.list({ ...common, filter: '' }),
+      );
+      const [, checks] = answer as wire.Answer;
+      return Object.keys(checks ?? {});
+    },
+
+    async deregisterCheck(id, signal) {
+      await put('deregister the check', `/agent/check/deregister/${encodeURIComponent(id)}`, {}, {}, signal);
+    },
+
     async updateTtlCheck(checkId, status, output, signal) {
       const path = `/agent/check/update/${encodeURIComponent(checkId)}`;
       try {

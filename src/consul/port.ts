@@ -22,6 +22,9 @@ export interface ConsulPort {
   /** Registers with the local agent, or replaces what is registered under the id. */
   registerService(service: ServiceSpec, signal: AbortSignal): Promise<void>;
   deregisterService(id: string, signal: AbortSignal): Promise<void>;
+  /** The IDs of the local agent's checks, as far as the token may read them. */
+  localCheckIds(signal: AbortSignal): Promise<readonly string[]>;
+  deregisterCheck(id: string, signal: AbortSignal): Promise<void>;
   /** `unknown` = the local agent does not know the check (it lost its registration): register the service again. */
   updateTtlCheck(
     checkId: string,
@@ -113,7 +116,15 @@ export type CheckSpec =
       readonly tlsServerName: string | null;
       readonly deregisterAfterSeconds: number | null;
     }
-  | { readonly kind: 'ttl'; readonly id: string; readonly name: string; readonly ttlSeconds: number };
+  | {
+      readonly kind: 'ttl';
+      readonly id: string;
+      readonly name: string;
+      readonly ttlSeconds: number;
+      /** Of a new check; Consul's default is critical. */
+      readonly initialStatus?: CheckStatus;
+      readonly notes?: string;
+    };
 
 export type CheckStatus = 'passing' | 'warning' | 'critical';
 

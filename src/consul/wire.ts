@@ -142,7 +142,14 @@ export function serviceBody(service: ServiceSpec): object {
 }
 
 function checkBody(check: CheckSpec): object {
-  if (check.kind === 'ttl') return { CheckID: check.id, Name: check.name, TTL: `${check.ttlSeconds}s` };
+  if (check.kind === 'ttl')
+    return {
+      CheckID: check.id,
+      Name: check.name,
+      TTL: `${check.ttlSeconds}s`,
+      Status: check.initialStatus,
+      Notes: check.notes,
+    };
   return {
     CheckID: check.id,
     Name: check.name,

@@ -12,3 +12,7 @@ export interface CheckState {
   readonly status: 'passing' | 'warning' | 'critical';
   readonly output: string;
 }
+
+export function slotsCheckId(serviceId: string): string {
+  return `${serviceId}:slots`;
+}

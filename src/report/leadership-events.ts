@@ -11,12 +11,17 @@ export function leaderEvents(before: View | null, next: View): AgentEvent[] {
   const nameIn = ({ consul: { keys } }: View): string | null => (keys === null ? null : leaderName(keys));
   const leader = nameIn(next);
   const former = before === null ? null : nameIn(before);
-  const changes = next.consul.keys === null || former === leader ? [] : [{ kind: 'leader_changed' as const, from: former, to: leader }];
+  const changes =
+    next.consul.keys === null || former === leader
+      ? []
+      : [{ kind: 'leader_changed' as const, from: former, to: leader }];
   if (next.self.ha !== 'manage') return changes;
   // People read of it in `leadership_changed`.
   const echoes = changes.map((change) => ({ ...change, isEcho: true }));
   const [from, to] = [before === null ? 'unknown' : leadershipOf(before), leadershipOf(next)];
-  return from === to ? echoes : [{ kind: 'leadership_changed', from, to, leader, ...circumstances(before ?? next, next) }, ...echoes];
+  return from === to
+    ? echoes
+    : [{ kind: 'leadership_changed', from, to, leader, ...circumstances(before ?? next, next) }, ...echoes];
 }
 
 type Circumstances = Omit<LeadershipChange, 'from' | 'to' | 'leader'>;

@@ -72,7 +72,12 @@ function readable(output: DestinationStream): DestinationStream {
 const steps: ReadonlySet<EventKind> = new Set(['action_done', 'action_refused', 'held', 'released']);
 
 /** Writes an event of that member's agent to the log: a line with its sentence, and in JSON also with its code and data. */
-export function logEvent(event: AgentEvent, logger: Logger, member: string, format: LogSettings['format'] = 'plain'): void {
+export function logEvent(
+  event: AgentEvent,
+  logger: Logger,
+  member: string,
+  format: LogSettings['format'] = 'plain',
+): void {
   const { level, text } = wordsOf(event, member);
   // The plain log omits what another line already says. Programs wait for particular events, so they get each one.
   const isRaised = format === 'json' && level === 'debug' && !steps.has(event.kind);
@@ -80,7 +85,12 @@ export function logEvent(event: AgentEvent, logger: Logger, member: string, form
 }
 
 /** Writes every event to the log. Emits nothing; completes with the events. */
-export function logEvents(events$: Observable<AgentEvent>, logger: Logger, member: string, format: LogSettings['format'] = 'plain'): Observable<never> {
+export function logEvents(
+  events$: Observable<AgentEvent>,
+  logger: Logger,
+  member: string,
+  format: LogSettings['format'] = 'plain',
+): Observable<never> {
   return events$.pipe(
     tap((event) => {
       logEvent(event, logger, member, format);

@@ -8,7 +8,9 @@ import { readyMembers } from '../support/patroni/beside.ts';
 import { commandFields, declaredSurface, restSurface } from '../support/surface.ts';
 
 /** What released versions offer. A release adds lines; none is ever removed. */
-const released = readFileSync(new URL('released-surface.txt', import.meta.url), 'utf8').trim().split('\n');
+const released = readFileSync(new URL('released-surface.txt', import.meta.url), 'utf8')
+  .trim()
+  .split('\n');
 const ofKind = (kind: string): readonly string[] => released.filter((line) => line.startsWith(`${kind} `));
 const subjectsOf = (kind: string): readonly string[] => [...new Set(ofKind(kind).map((line) => line.split(' ')[1]!))];
 const removed = (kinds: readonly string[], present: readonly string[]): readonly string[] =>
@@ -44,6 +46,8 @@ describe('on a running cluster', () => {
       ...(await commandFields(slotkeeperScript(), alpha.agent, subjectsOf('json'))),
       ...[...(await alpha.agent.log()).matchAll(/"event":"(\w+)"/g)].map(([, event = '']) => `logged ${event}`),
     ];
-    await expect.poll(async () => removed(['route', 'rest', 'metric', 'json', 'logged'], await present()), waiting).toEqual([]);
+    await expect
+      .poll(async () => removed(['route', 'rest', 'metric', 'json', 'logged'], await present()), waiting)
+      .toEqual([]);
   });
 });

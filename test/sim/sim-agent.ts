@@ -38,6 +38,7 @@ export function agentSettings(name: string, tags: Partial<Tags>): AgentSettings 
     },
     keys: simKeys,
     service: {
+      monitoring: { id: `sim-slots/${name}`, name: 'sim-slots' },
       id: `sim/${name}`,
       name: 'sim',
       tags: [],

@@ -128,6 +128,13 @@ export class SimConsul {
         call(signal, () => {
           services().delete(id);
         }),
+      localCheckIds: (signal) =>
+        call(signal, () => [...services().values()].flatMap(({ checks }) => checks.map(({ id }) => id))),
+      deregisterCheck: (checkId, signal) =>
+        call(signal, () => {
+          for (const service of services().values())
+            services().set(service.id, { ...service, checks: service.checks.filter(({ id }) => id !== checkId) });
+        }),
       updateTtlCheck: (checkId: string, _status: CheckStatus, _output: string, signal: AbortSignal) =>
         call(signal, () => {
           const known = [...services().values()].some((service) =>

@@ -19,7 +19,11 @@ export async function declaredSurface(program: string): Promise<readonly string[
 }
 
 /** The fields that these commands print with `--json`. */
-export async function commandFields(program: string, { configFile }: SandboxAgent, commands: readonly string[]): Promise<readonly string[]> {
+export async function commandFields(
+  program: string,
+  { configFile }: SandboxAgent,
+  commands: readonly string[],
+): Promise<readonly string[]> {
   const lines: string[] = [];
   for (const command of commands) {
     const file = ['plan', 'doctor'].includes(command) ? [configFile] : ['--config', configFile];

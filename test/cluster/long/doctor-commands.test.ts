@@ -23,7 +23,9 @@ async function wrongBy(configFile: string): Promise<readonly Finding[]> {
     ...{ env: {}, onHangup: () => undefined, stop: never, readInput: () => Promise.resolve(''), confirm: null },
   };
   await doctor({ configFile, ha: null, json: true }, terminal);
-  const { findings } = JSON.parse(lines.join('\n')) as { readonly findings: readonly (Finding & { readonly advice: string | null })[] };
+  const { findings } = JSON.parse(lines.join('\n')) as {
+    readonly findings: readonly (Finding & { readonly advice: string | null })[];
+  };
   return findings.filter(({ state }) => state !== 'ok').map((finding) => ({ ...finding, fix: finding.advice }));
 }
 

@@ -92,9 +92,10 @@ describe('doctor on real servers', () => {
   });
 
   it('gives a fix that is one command in a form that a shell can run', async () => {
-    await cluster.configure({ ttl: 'soon' });
-    const { findings } = await examined('beta');
-    expect(findings).toContainEqual(expect.objectContaining({ fix: 'slotkeeper edit-config', advice: '`slotkeeper edit-config`' }));
+    await cluster.configure({ slots: { absent: { type: 'logical', database: 'absent', plugin: 'pgoutput' } } });
+    await expect
+      .poll(async () => (await examined('alpha')).findings, { timeout: 20_000, interval: 500 })
+      .toContainEqual(expect.objectContaining({ fix: 'slotkeeper slots', advice: '`slotkeeper slots`' }));
     await cluster.configure({});
   });
 

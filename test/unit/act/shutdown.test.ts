@@ -27,7 +27,12 @@ async function leaving(view: View, canStop: boolean, how: Leaving = 'in_order'):
   const clock = { ...run.clock, monotonicMs: () => nowMs + run.time.nowMs() };
   const over = shutDown(
     view,
-    { keys: scopeKeys('service', 'main'), service: { id: 'x' }, self: { registerService: false }, leaving: how },
+    {
+      keys: scopeKeys('service', 'main'),
+      service: { id: 'x', monitoring: null },
+      self: { registerService: false },
+      leaving: how,
+    },
     {
       consul: { transact, destroySession: () => Promise.resolve() } as unknown as ConsulPort,
       server: { close: () => Promise.resolve() } as unknown as LocalServer,

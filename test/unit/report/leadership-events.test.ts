@@ -16,7 +16,10 @@ test('who takes over names the last leader also where its agent was started sinc
   const vacant = managed('beta', { keys: vacantKeys({ terms }), lead: { lastLeader: null } });
   const leader = aKey('beta', { session: sessionOf('beta'), modifyIndex: 60 });
   const leading = after(vacant, [{ kind: 'keys', keys: vacantKeys({ terms, leader }) }]);
-  expect(leaderEvents(vacant, leading)).toMatchObject([{ leader: 'beta', former: 'alpha' }, { kind: 'leader_changed', to: 'beta' }]);
+  expect(leaderEvents(vacant, leading)).toMatchObject([
+    { leader: 'beta', former: 'alpha' },
+    { kind: 'leader_changed', to: 'beta' },
+  ]);
 });
 
 describe('a leader that leads no more', () => {

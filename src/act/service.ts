@@ -1,0 +1,147 @@
+// Consul drops a service instance from DNS when any of its checks is critical, and from `?passing` when one warns. So the
+// health of slots is the status of a service of its own, and only the role check decides where clients connect.
+
+import { ConsulError, type CheckSpec, type ConsulPort, type ServiceSpec } from '../consul/port.ts';
+import { slotsCheckId, type CheckState, type ServiceState } from '../domain/service.ts';
+
+/** What the registration needs to know besides the service's state. */
+export interface ServiceConfig {
+  readonly id: string;
+  readonly name: string;
+  /** The service `<scope>-slots`. Null = this is that service, because Patroni registers the database. */
+  readonly monitoring: { readonly id: string; readonly name: string } | null;
+  readonly tags: readonly string[];
+  readonly address: string | null;
+  readonly port: number;
+  /** Base URL of the REST interface as Consul's agent reaches it, without a slash at its end. */
+  readonly restUrl: string;
+  readonly checkIntervalSeconds: number;
+  readonly tlsSkipVerify: boolean;
+  readonly tlsServerName: string | null;
+}
+
+/** Consul marks the check of `<scope>-slots` critical when the agent has not reported for this long. */
+const monitoringTtlSeconds = 60;
+/** The check of the database's service only carries text and must never expire, but Consul requires a TTL. */
+const tenYearsSeconds = 10 * 365 * 24 * 3_600;
+
+const roleCheckId = (serviceId: string): string => `${serviceId}:role`;
+/** Consul's default, which Patroni does not override. */
+const patroniCheckId = (serviceId: string): string => `service:${serviceId}`;
+
+export interface ServiceReporter {
+  /** Registers the member's services. A failure of the monitoring service does not fail the registration. */
+  register(state: ServiceState, signal: AbortSignal): Promise<void>;
+  /** Reports the health of the slots. `unknown` = the services have to be registered again. */
+  report(check: CheckState, signal: AbortSignal): Promise<'updated' | 'unknown'>;
+}
+
+export function serviceReporter(consul: ConsulPort, service: ServiceConfig): ServiceReporter {
+  const { monitoring } = service;
+  let registered: ServiceState | null = null;
+  const ownCheck = (check: CheckState): CheckState => (monitoring === null ? check : { ...check, status: 'passing' });
+  const update = (id: string, { status, output }: CheckState, signal: AbortSignal): Promise<'updated' | 'unknown'> =>
+    consul.updateTtlCheck(slotsCheckId(id), status, output, signal);
+
+  const registerWith = async (spec: ServiceSpec, check: CheckState, signal: AbortSignal): Promise<void> => {
+    await consul.registerService(spec, signal);
+    // A registration keeps the status of an existing check, which an older agent may have left critical.
+    await update(spec.id, check, signal);
+    // While the status stays the same, Consul keeps new text from the catalog for minutes (check_update_interval). A changed
+    // definition is copied at once, with the text.
+    const notes = `The health of the slots is the status of the service ${(monitoring ?? service).name}.`;
+    const checks = spec.checks.map((each) => (each.kind === 'ttl' ? { ...each, notes } : each));
+    await consul.registerService({ ...spec, checks }, signal);
+  };
+  const registerOwn = async (state: ServiceState, signal: AbortSignal): Promise<void> => {
+    // After a failure the registered role is unknown, and `report` must not bring the former one back.
+    registered = null;
+    await registerWith(serviceSpec(service, state), ownCheck(state.slots), signal);
+    registered = state;
+  };
+  const registerMonitoring = async (check: CheckState, signal: AbortSignal): Promise<void> => {
+    if (monitoring === null) return;
+    const checks = [slotsCheck(monitoring, monitoringTtlSeconds, check.status)];
+    // No tags: load balancers select their backends by tag.
+    await registerWith(
+      { ...monitoring, tags: [], address: service.address, port: service.port, checks },
+      check,
+      signal,
+    );
+  };
+
+  return {
+    async register(state, signal) {
+      await registerOwn(state, signal);
+      // Failing here would delay the next change of role by the back-off. `report` retries, and reports the error.
+      await registerMonitoring(state.slots, signal).catch(() => undefined);
+    },
+    async report(check, signal) {
+      if (registered === null || (await update(service.id, ownCheck(check), signal)) === 'unknown') return 'unknown';
+      if (monitoring === null) return 'updated';
+      if (check.status !== registered.slots.status) await registerOwn({ ...registered, slots: check }, signal);
+      try {
+        if ((await update(monitoring.id, check, signal)) === 'unknown') await registerMonitoring(check, signal);
+      } catch (error) {
+        // A token that may only write the service `<scope>` is sufficient; `doctor` reports the missing service.
+        if (!(error instanceof ConsulError && error.statusCode === 403)) throw error;
+      }
+      return 'updated';
+    },
+  };
+}
+
+/** Removes what this agent has registered. */
+export async function withdrawServices(
+  consul: ConsulPort,
+  { id, monitoring }: Pick<ServiceConfig, 'id' | 'monitoring'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const checks = await consul.localCheckIds(signal);
+  if (checks.includes(patroniCheckId(id))) {
+    // Patroni has taken over this service ID, and would not register it again until its role changes.
+    for (const check of [roleCheckId(id), slotsCheckId(id)])
+      if (checks.includes(check)) await consul.deregisterCheck(check, signal);
+  } else {
+    await consul.deregisterService(id, signal);
+  }
+  if (monitoring !== null && checks.includes(slotsCheckId(monitoring.id)))
+    await consul.deregisterService(monitoring.id, signal);
+}
+
+function slotsCheck(
+  { id, name }: Pick<ServiceConfig, 'id' | 'name'>,
+  ttlSeconds: number,
+  initialStatus: CheckState['status'],
+): CheckSpec {
+  return { kind: 'ttl', id: slotsCheckId(id), name: `${name} slots`, ttlSeconds, initialStatus };
+}
+
+function serviceSpec(service: ServiceConfig, state: ServiceState): ServiceSpec {
+  const role: CheckSpec = {
+    kind: 'http',
+    id: roleCheckId(service.id),
+    name: `${service.name} role`,
+    url: `${service.restUrl}${state.checkPath}`,
+    method: 'HEAD',
+    intervalSeconds: service.checkIntervalSeconds,
+    timeoutSeconds: Math.max(1, Math.min(10, service.checkIntervalSeconds)),
+    tlsSkipVerify: service.tlsSkipVerify,
+    tlsServerName: service.tlsServerName,
+    deregisterAfterSeconds: null,
+  };
+  const slots =
+    service.monitoring === null
+      ? slotsCheck(service, monitoringTtlSeconds, state.slots.status)
+      : slotsCheck(service, tenYearsSeconds, 'passing');
+  // Patroni registers both names, and clients may use either.
+  const aliases = state.tags.includes('primary') ? ['master'] : [];
+  return {
+    id: service.id,
+    name: service.name,
+    tags: [...new Set([...state.tags, ...aliases, ...service.tags])],
+    address: service.address,
+    port: service.port,
+    checks: [role, slots],
+  };
+}

@@ -1,0 +1,44 @@
+import { describe, expect, test } from 'vitest';
+import { useCluster } from '../support/cluster.ts';
+import { eventually } from '../support/eventually.ts';
+import { passingInstances, serviceChecks } from '../support/services.ts';
+
+const waiting = { timeout: 40_000, interval: 200 };
+const dynamicConfig = { slots: { orders: { type: 'logical', database: 'postgres', plugin: 'pgoutput' } } };
+
+describe.each(['observe', 'manage'] as const)('Consul services with ha: %s', (ha) => {
+  const cluster = useCluster({
+    members: [{ name: 'alpha', upstream: null }],
+    major: 15,
+    ha,
+    dynamicConfig,
+    settings: { max_slot_wal_keep_size: '1MB' },
+  });
+
+  test('a lost slot turns <scope>-slots critical, and the primary stays in service', async () => {
+    const { consul, server } = cluster().member('alpha');
+    if (ha === 'observe') await cluster().configure(dynamicConfig);
+    await cluster().startAgents();
+    await expect.poll(() => passingInstances(consul, 'test', 'primary'), waiting).toEqual(['test/alpha']);
+    await eventually(
+      async () => {
+        await server.query(`select pg_logical_emit_message(true, 'test', 'x')`);
+        await server.query('select pg_switch_wal()');
+        await server.query('checkpoint');
+        return (await serviceChecks(consul, 'test')).some(
+          ({ CheckID, Output }) => CheckID === 'test/alpha:slots' && Output.includes('orders: lost'),
+        );
+      },
+      { what: 'the check to name the lost slot', timeoutMs: waiting.timeout, intervalMs: 500 },
+    );
+    expect(await passingInstances(consul, 'test', 'primary')).toEqual(['test/alpha']);
+    expect(await passingInstances(consul, 'test', 'master')).toEqual(['test/alpha']);
+    await expect.poll(() => serviceChecks(consul, 'test-slots'), waiting).toMatchObject([{ Status: 'critical' }]);
+  });
+
+  test('a stopped agent withdraws both services', async () => {
+    const { consul, agent } = cluster().member('alpha');
+    await agent.stop();
+    expect(JSON.parse(await consul.request('GET', '/v1/agent/services'))).toEqual({});
+  });
+});

@@ -1,0 +1,130 @@
+import { readFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { serviceReporter, withdrawServices, type ServiceConfig } from '../../../src/act/service.ts';
+import { consulFindings } from '../../../src/cli/consul-checkup.ts';
+import type { ConsulClient } from '../../../src/consul/client.ts';
+import type { CheckState, ServiceState } from '../../../src/domain/service.ts';
+import { clientConfig, clientOf } from '../../sandbox/consul-client.ts';
+import { startConsul, type ConsulAgent } from '../../sandbox/consul-server.ts';
+import { findConsul } from '../../sandbox/locate.ts';
+import { Sandbox } from '../../sandbox/processes.ts';
+import { passingInstances, serviceChecks } from '../../support/services.ts';
+import { never } from './fixtures.ts';
+
+const waiting = { timeout: 20_000, interval: 100 };
+const lost: CheckState = { status: 'critical', output: 'orders: lost' };
+const primary: ServiceState = { tags: ['primary'], checkPath: '/primary', slots: lost };
+const monitoring = { id: 'demo-slots/a', name: 'demo-slots' };
+const policy = await readFile(new URL('../../../consul/policy.hcl', import.meta.url), 'utf8');
+const rest = createServer((_request, response) => response.end());
+
+let sandbox: Sandbox;
+let server: ConsulAgent;
+let service: ServiceConfig;
+let consul: ConsulClient;
+
+function put(path: string, body: object): Promise<string> {
+  return server.request('PUT', `/v1/${path}`, JSON.stringify(body));
+}
+
+async function tokenWith(Name: string, Rules: string): Promise<{ readonly token: string; readonly policyId: string }> {
+  const { ID } = JSON.parse(await put('acl/policy', { Name, Rules })) as { readonly ID: string };
+  const { SecretID } = JSON.parse(await put('acl/token', { Policies: [{ ID }] })) as { readonly SecretID: string };
+  return { token: SecretID, policyId: ID };
+}
+
+function registerAsPatroni(): Promise<string> {
+  const Check = { HTTP: service.restUrl, Interval: '1s' };
+  return put('agent/service/register', { ID: 'demo/a', Name: 'demo', Tags: ['primary', 'master'], Check });
+}
+
+async function untilRouted(): Promise<void> {
+  await expect.poll(() => passingInstances(server, 'demo', 'master'), waiting).toEqual(['demo/a']);
+}
+
+async function untilCheckIs(name: string, status: string): Promise<void> {
+  await expect
+    .poll(() => serviceChecks(server, name), waiting)
+    .toContainEqual(expect.objectContaining({ CheckID: `${name}/a:slots`, Status: status }));
+}
+
+beforeAll(async () => {
+  sandbox = await Sandbox.open();
+  server = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev', acl: true });
+  consul = clientOf(server.address, { token: (await tokenWith('shipped', policy)).token });
+  await new Promise<void>((resolve) => rest.listen(0, '127.0.0.1', resolve));
+  service = {
+    ...{ id: 'demo/a', name: 'demo', monitoring, tags: [], address: '127.0.0.1', port: 5432 },
+    restUrl: `http://127.0.0.1:${(rest.address() as AddressInfo).port}`,
+    ...{ checkIntervalSeconds: 1, tlsSkipVerify: false, tlsServerName: null },
+  };
+});
+afterEach(async () => {
+  const registered = JSON.parse(await server.request('GET', '/v1/agent/services')) as object;
+  for (const id of Object.keys(registered)) await put(`agent/service/deregister/${id}`, {});
+});
+afterAll(async () => {
+  consul.close();
+  rest.close();
+  await sandbox.close();
+});
+
+test.each(['warning', 'critical'] as const)('slots that are %s do not hide the database', async (status) => {
+  const services = serviceReporter(consul, service);
+  await services.register({ ...primary, slots: { status: 'passing', output: '' } }, never);
+  await services.report({ ...lost, status }, never);
+  await untilCheckIs('demo-slots', status);
+  await expect
+    .poll(() => serviceChecks(server, 'demo'), waiting)
+    .toContainEqual(expect.objectContaining({ Output: lost.output }));
+  await untilRouted();
+});
+
+test('the expired check of an older agent passes again, and outlasts its former TTL', async () => {
+  const letExpire = async (Name: string): Promise<void> => {
+    const Checks = [{ CheckID: `${Name}/a:slots`, Name: 'slots', TTL: '1s', Status: 'passing' }];
+    await put('agent/service/register', { ID: `${Name}/a`, Name, Checks });
+    await untilCheckIs(Name, 'critical');
+  };
+  await letExpire('demo');
+  await serviceReporter(consul, service).register(primary, never);
+  await letExpire('timer');
+  await untilRouted();
+});
+
+test('a token for the service <scope> alone works, and <scope>-slots appears once it is allowed', async () => {
+  const { token, policyId } = await tokenWith('narrow', 'service "demo" { policy = "write" }');
+  const narrow = clientOf(server.address, { token });
+  onTestFinished(() => narrow.close());
+  const access = { ...clientConfig(server.address, { token }), checks: [], registerService: true };
+  const doctor = async (): Promise<readonly string[]> =>
+    (await consulFindings({ name: 'a', namespace: 'service', scope: 'demo', consul: access }, never)).map(
+      ({ subject }) => subject,
+    );
+  const services = serviceReporter(narrow, service);
+  await services.register(primary, never);
+  expect(await services.report(lost, never)).toBe('updated');
+  await untilRouted();
+  expect(await doctor()).toContain('Consul service');
+  await put(`acl/policy/${policyId}`, { Name: 'narrow', Rules: policy });
+  await services.report(lost, never);
+  await untilCheckIs('demo-slots', 'critical');
+  expect(await doctor()).not.toContain('Consul service');
+});
+
+test('beside Patroni only <scope>-slots is touched', async () => {
+  await registerAsPatroni();
+  await serviceReporter(consul, { ...service, ...monitoring, monitoring: null }).register(primary, never);
+  await untilCheckIs('demo-slots', 'critical');
+  await untilRouted();
+});
+
+test('an agent that stops leaves the service to a Patroni that has registered it meanwhile', async () => {
+  await serviceReporter(consul, service).register(primary, never);
+  await registerAsPatroni();
+  await withdrawServices(consul, service, never);
+  expect(await consul.localCheckIds(never)).toEqual(['service:demo/a']);
+  await untilRouted();
+});
