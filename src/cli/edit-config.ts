@@ -3,7 +3,16 @@ import type { AccessOptions } from '../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../config/dynamic.ts';
 import { isMap } from '../config/field.ts';
 import { patchConfig, setInConfig } from '../config/patch.ts';
+import {
+  isEmptyConfig,
+  removalsWith,
+  slotsRemovedAt,
+  slotsRemovedBy,
+  withoutNullDeclarations,
+} from '../config/slot-removal.ts';
 import { readYaml } from '../config/yaml-document.ts';
+import { removalOperations } from '../consul/removals.ts';
+import type { ClusterKeys } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
 import { withCluster, type ClusterReading } from './cluster.ts';
 import { confirmed } from './confirmation.ts';
@@ -11,6 +20,7 @@ import { diffLines } from './diff.ts';
 import { editText } from './editor.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { ConfigurationError, mistakes, problemLines, UsageError } from './failure.ts';
+import { removalNotices } from './removal-notice.ts';
 import { configText } from './show-config.ts';
 import { paint } from './table.ts';
 import type { Terminal } from './terminal.ts';
@@ -31,6 +41,12 @@ export interface EditOptions extends AccessOptions {
 
 type Config = Readonly<Record<string, unknown>>;
 
+interface Edit {
+  readonly after: Config;
+  /** The slots that were set to null. */
+  readonly nulled: readonly string[];
+}
+
 /**
  * `slotkeeper edit-config`: changes the cluster configuration. What would be wrong is refused with everything that is
  * wrong with it, and what somebody else changed meanwhile is not overwritten.
@@ -45,9 +61,11 @@ export function editConfig(options: EditOptions, terminal: Terminal): Promise<Ex
     if (before === null && isScripted && options.replace === null) {
       throw new ConfigurationError('the present configuration is not a JSON object; use --replace', []);
     }
-    const put = (after: Config) => changeConfig(reading, { before, after }, options, terminal);
-    if (isScripted) return put(await scripted(before ?? {}, options, terminal));
-    const ended = await editText(textOf(before, reading), terminal, (text) => put(fromYaml(text, 'the edited text')));
+    const put = (edit: Edit) => changeConfig(reading, { before, ...edit }, options, terminal);
+    if (isScripted) return put(await scripted(before ?? {}, reading.keys, options, terminal));
+    const ended = await editText(textOf(before, reading), terminal, (text) =>
+      put({ after: replacement(fromYaml(text, 'the edited text'), 'the edited text'), nulled: [] }),
+    );
     if (ended === null && !options.quiet) terminal.out('Not changed');
     return ended ?? exitCodes.ok;
   });
@@ -61,16 +79,17 @@ function textOf(before: Config | null, { config }: ClusterReading): string {
 /** Shows the difference, refuses mistakes, asks for confirmation, and writes. */
 async function changeConfig(
   reading: ClusterReading,
-  { before, after }: { readonly before: Config | null; readonly after: Config },
+  { before, after, nulled }: Edit & { readonly before: Config | null },
   { quiet, force }: EditOptions,
   terminal: Terminal,
 ): Promise<ExitCode> {
   const changed = JSON.stringify(after);
-  if (reading.config !== null && before !== null && JSON.stringify(before) === changed) {
+  const { config, problems } = decodeDynamicConfig(changed, reading.reader);
+  const removed = [...removalsWith(reading.keys, config, nulled).keys()].filter((name) => nulled.includes(name));
+  if (removed.length === 0 && reading.config !== null && before !== null && JSON.stringify(before) === changed) {
     if (!quiet) terminal.out('Not changed');
     return exitCodes.ok;
   }
-  const problems = decodeDynamicConfig(changed, reading.reader).problems;
   if (!quiet) {
     for (const { mark, text } of diffLines(textOf(before, reading), configText(after))) {
       terminal.out(mark === ' ' ? `  ${text}` : paint(`${mark} ${text}`, mark === '+' ? 'green' : 'red', terminal));
@@ -78,29 +97,54 @@ async function changeConfig(
   }
   refuseMistakes(problems);
   for (const line of problemLines(problems)) terminal.err(line);
+  for (const line of config === null ? [] : removalNotices(reading.keys, config, removed)) {
+    if (quiet) terminal.err(line);
+    else terminal.out(line);
+  }
   const { scope } = reading.access;
   if (reading.isNew) terminal.err(`Consul knows no cluster ${scope} yet: this is its first configuration`);
   if (!force && !(await confirmed(terminal, 'Apply these changes?'))) return exitCodes.failure;
-  await writeConfig(reading, changed, terminal.stop);
+  await writeConfig(reading, changed, terminal.stop, removed);
   terminal.out('Configuration changed');
   return exitCodes.ok;
 }
 
 /** Replace, then apply, then the single settings, each over the one before, as patronictl does. */
-async function scripted(before: Config, options: EditOptions, terminal: Terminal): Promise<Config> {
+async function scripted(before: Config, keys: ClusterKeys, options: EditOptions, terminal: Terminal): Promise<Edit> {
   if (options.replace === '-' && options.apply === '-') throw new UsageError('standard input can be read only once');
   const fileOf = async (path: string): Promise<Config> =>
     fromYaml(
       path === '-' ? await terminal.readInput() : await readFile(path, 'utf8'),
       path === '-' ? 'the input' : path,
     );
-  let config = options.replace === null ? before : patchConfig({}, await fileOf(options.replace));
-  if (options.apply !== null) config = patchConfig(config, await fileOf(options.apply));
+  let config =
+    options.replace === null
+      ? before
+      : patchConfig(
+          {},
+          replacement(await fileOf(options.replace), options.replace === '-' ? 'the input' : options.replace),
+        );
+  const nulled: string[] = [];
+  if (options.apply !== null) {
+    const patch = await fileOf(options.apply);
+    nulled.push(...slotsRemovedBy(config, patch));
+    config = withoutNullDeclarations(patchConfig(config, patch), nulled, keys);
+  }
   for (const pair of [...options.set, ...options.pg.map((it) => `postgresql.parameters.${it.trimStart()}`)]) {
     const { path, value } = settingOf(pair);
+    if (value === null) nulled.push(...slotsRemovedAt(config, path));
     config = setInConfig(config, path, value);
   }
-  return config;
+  return { after: config, nulled };
+}
+
+/** An empty replacement is usually the output of a command that failed. */
+function replacement(config: Config, what: string): Config {
+  if (!isEmptyConfig(config)) return config;
+  throw new ConfigurationError(
+    `${what} is empty, and a replacement needs at least one setting; nothing was written. To remove a setting, use --set NAME=null`,
+    [],
+  );
 }
 
 function settingOf(pair: string): { readonly path: string; readonly value: unknown } {
@@ -156,14 +200,19 @@ export function presentConfig(reading: Pick<ClusterReading, 'config' | 'isConfig
   throw new ConfigurationError('the cluster configuration is not a JSON object; slotkeeper edit-config mends it', []);
 }
 
-/** Writes only if the key is unchanged since it was read; index 0 = the key must not exist yet. */
+/** Writes only if the key is unchanged since it was read; index 0 = the key must not exist yet. `removed`: slots to remove explicitly. */
 export async function writeConfig(
-  { consul, names, config }: ClusterReading,
+  { consul, names, config, keys, reader }: ClusterReading,
   value: string,
   signal: AbortSignal,
+  removed: readonly string[] = [],
 ): Promise<void> {
   const index = config?.modifyIndex ?? 0;
-  const result = await consul.transact([{ verb: 'cas', key: names.config, value, index }], signal);
+  const removals = removalsWith(keys, decodeDynamicConfig(value, reader).config, removed);
+  const result = await consul.transact(
+    [{ verb: 'cas', key: names.config, value, index }, ...removalOperations(names.removals, keys, removals)],
+    signal,
+  );
   if (result.kind === 'refused') {
     throw new Error(
       `nothing was written, somebody else changed the configuration meanwhile (${result.why}): try again`,

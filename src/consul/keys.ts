@@ -66,9 +66,14 @@ export function scopeKeys(namespace: string, scope: string, layout: KeyLayout = 
     sync: `${prefix}sync`,
     failsafe: `${home}failsafe`,
     terms: `${prefix}slotkeeper/terms`,
-    removals: `${prefix}slotkeeper/removals`,
+    removals: removalsKeyBeside(`${prefix}config`),
     membersPrefix: `${home}members/`,
   };
+}
+
+/** The key of explicit slot removals that belongs to this key `config`. */
+export function removalsKeyBeside(configKey: string): string {
+  return `${configKey.slice(0, configKey.lastIndexOf('/'))}/slotkeeper/removals`;
 }
 
 export function memberKey(keys: ScopeKeys, member: string): string {

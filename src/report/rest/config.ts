@@ -1,7 +1,10 @@
 import { equal } from '../../base/equal.ts';
 import { describeError } from '../../base/errors.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
+import { isEmptyConfig, removalsWith, slotsRemovedBy, withoutNullDeclarations } from '../../config/slot-removal.ts';
+import { removalsKeyBeside } from '../../consul/keys.ts';
 import type { ConsulPort, TxnOperation } from '../../consul/port.ts';
+import { removalOperations } from '../../consul/removals.ts';
 import { redact } from '../redact.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
 import { nothingRead } from './cluster.ts';
@@ -36,9 +39,14 @@ export async function patchConfig(store: ConfigStore, moment: AnswerContext, bod
   if (patch === null) return notAnObject();
   const { keys } = moment.turn.view.consul;
   if (keys === null) return nothingRead();
+  const apply = (present: ConfigDocument | null): Promise<Answer> => {
+    const nulled = slotsRemovedBy(present ?? {}, patch);
+    const wanted = withoutNullDeclarations(patchConfigDocument(present ?? {}, patch), nulled, keys);
+    return write(store, moment, present, wanted, nulled);
+  };
   if (keys.config === null) {
     return store.canBegin
-      ? write(store, moment, null, patchConfigDocument({}, patch))
+      ? apply(null)
       : refusal(
           503,
           'there is no cluster configuration in Consul; the leader puts a lost one back: try again, or PUT a whole one',
@@ -47,16 +55,18 @@ export async function patchConfig(store: ConfigStore, moment: AnswerContext, bod
   const present = parseConfigDocument(keys.configText);
   if (present === null)
     return refusal(503, 'the cluster configuration in Consul is not a JSON object; PUT a whole one');
-  return write(store, moment, present, patchConfigDocument(present, patch));
+  return apply(present);
 }
 
 /** `PUT /config`: the body is the whole new configuration. */
 export async function putConfig(store: ConfigStore, moment: AnswerContext, body: string): Promise<Answer> {
   const document = parseConfigDocument(body);
   if (document === null) return notAnObject();
+  if (isEmptyConfig(document))
+    return refusal(400, 'the body is empty, and a replacement needs at least one setting; nothing was written');
   const { keys } = moment.turn.view.consul;
   if (keys === null) return nothingRead();
-  return write(store, moment, parseConfigDocument(keys.configText), document);
+  return write(store, moment, parseConfigDocument(keys.configText), document, []);
 }
 
 /**
@@ -68,6 +78,7 @@ async function write(
   { turn: { view } }: AnswerContext,
   present: ConfigDocument | null,
   wanted: ConfigDocument,
+  nulled: readonly string[],
 ): Promise<Answer> {
   const value = JSON.stringify(wanted);
   const { config, problems } = decodeDynamicConfig(value, view.self.ha);
@@ -76,8 +87,12 @@ async function write(
       problems: problems.map(({ what }) => what),
     });
   }
-  if (present !== null && equal(present, wanted)) return json(200, wanted);
-  const index = view.consul.keys?.config?.modifyIndex ?? null;
+  const { keys } = view.consul;
+  if (keys === null) return nothingRead();
+  const removals = removalsWith(keys, config, nulled);
+  if (!nulled.some((name) => removals.has(name)) && present !== null && equal(present, wanted))
+    return json(200, wanted);
+  const index = keys.config?.modifyIndex ?? null;
   const operations: readonly TxnOperation[] =
     index === null
       ? [
@@ -86,7 +101,10 @@ async function write(
         ]
       : [{ verb: 'cas', key, value, index }];
   try {
-    const result = await consul.transact(operations, AbortSignal.timeout(writeTimeoutMs));
+    const result = await consul.transact(
+      [...operations, ...removalOperations(removalsKeyBeside(key), keys, removals)],
+      AbortSignal.timeout(writeTimeoutMs),
+    );
     return result.kind === 'done'
       ? json(200, wanted)
       : refusal(409, 'the cluster configuration has changed meanwhile; read it again and try once more');

@@ -23,6 +23,7 @@ test("the names are Patroni's, and ours beside them", () => {
     optimeLeader: 'service/main/optime/leader',
     history: 'service/main/history',
     slotHistory: 'service/main/slot_history',
+    removals: 'service/main/slotkeeper/removals',
     restartTurn: 'service/main/slotkeeper/restart_turn',
     failover: 'service/main/failover',
     sync: 'service/main/sync',
