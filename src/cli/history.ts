@@ -1,5 +1,7 @@
+import { printable } from '../base/printable.ts';
 import type { AccessOptions } from '../config/cluster-access.ts';
 import type { HistoryEntry } from '../domain/cluster.ts';
+import { describeDrop, dropsOf } from '../report/slot-drops.ts';
 import { withCluster } from './cluster.ts';
 import type { Format } from './display-options.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
@@ -19,6 +21,9 @@ export function history(
     const entries = keys.history?.value ?? [];
     const lines = options.json ? [historyJson(entries)] : formatted(historyTable(entries), options.format, terminal);
     for (const line of lines) terminal.out(line);
+    // The other formats are read by programs, which expect patronictl's rows only.
+    const drops = options.json || options.format !== 'pretty' ? [] : dropsOf(keys);
+    for (const drop of drops) terminal.out(printable(`${drop.timestamp} ${drop.leader}: ${describeDrop(drop)}`));
     return exitCodes.ok;
   });
 }

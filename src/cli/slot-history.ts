@@ -2,6 +2,8 @@ import { type SaidVerdict, saidVerdict, verdictWords } from '../domain/check.ts'
 import type { SlotHistoryEntry } from '../domain/cluster.ts';
 import { formatLsn } from '../domain/lsn.ts';
 import type { Gap } from '../domain/slot.ts';
+import type { SlotDrop } from '../domain/slot-drop.ts';
+import { mayHaveDiscarded } from '../report/slot-drops.ts';
 import { formerSiteText } from '../report/words/slots.ts';
 import { verdictColours } from './slot-rows.ts';
 import { type Cell, type Fitting, left, right, type Table, tableLines } from './table.ts';
@@ -29,8 +31,28 @@ export function slotHistoryTable(entries: readonly SlotHistoryEntry[]): Table {
       left('Lost'),
       left('Reason'),
     ],
-    rows: entries.flatMap((entry) => slotNames(entry).map((slot) => rowOf(entry, slot))),
+    rows: entries.flatMap((entry) => [
+      ...slotNames(entry).map((slot) => rowOf(entry, slot)),
+      ...(entry.drops ?? []).map((drop) => dropRow(entry, drop)),
+    ]),
   };
+}
+
+function dropRow({ timeline, timestamp, leader }: SlotHistoryEntry, drop: SlotDrop): readonly Cell[] {
+  const { slot, type, state, from, to, why } = drop;
+  const range = from === null ? 'unknown' : describeRange({ from, to });
+  const lost: Cell = mayHaveDiscarded(drop) ? { text: range, colour: 'red' } : 'nothing';
+  const verdict: Cell = { text: state === 'planned' ? 'being dropped' : 'dropped', colour: 'yellow' };
+  return [
+    timeline,
+    timestamp,
+    leader,
+    slot,
+    verdict,
+    from === null ? '' : formatLsn(from),
+    type === 'logical' ? lost : '',
+    why,
+  ];
 }
 
 function slotNames({ slots, gaps }: SlotHistoryEntry): readonly string[] {

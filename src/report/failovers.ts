@@ -19,7 +19,7 @@ const most = 8;
 
 /** The last ones, newest first, from both histories. */
 export function failoversOf({ history, slotHistory }: ClusterKeys): readonly Failover[] {
-  const entries = slotHistory?.value ?? [];
+  const entries = (slotHistory?.value ?? []).filter(({ drops }) => drops === undefined);
   const recorded = entries.map((slots): Failover => {
     // Every timeline except the first begins with a promotion.
     const isPromotion = slots.timeline > 1 && slots === entries.find((entry) => entry.timeline === slots.timeline);

@@ -5,6 +5,8 @@ import type { FormerSite } from '../domain/remote-slots.ts';
 import type { Gap, Undone, Verdict } from '../domain/slot.ts';
 import { currentStatus } from '../view/select.ts';
 import { describeGate, describePromotion, type SlotRow, type SlotSummary, type TemplateRow } from './explain.ts';
+import type { SlotDrop } from '../domain/slot-drop.ts';
+import { describeDrop } from './slot-drops.ts';
 
 /** Slots as JSON, for `GET /slots` and `slotkeeper slots --json`. Positions are given as PostgreSQL prints them, and in bytes. */
 type JsonFields = Readonly<Record<string, unknown>>;
@@ -79,7 +81,7 @@ export function historyToJson(entries: readonly SlotHistoryEntry[]): readonly Js
     timeline: entry.timeline,
     leader: entry.leader,
     timestamp: entry.timestamp,
-    summary: describePromotion(entry),
+    summary: entry.drops?.map(describeDrop).join('; ') ?? describePromotion(entry),
     slots: entry.slots.map(({ slot, type, verdict, position, method }) => ({
       slot,
       type,
@@ -88,6 +90,7 @@ export function historyToJson(entries: readonly SlotHistoryEntry[]): readonly Js
       ...positionToJson(position),
     })),
     gaps: entry.gaps.map(gapToJson),
+    ...(entry.drops === undefined ? {} : { drops: entry.drops.map(dropToJson) }),
     ...(entry.undone === undefined ? {} : { undone: entry.undone.map(undoneToJson) }),
     ...(entry.formerSite === undefined ? {} : { former_site: formerSiteToJson(entry.formerSite) }),
   }));
@@ -95,6 +98,17 @@ export function historyToJson(entries: readonly SlotHistoryEntry[]): readonly Js
 
 function formerSiteToJson({ reached, end, heardAt }: FormerSite): JsonFields {
   return { reached: reached === null ? null : formatLsn(reached), end: formatLsn(end), heard_at: heardAt };
+}
+
+function dropToJson({ slot, type, state, from, to, why }: SlotDrop): JsonFields {
+  return {
+    slot,
+    type,
+    state,
+    from: from === null ? null : formatLsn(from),
+    to: to === null ? null : formatLsn(to),
+    why,
+  };
 }
 
 function undoneToJson({ slot, from, to }: Undone): JsonFields {

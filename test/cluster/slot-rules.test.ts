@@ -138,7 +138,7 @@ describe.each(clusterMajors())('what is done with slots and what is not, Postgre
   });
 
   test('what is taken out of the configuration goes; what others made on the primary stays', async () => {
-    await configure({});
+    await configure({}, { removal_grace: 2 });
     await untilSlots(serverOf('alpha'), { has: ['foreign', 'other'], lacks: ['orders', 'second'] });
     await untilSlots(serverOf('beta'), { lacks: ['orders', 'second', 'foreign', 'other'] });
     expect(await startedAt(serverOf('gamma'))).toBe(gammaStarted);

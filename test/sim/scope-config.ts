@@ -90,6 +90,7 @@ export function configJson(config: ScopeConfig): string {
             standby_slots_min_confirmed: gate.minConfirmed,
             standby_slots_grace: gate.graceSeconds,
           }),
+      removal_grace: 3,
       recreate_lost: config.recreateLost,
       ...(config.moveIdle ? { move_idle_slots: true } : {}),
     },

@@ -13,7 +13,7 @@ import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { hasRoom } from './budget.ts';
-import { dropUnused } from './primary-slots.ts';
+import { dropUnused } from './drop-unused.ts';
 
 /**
  * How long the anchor is kept while the awaited slots here do not change, because it holds back WAL and catalog rows. Progress of

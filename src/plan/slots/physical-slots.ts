@@ -20,12 +20,13 @@ import {
 } from '../../view/select.ts';
 import type { SlotUse } from '../../view/slots/physical-slots.ts';
 import { wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
+import { wasAskedFor } from '../../view/slots/retirement.ts';
 import type { View, Memory, ConsulView } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
 import { hasRoom, roomReason } from './budget.ts';
-import { dropUnused } from './primary-slots.ts';
+import { dropUnused } from './drop-unused.ts';
 
 /** An idle physical slot only holds WAL, so moving it now and then is enough. */
 const advanceEveryMs = 5_000;
@@ -47,6 +48,7 @@ export function planStandbyPhysicalSlots(view: View): readonly Intent[] {
     const isOurs = view.ledger.slots.get(slot.name)?.made === true;
     const isDeclared = view.config.slots.has(slot.name) && !view.self.tags.nofailover;
     if (!isOurs || isDeclared || wanted.has(slot.name) || isTransient(slot) || isIgnored(view.config, slot)) continue;
+    if (mayBeKeptByLeader(view, slot.name)) continue;
     intents.push(dropUnused(view, slot, { code: 'nobody_streams' }));
   }
   return intents;
@@ -54,20 +56,30 @@ export function planStandbyPhysicalSlots(view: View): readonly Intent[] {
 
 /**
  * Drops member slots that still hold an xmin after their member has moved to another upstream. Nothing else would move that xmin,
- * and dead rows would stay on the primary (FACTS 2). The slot is then created again without one. On a primary, only slots that
- * slotkeeper made.
+ * and dead rows would stay on the primary (FACTS 2). The slot is then created again without one. On a primary,
+ * `planPrimaryDrops` does this.
  */
 export function planForgottenXmin(view: View): readonly Intent[] {
   const look = freshLook(view.local);
-  if (look === null || !holdsMemberSlots(view, look)) return [];
-  const intents: Intent[] = [];
-  for (const [name, use] of wantedPhysicalSlots(view)) {
+  if (look?.role !== 'standby') return [];
+  return slotsWithForgottenXmin(view, look).map((slot) => dropUnused(view, slot, { code: 'xmin_left_behind' }));
+}
+
+/** On a primary, only slots that slotkeeper made. */
+export function slotsWithForgottenXmin(view: View, look: ServerLook): readonly PhysicalSlot[] {
+  if (!holdsMemberSlots(view, look)) return [];
+  return [...wantedPhysicalSlots(view)].flatMap(([name, use]) => {
     const slot = findSlot(look, name);
-    if (slot?.type !== 'physical' || !isForgotten(view, slot, use)) continue;
-    if (look.role === 'primary' && view.ledger?.slots.get(name)?.made !== true) continue;
-    intents.push(dropUnused(view, slot, { code: 'xmin_left_behind' }));
-  }
-  return intents;
+    if (slot?.type !== 'physical' || !isForgotten(view, slot, use)) return [];
+    return look.role === 'standby' || view.ledger?.slots.get(name)?.made === true ? [slot] : [];
+  });
+}
+
+/** The leader decides when a declared slot or the slot of an absent member ends, and its `status` may lag behind the configuration. */
+function mayBeKeptByLeader(view: View, name: string): boolean {
+  const status = view.consul.keys?.status;
+  if (view.self.tags.nofailover || name === slotNameFromMemberName(view.self.name)) return false;
+  return status?.value == null || status.problem !== null || wasAskedFor(view, name);
 }
 
 /** Whether it is known who leads, and so who streams from where; false during a promotion. */
@@ -81,8 +93,9 @@ function isForgotten(view: View, slot: PhysicalSlot, use: SlotUse): boolean {
   if (use !== 'elsewhere' || slot.active || (slot.xmin === null && slot.catalogXmin === null)) return false;
   if (isTransient(slot) || isIgnored(configOf(view), slot)) return false;
   return membersOf(view.consul, slot.name).every(([, { value, session }]) => {
-    const upstream = value?.extras?.upstream ?? null;
-    return session !== null && upstream !== view.self.name && (value?.role !== 'replica' || upstream !== null);
+    if (value === null) return false;
+    const upstream = value.extras?.upstream ?? null;
+    return session !== null && upstream !== view.self.name && (value.role !== 'replica' || upstream !== null);
   });
 }
 
@@ -95,7 +108,8 @@ export function planPhysicalAdvances(view: View): readonly Intent[] {
   if (look === null || severalPrimaries(view) !== null) return [];
   if (look.role === 'primary' && !holdsLeader(view) && agreedTerm(view) === null) return [];
   const intents: Intent[] = [];
-  for (const name of wantedPhysicalSlots(view).keys()) {
+  const retiring = currentStatus(view.consul.keys)?.extras?.retiring?.keys() ?? [];
+  for (const name of new Set([...wantedPhysicalSlots(view).keys(), ...(look.role === 'standby' ? retiring : [])])) {
     const slot = findSlot(look, name);
     if (slot?.type !== 'physical' || slot.active || slot.restartLsn === null) continue;
     const target = targetOf(view, look, name);

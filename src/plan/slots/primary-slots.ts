@@ -1,14 +1,22 @@
+import type { DynamicConfig } from '../../domain/config.ts';
 import type { Problem } from '../../domain/problem.ts';
-import type { DropObstacle } from '../../domain/reason-words/held.ts';
-import { type Reason, sentenceOf } from '../../domain/reason.ts';
+import type { Reason } from '../../domain/reason.ts';
 import { decodingOf, type ServerLook } from '../../domain/server.ts';
 import { matchesFilter } from '../../domain/slot-filter.ts';
 import type { DeclaredSlot, LogicalSlot, Slot } from '../../domain/slot.ts';
 import { invalidationOf, slotNameFromMemberName } from '../../domain/slot.ts';
 import { isTemplateName, templateName, templatePlugin } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
-import { configOf, findSlot, freshLook, isIgnored, isTransient, physicalSlots } from '../../view/select.ts';
-import { isOtherIdentity } from '../../view/slots/first-positions.ts';
+import {
+  configOf,
+  findSlot,
+  freshLook,
+  isIgnored,
+  isTransient,
+  logicalSlots,
+  physicalSlots,
+} from '../../view/select.ts';
+import { lastDropOf } from '../../view/slots/drop-records.ts';
 import { isToBeMarked } from '../../view/slots/marks.ts';
 import { templatesSince } from '../../view/slots/method.ts';
 import { undecodableWith } from '../../view/slots/output-plugins.ts';
@@ -18,13 +26,14 @@ import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { mayPublish } from '../leadership.ts';
 import { hasRoom, roomProblem, roomReason } from './budget.ts';
+import { dropUnused } from './drop-unused.ts';
+import { planPrimaryDrops } from './primary-drops.ts';
+import { isMade, retirementProblems } from './retiring-slots.ts';
 import { isLossRecorded } from './slot-history.ts';
 import { matchesDeclaration, wantedLost } from './status.ts';
 
 /** How long a declared slot's creation waits for the standbys' templates. A standby without one gets the slot later. */
 const templateTimeoutMs = 3_000;
-/** A slot that nobody has used for this long counts as abandoned. A consumer that only restarts is back sooner. */
-const unusedForMs = 10_000;
 
 /**
  * Declared slots on the primary: created when missing, and dropped when slotkeeper made them and they are no longer declared (S3,
@@ -39,17 +48,25 @@ export function planPrimarySlots(view: View): readonly Intent[] {
   for (const [name, declared] of view.config.slots) {
     if (declared.type !== 'logical') continue;
     const slot = findSlot(look, name);
-    if (slot === undefined) intents.push(createLogical(view, look, name, declared));
+    if (slot === undefined) intents.push(untilDropConfirmed(view, name) ?? createLogical(view, look, name, declared));
     else if (slot.type === 'logical') intents.push(...replaceLost(view, look, slot));
   }
   for (const name of wantedPhysicalSlots(view).keys()) {
     if (findSlot(look, name) === undefined) {
       intents.push(
-        hasRoom(look, 1) ? act({ kind: 'create_physical_slot', slot: name }) : hold(`slot ${name}`, roomReason(look)),
+        untilDropConfirmed(view, name) ??
+          (hasRoom(look, 1)
+            ? act({ kind: 'create_physical_slot', slot: name })
+            : hold(`slot ${name}`, roomReason(look))),
       );
     }
   }
-  return [...intents, ...dropUndeclared(view, look)];
+  return [
+    ...intents,
+    ...dropTemplates(view, look),
+    ...keptByFilter(view, view.config, look),
+    ...planPrimaryDrops(view),
+  ];
 }
 
 function createLogical(
@@ -95,7 +112,7 @@ function createLogical(
  */
 function replaceLost(view: View, look: ServerLook, slot: LogicalSlot): readonly Intent[] {
   const lost = wantedLost(view, look).get(slot.name);
-  if (lost === undefined || invalidationOf(slot) === null) return [];
+  if (lost === undefined || invalidationOf(slot) === null || isTransient(slot)) return [];
   if (configOf(view)?.failoverSlots.recreateLost !== true) {
     return [hold(`slot ${slot.name}`, { code: 'lost_for_consumer', why: lost.why, from: lost.from })];
   }
@@ -165,8 +182,8 @@ function obstacle(
 /** What keeps slots on the primary from matching their declaration. */
 export function declaredSlotProblems(view: View): readonly Problem[] {
   const look = freshLook(view.local);
-  if (look?.role !== 'primary' || view.config === null) return [];
-  const problems: Problem[] = [];
+  const problems = [...retirementProblems(view)];
+  if (look?.role !== 'primary' || view.config === null) return problems;
   for (const [name, declared] of view.config.slots) {
     const slot = findSlot(look, name);
     if (declared.type === 'physical') {
@@ -210,41 +227,26 @@ function creationFailed(name: string, message: string): Problem {
   };
 }
 
-/**
- * S4: on the primary, slotkeeper drops only slots that it made, and only when nothing asks for them any more. Without a
- * configured filter, the default one does not count: it is for slots that others made.
- */
-function dropUndeclared(view: View, look: ServerLook): Intent[] {
-  const config = configOf(view);
-  if (config === null) return [];
-  const filter = config.failoverSlots.synchronizeSlotNames ?? [];
-  const intents: Intent[] = [];
-  for (const slot of look.slots) {
-    const known = view.ledger?.slots.get(slot.name);
-    // Somebody else has re-created the slot under the same name.
-    const isOther = slot.type === 'logical' && isOtherIdentity(known?.identity ?? null, slot.identity);
-    if (known?.made !== true || isOther || config.slots.has(slot.name)) continue;
-    if (slot.type === 'physical' && wantedPhysicalSlots(view).has(slot.name)) continue;
-    if (isTransient(slot) || (isIgnored(config, slot) && !isTemplateName(slot.name))) continue;
-    if (isTemplateName(slot.name)) {
-      if (isLastLogical(look, slot) && view.memory.uncreated.size > 0) continue;
-      intents.push(dropUnused(view, slot, { code: 'no_template_on_primary' }));
-      continue;
-    }
-    const cause: Reason = { code: 'undeclared' };
-    const isAskedFor = slot.type === 'logical' && matchesFilter(filter, slot);
-    if (isAskedFor) intents.push(hold(`slot ${slot.name}`, { code: 'drop_waits', cause, until: 'asked_for' }));
-    else if (slot.type === 'physical' || isAbandoned(view, slot)) intents.push(dropUnused(view, slot, cause));
-    else
-      intents.push(hold(`slot ${slot.name}`, { code: 'drop_waits_for_disuse', cause, seconds: unusedForMs / 1_000 }));
-  }
-  return intents;
+/** A template has no consumer, so its drop needs neither a grace period nor a record. */
+function dropTemplates(view: View, look: ServerLook): readonly Intent[] {
+  return look.slots
+    .filter((slot) => isTemplateName(slot.name) && isMade(view, slot) && !isTransient(slot))
+    .filter((slot) => view.config?.slots.has(slot.name) === false)
+    .filter((slot) => !isLastLogical(look, slot) || view.memory.uncreated.size === 0)
+    .map((slot) => dropUnused(view, slot, { code: 'no_template_on_primary' }));
 }
 
-/** Whether the consumer is gone, and not only restarting. */
-function isAbandoned(view: View, slot: LogicalSlot): boolean {
-  const idle = view.memory.native.idle.get(slot.name);
-  return !slot.active && idle !== undefined && view.nowMs - idle.sinceMs >= unusedForMs;
+/** Explains why a slot that slotkeeper created stays although it is no longer declared. */
+function keptByFilter(view: View, config: DynamicConfig, look: ServerLook): readonly Intent[] {
+  return logicalSlots(look)
+    .filter((slot) => isMade(view, slot) && !config.slots.has(slot.name) && !isTemplateName(slot.name))
+    .filter((slot) => !isIgnored(config, slot) && matchesFilter(config.failoverSlots.synchronizeSlotNames ?? [], slot))
+    .map(({ name }) => hold(`slot ${name}`, { code: 'drop_waits', cause: { code: 'undeclared' }, until: 'asked_for' }));
+}
+
+/** A new slot of this name would hide that the drop has happened, so the record is confirmed first. */
+function untilDropConfirmed({ memory }: View, name: string): Intent | null {
+  return lastDropOf(memory, name)?.state === 'planned' ? hold(`slot ${name}`, { code: 'drop_not_recorded' }) : null;
 }
 
 /**
@@ -255,18 +257,4 @@ function isLastLogical({ slots, settings }: ServerLook, { name }: Slot): boolean
   const isOther = (slot: Slot): boolean =>
     slot.type === 'logical' && slot.name !== name && slot.confirmedFlushLsn !== null;
   return settings.effectiveWalLevel !== null && settings.walLevel !== 'logical' && !slots.some(isOther);
-}
-
-/** Drops the slot, or waits: without a configuration, during a pause, or while the slot is in use. */
-export function dropUnused(
-  view: View,
-  slot: { readonly name: string; readonly type: 'logical' | 'physical'; readonly active: boolean },
-  cause: Reason,
-): Intent {
-  const waits = (until: DropObstacle): Intent => hold(`slot ${slot.name}`, { code: 'drop_waits', cause, until });
-  if (view.config === null) return waits('no_config');
-  if (view.config.pause) return waits('paused');
-  if (slot.active) return waits('in_use');
-  const role = view.local.look?.role ?? 'primary';
-  return act({ kind: 'drop_slot', slot: slot.name, type: slot.type, role, why: sentenceOf(cause) });
 }

@@ -8,6 +8,7 @@ import { isOutdated } from '../../view/restored.ts';
 import { beginningOf, findSlot, freshLook, lostFrom } from '../../view/select.ts';
 import { passingOf, readBeyond } from '../../view/slots/positions.ts';
 import type { Promotion, View, Memory } from '../../view/view.ts';
+import { gapsAfterDrops, historyWithDrops, vanishedSlots } from './drop-history.ts';
 import { wantedLost } from './status.ts';
 
 /** How long the agent waits for the history file of a new timeline, which is read right after the first look. */
@@ -25,10 +26,12 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
     ...(promotion === null ? [] : gapsOfPromotion(view, look, promotion)),
     ...lostGaps(view, look),
     ...remadeGaps(view.memory, look),
+    ...gapsAfterDrops(view, look),
     ...skippedGaps(view, look),
   ];
   const fresh = unique(gaps).filter((gap) => !isRecorded(view.memory, gap));
-  if (promotion === null && fresh.length === 0) return isOutdated(view, 'slotHistory') ? recorded : null;
+  if (promotion === null && fresh.length === 0)
+    return historyWithDrops(view, look) ?? (isOutdated(view, 'slotHistory') ? recorded : null);
   const entry: SlotHistoryEntry = {
     timeline: look.timeline,
     leader: view.self.name,
@@ -131,12 +134,15 @@ function remadeGaps(memory: Memory, look: ServerLook): Gap[] {
 }
 
 /**
- * Whether only the last `status` still tells a re-created slot from the old one. It must not be overwritten before the gap is
+ * Whether only the last `status` still shows that a slot was dropped or recreated. It must not be overwritten before that is
  * recorded (S3.4).
  */
 export function isStatusEvidence(view: View): boolean {
   const look = freshLook(view.local);
-  return look !== null && remadeGaps(view.memory, look).some((gap) => !isRecorded(view.memory, gap));
+  if (look === null) return false;
+  return (
+    vanishedSlots(view, look).length > 0 || remadeGaps(view.memory, look).some((gap) => !isRecorded(view.memory, gap))
+  );
 }
 
 /** Whether `slot_history` records the slot as lost from that position on. */

@@ -15,8 +15,10 @@ import {
   logicalSlots,
 } from '../../view/select.ts';
 import { isConsumersOwn } from '../../view/slots/cluster-slots.ts';
+import { lastDropOf } from '../../view/slots/drop-records.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { mayRestartFor, methodOf } from '../../view/slots/method.ts';
+import { isConfigCurrent } from '../../view/slots/retirement.ts';
 import { consumerTimeoutMs, isConsumerIdle } from '../../view/slots/slot-memory.ts';
 import { templateFor } from '../../view/slots/templates.ts';
 import { damageOf, isOlderThanSource, isStillItsConsumers } from '../../view/slots/verdict.ts';
@@ -25,7 +27,7 @@ import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
 import { planCopy } from './copy.ts';
-import { dropUnused } from './primary-slots.ts';
+import { dropUnused } from './drop-unused.ts';
 import { planTemplateCopies, planTemplates } from './templates.ts';
 
 /** How long a slot may stay ahead of its consumer before it is replaced. Most consumers pass it long before. */
@@ -178,6 +180,20 @@ function dropLeftovers(view: View, look: ServerLook, followed: readonly Followed
       .filter((slot) => !isTemplateName(slot.name) && !isConsumersOwn(view.ledger, look, slot))
       // The last copy of a slot that the primary lost may be all that is left of it.
       .filter((slot) => lost?.has(slot.name) !== true)
-      .map((slot) => dropUnused(view, slot, { code: 'not_followed' }))
+      .map((slot) => dropLeftover(view, slot))
   );
+}
+
+/**
+ * `status` can also lack a slot because its entry is unreadable, or because the leader has no configuration. Then only the record
+ * of its drop proves that the copy is not needed.
+ */
+function dropLeftover(view: View, slot: LogicalSlot): Intent {
+  const subject = `slot ${slot.name}`;
+  if (view.consul.keys?.status?.problem != null) return hold(subject, { code: 'drop_needs_key', key: 'status' });
+  const droppedAt = lastDropOf(view.memory, slot.name)?.from ?? null;
+  const isDropped = droppedAt !== null && slot.confirmedFlushLsn !== null && slot.confirmedFlushLsn <= droppedAt;
+  if (!isConfigCurrent(view) && !isDropped && excludedBecause(view) === null)
+    return hold(subject, { code: 'drop_needs_key', key: 'config' });
+  return dropUnused(view, slot, { code: 'not_followed' });
 }

@@ -6,7 +6,6 @@ import { minLsn } from '../../domain/lsn.ts';
 import type { RemoteReport } from '../../domain/remote-slots.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { furthestOf } from '../../domain/server.ts';
-import { matchesFilter } from '../../domain/slot-filter.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { invalidationOf, slotNameFromMemberName, tableSyncSlotPattern } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
@@ -18,24 +17,26 @@ import {
   configOf,
   findSlot,
   freshLook,
-  isIgnored,
   isTransient,
   logicalSlots,
   lostFrom,
   physicalSlots,
 } from '../../view/select.ts';
+import { dropOfPublished } from '../../view/slots/drop-records.ts';
 import { isMarkedSoon } from '../../view/slots/marks.ts';
 import { hasMemberSlots, wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
 import { wantedCeiling } from '../../view/slots/positions.ts';
-import { isFollowedUnasked, unprotectedSlots } from '../../view/slots/unprotected.ts';
+import { incarnationOf } from '../../view/slots/retirement.ts';
+import { unprotectedSlots } from '../../view/slots/unprotected.ts';
 import type { View } from '../../view/view.ts';
+import { isMade, isWanted, retirementReport, retiringSlots } from './retiring-slots.ts';
 import { gateReport } from './standby-gate.ts';
 
 /** How long `status` lists a lost slot that nobody declared. Its record in `slot_history` stays. */
 const lostShownMs = 24 * 60 * 60 * 1_000;
 
 /**
- * The logical slots of this primary that standbys should have: declared ones, and those that the filter matches. A slot that
+ * The logical slots of this primary that standbys should have: declared, matched by the filter, or retiring. A slot that
  * differs from its declaration stays followed, because its consumer would miss it after a failover. `declaredSlotProblems`
  * reports the conflict.
  */
@@ -46,12 +47,8 @@ export function followedOnPrimary(view: View, look: ServerLook): readonly Logica
     if (slot.confirmedFlushLsn === null) return false;
     // Without a configuration the followed slots stay the same. Otherwise standbys would drop them.
     const wasFollowed = view.memory.lastStatus?.extras?.logical.has(slot.name) === true;
-    if (config === null) return wasFollowed;
-    if (isIgnored(config, slot)) return false;
-    const declared = config.slots.get(slot.name);
-    if (declared?.type === 'logical' || (declared !== undefined && wasFollowed)) return true;
-    const { synchronizeSlotNames: terms } = config.failoverSlots;
-    return terms === null ? isFollowedUnasked(config, look) : matchesFilter(terms, slot);
+    if (config === null) return wasFollowed || isMade(view, slot);
+    return isWanted(view, config, look, slot) || retiringSlots(view).has(slot.name);
   });
 }
 
@@ -88,6 +85,7 @@ export function wantedStatus(view: View): Status | null {
     templateLsn: remote === null ? templateLsn(look, end) : remote.templateLsn,
     ceiling: remote === null ? wantedCeiling(view, look, end) : remote.ceiling,
     gate: gateReport(view),
+    ...retirementReport(view),
     ...(remote === null ? {} : { remote: remote.remote }),
     ...(otherSite === null ? {} : { otherSite }),
     ...(look.settings.walSegmentBytes === undefined ? {} : { walSegmentBytes: look.settings.walSegmentBytes }),
@@ -118,7 +116,8 @@ function physicalPositions(view: View, look: ServerLook, end: Lsn): ReadonlyMap<
       config === null
         ? view.memory.lastStatus?.slots.has(slot.name) === true
         : config.slots.get(slot.name)?.type === 'physical';
-    const isPublished = isDeclared || (isOfMembers && wantedPhysicalSlots(view).has(slot.name));
+    const isPublished =
+      isDeclared || retiringSlots(view).has(slot.name) || (isOfMembers && wantedPhysicalSlots(view).has(slot.name));
     if (isPublished && slot.restartLsn !== null) positions.set(slot.name, slot.restartLsn);
   }
   // The standbys keep a slot for this server, which has all WAL.
@@ -149,7 +148,6 @@ export function physicalReports(look: ServerLook): ReadonlyMap<string, PhysicalS
 }
 
 function reportOf(view: View, look: ServerLook, slot: LogicalSlot): LogicalSlotReport {
-  const before = view.memory.lastStatus?.extras?.logical.get(slot.name);
   return {
     database: slot.database,
     plugin: slot.plugin,
@@ -157,7 +155,7 @@ function reportOf(view: View, look: ServerLook, slot: LogicalSlot): LogicalSlotR
     failover: isMarkedSoon(view, look, slot),
     restartLsn: slot.restartLsn,
     catalogXmin: slot.catalogXmin,
-    incarnation: view.memory.firstPositions.get(slot.name) ?? before?.incarnation ?? slot.confirmedFlushLsn ?? 0n,
+    incarnation: incarnationOf(view.memory, slot),
     made: view.ledger?.slots.get(slot.name)?.made ?? false,
     invalidation: invalidationOf(slot),
   };
@@ -181,6 +179,9 @@ export function wantedLost(view: View, look: ServerLook): ReadonlyMap<string, Lo
   for (const name of had) {
     const from = before.slots.get(name);
     if (present.has(name) || from === undefined) continue;
+    // A slot that the agent dropped has its own record.
+    const drop = dropOfPublished(view.memory, name);
+    if (drop !== undefined && drop.state !== 'vanished') continue;
     const why = isToldOfRemote(view, look) ? remoteLacks : lossOf(look, name, isSameServer);
     // A slot dropped on the remote primary counts as dropped on purpose, although its copy is still here.
     if (why === remoteLacks && isSameServer && !isDeclared(name)) continue;
@@ -273,6 +274,7 @@ export function statusChange(before: Status | null, wanted: Status): StatusChang
   if (from.term !== to.term || from.timeline !== to.timeline) return 'slots';
   if (!sameKeys(from.lost, to.lost) || !sameKeys(from.logical, to.logical) || !sameKeys(from.physical, to.physical))
     return 'slots';
+  if (!equal(from.declared, to.declared) || !equal(from.retiring, to.retiring)) return 'slots';
   if (!sameKeys(from.unprotected, to.unprotected)) return 'slots';
   if (!sameKeys(before.slots, wanted.slots) || !equal(from.gate, to.gate)) return 'slots';
   if (!equal(before.retainSlots, wanted.retainSlots) || before.currentSite !== wanted.currentSite) return 'slots';

@@ -19,7 +19,7 @@ import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { hasRoom, roomReason } from './budget.ts';
 import { isAnchorNeeded, isMakingWay } from './native-orphans.ts';
-import { dropUnused } from './primary-slots.ts';
+import { dropUnused } from './drop-unused.ts';
 
 /** A template may lag a little. Each copy of it decodes again what it lags behind. */
 const advanceEveryMs = 2_000;

@@ -6,15 +6,25 @@ import { sentenceOf } from '../../domain/reason.ts';
 import type { SlotVerdict } from '../../domain/slot.ts';
 import { timeOf } from './figures.ts';
 import { failoversOf, leaderBefore, type Failover } from '../failovers.ts';
+import { type DatedDrop, describeDrop, dropsOf, mayHaveDiscarded } from '../slot-drops.ts';
 import { formerSiteText } from '../words/slots.ts';
 import { html, type Html } from './html.ts';
 
+const mostDrops = 8;
+
 export function failoversSection(keys: ClusterKeys | null): Html {
   const failovers = keys === null ? [] : failoversOf(keys);
-  if (failovers.length === 0) return html`<p class="quiet">None is known.</p>`;
+  const drops = keys === null ? [] : dropsOf(keys).slice(-mostDrops).toReversed();
+  if (failovers.length + drops.length === 0) return html`<p class="quiet">None is known.</p>`;
   return html`<ol class="failovers">
-    ${failovers.map((failover) => failoverItem(failover, leaderBefore(failover, failovers)))}
+    ${failovers.map((failover) => failoverItem(failover, leaderBefore(failover, failovers)))} ${drops.map(dropItem)}
   </ol>`;
+}
+
+function dropItem(drop: DatedDrop): Html {
+  return html`<li class="${mayHaveDiscarded(drop) ? 'bad' : 'good'}">
+    <p>${timeOf(drop.timestamp)} <strong>${drop.leader}</strong>: ${describeDrop(drop)}</p>
+  </li>`;
 }
 
 function failoverItem({ timeline, isPromotion, leader, timestamp, slots }: Failover, former: string | null): Html {

@@ -22,6 +22,7 @@ import { configOf, currentStatus, isIgnored, physicalSlots } from '../select.ts'
 import type { View } from '../view.ts';
 import type { DataMemory } from './data-memory.ts';
 import { heldTerm } from './lease.ts';
+import { deservesGrace, type Retirement, retirementOf } from '../slots/retirement.ts';
 
 /**
  * In a standby cluster with `follow_slots`, the leader publishes the remote primary's slots in `status`, as a primary publishes
@@ -61,7 +62,8 @@ export function toldRemoteSlots(view: View, look: ServerLook): RemoteReports {
     return { logical, templateLsn, ceiling, positions, remote: nowOf(view, remote), links: null };
   }
   const { slots, links } = read;
-  const consumed = slots.logical.filter((slot) => isFollowed(config, slot));
+  const retiring = retiringRemoteSlots(view);
+  const consumed = slots.logical.filter((slot) => isFollowed(config, slot) || retiring.get(slot.name)?.ended === null);
   const made = consumed.filter(({ confirmedFlushLsn }) => confirmedFlushLsn !== null);
   const starts = consumed.flatMap((slot) => (slot.confirmedFlushLsn === null ? (slot.restartLsn ?? []) : []));
   return {
@@ -77,6 +79,21 @@ export function toldRemoteSlots(view: View, look: ServerLook): RemoteReports {
     remote: nowOf(view, reportOf(read)),
     links,
   };
+}
+
+/** The followed slots of the remote primary that this cluster's configuration no longer selects. */
+export function retiringRemoteSlots(view: View): ReadonlyMap<string, Retirement> {
+  const { config, memory } = view;
+  const published = memory.lastStatus?.extras;
+  if (config === null || published?.remote === undefined) return new Map();
+  return new Map(
+    [...published.logical]
+      .filter(
+        ([name, report]) =>
+          !isFollowed(config, { type: 'logical', name, ...report }) && deservesGrace(view, config, name),
+      )
+      .map(([name, { incarnation }]) => [name, retirementOf(view, config, name, incarnation)]),
+  );
 }
 
 /** What the leader publishes of the remote primary where nobody follows its slots; null = it has not answered. */
@@ -111,7 +128,7 @@ function bytesAhead({ nowMs }: View, { bytesPerSecond, atMs }: RemoteSlotsMemory
 }
 
 /** All slots are followed unless this cluster's configuration names some. */
-function isFollowed(config: DynamicConfig, slot: RemoteSlot): boolean {
+function isFollowed(config: DynamicConfig, slot: Pick<RemoteSlot, 'type' | 'name' | 'database' | 'plugin'>): boolean {
   if (isTemplateName(slot.name) || tableSyncSlotPattern.test(slot.name) || isIgnored(config, slot)) return false;
   const { synchronizeSlotNames: terms } = config.failoverSlots;
   return terms === null || config.slots.get(slot.name)?.type === 'logical' || matchesFilter(terms, slot);

@@ -13,6 +13,7 @@ import { templateFor } from '../../../src/view/slots/templates.ts';
 import { damageOf } from '../../../src/view/slots/verdict.ts';
 import type { View } from '../../../src/view/view.ts';
 import { anyView } from '../../support/arbitrary-view.ts';
+import { withDropsRecorded } from '../../support/recorded-drops.ts';
 
 /** Rules of `src/plan/SPEC.md` that must hold whatever the View is. */
 function holds(rule: (view: View) => void): void {
@@ -113,7 +114,12 @@ test('templates are made and copied only where the server can do it, and never f
 
 describe('what is dropped (S4)', () => {
   test('no slot is dropped that is declared, followed, ignored, in use, temporary or of a first copy', () => {
-    holds((view) => {
+    holds((any) => {
+      const graceless = any.config && {
+        ...any.config,
+        failoverSlots: { ...any.config.failoverSlots, removalGraceSeconds: 0 },
+      };
+      const view = withDropsRecorded({ ...any, config: graceless });
       for (const action of plan(view).actions) {
         if (action.kind !== 'drop_slot') continue;
         const slot = lookOf(view).slots.find((one) => one.name === action.slot)!;

@@ -382,3 +382,13 @@ describe('a standby cluster that is being promoted', () => {
     });
   });
 });
+
+test('a remote slot that the filter no longer selects stays followed for the grace period', () => {
+  const config = { ...following, failoverSlots: { ...following.failoverSlots, synchronizeSlotNames: [] } };
+  const isFollowed = (extras: Partial<StatusExtras>) =>
+    wantedStatus(leading(heard(read()), { config, keys: { status: told(extras) } }))?.extras?.logical.has('orders');
+  expect(isFollowed({})).toBe(true);
+  expect(isFollowed({ retiring: new Map([['orders', { type: 'logical', sinceWallMs: nowWallMs - 3_600_000 }]]) })).toBe(
+    false,
+  );
+});

@@ -15,6 +15,7 @@ import {
   nowMs,
   someKeys,
 } from '../../../support/turns.ts';
+import { withDropsRecorded } from '../../../support/recorded-drops.ts';
 
 const physical = { type: 'physical' } as const;
 const config = aConfig({
@@ -69,15 +70,20 @@ describe('idle declared physical slots', () => {
 describe('an idle slot that still has the xmin of its member', () => {
   const tags = { ...noTags, replicatefrom: 'beta' };
   const cascade = aMember('gamma', { tags, extras: { ...aMember('gamma').extras!, upstream: 'beta' } });
-  const members = (member: typeof cascade) =>
+  const members = (member: typeof cascade | null) =>
     new Map([...someKeys().members, ['gamma', aKey(member, { session: 's' })]]);
-  const view = (name: string, slot: Parameters<typeof aPhysicalSlot>[0] = {}, member = cascade, made = true) => {
+  const view = (
+    name: string,
+    slot: Parameters<typeof aPhysicalSlot>[0] = {},
+    member: typeof cascade | null = cascade,
+    made = true,
+  ) => {
     const look = { slots: [aPhysicalSlot({ name: 'gamma', active: false, xmin: 700, ...slot })] };
     const known = { made, decodable: false, firstRestartLsn: null, incarnation: null, identity: null };
     const ledger = aLedger(name, { slots: new Map([['gamma', known]]) });
     return managed(name, { keys: managedKeys({ members: members(member) }), look, view: { ledger } });
   };
-  const dropped = (it: View) => actionsOf(it, 'drop_slot').map(({ slot }) => slot);
+  const dropped = (it: View) => actionsOf(withDropsRecorded(it), 'drop_slot').map(({ slot }) => slot);
   const cases: readonly (readonly [string, View, readonly string[]])[] = [
     ['is made anew on the primary, whose member streams from another', view('alpha'), ['gamma']],
     ['stays where its member is to stream from', view('beta'), []],
@@ -94,6 +100,7 @@ describe('an idle slot that still has the xmin of its member', () => {
       managed('beta', { look: { slots: [aPhysicalSlot({ name: 'alpha', active: false })] } }),
       ['alpha'],
     ],
+    ['stays while the key of its member is unreadable', view('beta', {}, null), []],
     [
       'stays while nobody leads',
       managed('beta', { keys: vacantKeys(), look: { slots: [aPhysicalSlot({ name: 'alpha', active: false })] } }),

@@ -26,6 +26,7 @@ import {
   nowMs,
   someKeys,
 } from '../../../support/turns.ts';
+import { withDropsRecorded } from '../../../support/recorded-drops.ts';
 
 const neverFollowed = {
   consul: { contact: { kind: 'good', atMs: 0 } as const, keys: someKeys({ status: null }) },
@@ -102,7 +103,7 @@ describe('a declared logical slot that is missing', () => {
 });
 
 describe('what is dropped on a primary (S4)', () => {
-  const undeclared = aConfig({ slots: new Map() });
+  const undeclared = aConfig({ slots: new Map() }, { removalGraceSeconds: 0 });
   const knownAs = (identity: string) =>
     aLedger('alpha', {
       slots: new Map([['orders', { made: true, decodable: true, firstRestartLsn: null, incarnation: null, identity }]]),
@@ -124,7 +125,10 @@ describe('what is dropped on a primary (S4)', () => {
       aView(
         'alpha',
         made('orders', {
-          config: aConfig({ slots: new Map() }, { synchronizeSlotNames: [{ key: 'name', value: 'orders' }] }),
+          config: aConfig(
+            { slots: new Map() },
+            { removalGraceSeconds: 0, synchronizeSlotNames: [{ key: 'name', value: 'orders' }] },
+          ),
         }),
       ),
       false,
@@ -144,7 +148,7 @@ describe('what is dropped on a primary (S4)', () => {
       withLook('alpha', { slots: [aLogicalSlot({ active: true })] }, made('orders', { config: undeclared })),
       false,
     ],
-    ['in pause', aView('alpha', made('orders', { config: aConfig({ slots: new Map(), pause: true }) })), false],
+    ['in pause', aView('alpha', made('orders', { config: { ...undeclared, pause: true } })), false],
     ['without a configuration', aView('alpha', made('orders', { config: null })), false],
     [
       'a physical one that slotkeeper made',
@@ -153,7 +157,7 @@ describe('what is dropped on a primary (S4)', () => {
     ],
     ['a physical one that it did not make', aView('alpha', { config: undeclared }), false],
   ];
-  const unused = (view: View, ms: number): View => later(later(view, 1), ms);
+  const unused = (view: View, ms: number): View => withDropsRecorded(later(later(view, 1), ms));
   test.each(cases)('%s', (_name, view, isDropped) => {
     expect(kindsOf(unused(view, 10_000)).includes('drop_slot')).toBe(isDropped);
   });

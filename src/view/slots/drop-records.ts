@@ -1,0 +1,13 @@
+import type { SlotDrop } from '../../domain/slot-drop.ts';
+import type { Memory } from '../view.ts';
+
+/** The newest record of a drop under this name. */
+export function lastDropOf({ lastSlotHistory }: Memory, name: string): SlotDrop | undefined {
+  return lastSlotHistory.flatMap(({ drops = [] }) => drops).findLast(({ slot }) => slot === name);
+}
+
+/** The record of the drop of a logical slot that `status` still lists; undefined = there is none. */
+export function dropOfPublished(memory: Memory, name: string): SlotDrop | undefined {
+  const drop = lastDropOf(memory, name);
+  return drop?.incarnation === memory.lastStatus?.extras?.logical.get(name)?.incarnation ? drop : undefined;
+}
