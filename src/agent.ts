@@ -10,6 +10,7 @@ import {
   observeOn,
   queueScheduler,
   share,
+  shareReplay,
   Subject,
   switchMap,
   takeUntil,
@@ -28,17 +29,19 @@ import type { ConfigDecoder } from './domain/config.ts';
 import type { ScopeKeys } from './consul/keys.ts';
 import type { ConsulPort, SessionSpec } from './consul/port.ts';
 import { laneOf, mayLast } from './domain/action.ts';
-import type { Leaving, Left } from './domain/lead.ts';
+import { type Leaving, type Left, lifelineGraceMs } from './domain/lead.ts';
 import type { AgentRequest } from './domain/request.ts';
 import type { Peers } from './peer/port.ts';
+import { awaitsSuccessor, successorsAtExit } from './plan/lead/successors.ts';
 import type { Turn } from './plan/plan.ts';
 import { plan, planAfter } from './plan/plan.ts';
 import type { Lifeline, ManagedServer } from './postgres/managed-port.ts';
 import type { LocalServer } from './postgres/port.ts';
+import { delayWhile } from './rx/delay-while.ts';
 import { lanes } from './rx/lanes.ts';
 import { confirmed } from './view/confirmed.ts';
 import { fold, initialView } from './view/fold.ts';
-import { guardOf, leadingTerm, leaseDeadlineMs } from './view/lead/lease.ts';
+import { guardOf, leadingTerm, leaseDeadlineMs, fenceMarginMs, usualLeaseMs } from './view/lead/lease.ts';
 import type { Observation } from './view/observation.ts';
 import { movedSlot } from './view/slots/moved-slots.ts';
 import { reportsPromptly } from './view/select.ts';
@@ -47,6 +50,7 @@ import { watchLocal } from './watch/local.ts';
 import { watchPrefix } from './watch/prefix.ts';
 import { sessionSpec, type SessionTies } from './watch/session-spec.ts';
 import { keepSession } from './watch/session.ts';
+import { watchWatchdog } from './watch/watchdog.ts';
 
 /** Everything outside the agent. The simulator passes its own implementations. */
 export interface AgentPorts {
@@ -94,7 +98,12 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
     const { consul, server, managed, peers, clock, random } = ports;
     const { self, keys } = settings;
     let leaving: Leaving = 'in_order';
-    const stop$ = asked$.pipe(tap((how) => (leaving = how)));
+    const stop$ = asked$.pipe(
+      // The loop keeps running meanwhile, so the lease is renewed and clients can write.
+      delayWhile((how) => how === 'in_order' && awaitsSuccessor(last.view), successorMs, clock.scheduler),
+      tap((how) => (leaving = how)),
+      shareReplay({ bufferSize: 1, refCount: true }),
+    );
     const first = initialView(self, clock.monotonicMs(), clock.wallMs());
     const turns$ = new Subject<Turn>();
     const silenceMs$ = new BehaviorSubject(longestSilenceMs);
@@ -159,6 +168,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         pace$: running$.pipe(map((turn) => turn.plan.lookAgain)),
         nudge$: outcomes$.pipe(filter((event) => touchesServer(event, last.view))),
       }),
+      watchWatchdog(ports.lifeline, () => usualLeaseMs(last.view) - fenceMarginMs + lifelineGraceMs, clock),
       ports.requests$.pipe(map((request): Observation => ({ kind: 'request', request, ...now() }))),
       ports.reloads$.pipe(map((reloaded): Observation => ({ kind: 'reloaded', ...reloaded, ...now() }))),
       (ports.problems$ ?? NEVER).pipe(map((change): Observation => ({ kind: 'problem', ...change, ...now() }))),
@@ -197,13 +207,15 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
           turns$.next(turn);
         }),
       ),
-      defer(() => shutDown(last.view, { ...settings, leaving }, ports)).pipe(
+      defer(() => shutDown(last.view, { ...settings, leaving, successors: successorsAtExit(last.view) }, ports)).pipe(
         map((server): LearntTurn => ({ ...last, learnt: { kind: 'left', how: leaving, server } })),
       ),
     );
   });
 }
 
+/** How long a leader that is asked to exit waits for a standby. By default, one tries to reconnect every 5 s. */
+const successorMs = 12_000;
 /** The longest time without an observation. Usually looks come more often; this covers a look that hangs. */
 const longestSilenceMs = 5_000;
 /** The same while something is under way with `ha: manage`. */

@@ -38,11 +38,14 @@ export async function shutDown(
     service,
     self,
     leaving,
+    successors = [],
   }: {
     readonly keys: ScopeKeys;
     readonly service: Pick<ServiceConfig, 'id' | 'monitoring'>;
     readonly self: Pick<Self, 'registerService'>;
     readonly leaving: Leaving;
+    /** The members of which one must receive the shutdown checkpoint. */
+    readonly successors?: readonly string[];
   },
   { consul, server, managed, lifeline, clock }: ShutdownPorts,
 ): Promise<ServerLeft> {
@@ -55,7 +58,11 @@ export async function shutDown(
   const session = sessionId(view.session);
   // During a pause the server runs on without a lease, as operators expect.
   const left =
-    managed === null || isPaused(view) ? 'running' : (await isStopped(view, managed, clock)) ? 'stopped' : 'guarded';
+    managed === null || isPaused(view)
+      ? 'running'
+      : (await isStopped(view, successors, managed, clock))
+        ? 'stopped'
+        : 'guarded';
   const isGuarded = left === 'guarded';
   const steps: ((signal: AbortSignal) => Promise<unknown>)[] = [];
   // A server that could not be stopped may still accept writes, so the key stays locked until its lease is over.
@@ -82,10 +89,15 @@ export async function shutDown(
  * Stops the server: by a fast shutdown while there is time, then by an immediate one. The result says whether it has stopped. If
  * not, the lifeline guards it until the lease ends, and then stops it.
  */
-async function isStopped(view: View, managed: ManagedServer, clock: Clock): Promise<boolean> {
+async function isStopped(
+  view: View,
+  successors: readonly string[],
+  managed: ManagedServer,
+  clock: Clock,
+): Promise<boolean> {
   const never = new AbortController().signal;
   const givenUp = (): Error => new Error('the server takes too long to stop');
-  const stop = (signal: AbortSignal): Promise<void> => managed.stop('fast', signal);
+  const stop = (signal: AbortSignal): Promise<void> => managed.stop('fast', signal, successors);
   return within(clock, stopMs(view, clock), never, stop, givenUp)
     .catch(() => managed.stop('immediate', never))
     .then(

@@ -16,6 +16,7 @@ import {
   type Request,
 } from './message.ts';
 import { within } from './timeout.ts';
+import { watchdogObstacle } from './watchdog.ts';
 
 export interface LifelineSettings extends Omit<LifelineOrder, 'agent'> {
   readonly clock: Clock;
@@ -143,6 +144,9 @@ export function createLifeline(
 
   start();
   return {
+    ...(order.watchdog.mode === 'required'
+      ? { watchdogObstacle: (leaseMs: number) => watchdogObstacle(order.watchdog.device, leaseMs) }
+      : {}),
     guard: (guard) => {
       newest = guard;
       return ask(guard);

@@ -1,5 +1,5 @@
 import { closeSync, constants, openSync, writeSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { access, readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { describeError } from '../base/errors.ts';
 import type { WatchdogSettings } from './message.ts';
@@ -24,6 +24,7 @@ export interface Watchdog {
   close(): void;
 }
 
+const usualSysfs = '/sys/class/watchdog';
 const feedByte = '\0';
 /** Without it, the driver takes the close for a crash, and its timeout goes on. */
 const magicClose = 'V';
@@ -32,7 +33,7 @@ const magicClose = 'V';
 export function watchdogOf(
   { mode, device }: WatchdogSettings,
   onTrouble: (text: string) => void,
-  sysfs = '/sys/class/watchdog',
+  sysfs = usualSysfs,
 ): Watchdog {
   let opened: { readonly fd: number; readonly timeoutMs: number } | null = null;
   const open = async (): Promise<{ readonly fd: number; readonly timeoutMs: number }> => {
@@ -53,17 +54,14 @@ export function watchdogOf(
       try {
         opened ??= await open();
       } catch (error) {
-        const why = `the watchdog ${device} cannot be used: ${describeError(error)}`;
+        const why = unusable(device, error);
         if (mode === 'required') return why;
         // Most machines have none.
         if (!isAbsent(error)) onTrouble(why);
         return null;
       }
       if (opened.timeoutMs <= leaseMs) return null;
-      const seconds = Math.max(1, Math.floor(leaseMs / 1_000));
-      const why =
-        `the timeout of the watchdog ${device}, ${opened.timeoutMs / 1_000} s, is longer than the lease allows: ` +
-        `wdctl --settimeout ${seconds} ${device}`;
+      const why = tooSlow(device, opened.timeoutMs, leaseMs);
       if (mode !== 'required') {
         onTrouble(why);
         return null;
@@ -81,6 +79,28 @@ export function watchdogOf(
       opened = null;
     },
   };
+}
+
+/** Why the device could not guard such a lease; null = no obstacle is known. Does not open it, because that would arm it. */
+export async function watchdogObstacle(device: string, leaseMs: number, sysfs = usualSysfs): Promise<string | null> {
+  try {
+    await access(device, constants.W_OK);
+    const timeoutMs = await timeoutOf(device, sysfs);
+    return timeoutMs <= leaseMs ? null : tooSlow(device, timeoutMs, leaseMs);
+  } catch (error) {
+    return unusable(device, error);
+  }
+}
+
+function unusable(device: string, error: unknown): string {
+  return `the watchdog ${device} cannot be used: ${describeError(error)}`;
+}
+
+function tooSlow(device: string, timeoutMs: number, leaseMs: number): string {
+  return (
+    `the timeout of the watchdog ${device}, ${timeoutMs / 1_000} s, is longer than the lease allows: ` +
+    `wdctl --settimeout ${Math.max(1, Math.floor(leaseMs / 1_000))} ${device}`
+  );
 }
 
 function isAbsent(error: unknown): boolean {

@@ -8,6 +8,11 @@ export const clusterProblems = {
     toDo: 'Start the member that led last. If it is lost: `slotkeeper failover --candidate <member>`, which may lose what that member lacks. In a pause: `slotkeeper resume`.',
     over: '`slotkeeper list` shows a leader.',
   },
+  watchdog_unusable: {
+    means:
+      '`watchdog.mode` is `required`, but the device is missing, not writable or too slow. This member cannot become the leader.',
+    toDo: "Load the driver, give the agent's user write access, or shorten the timeout with `wdctl`.",
+  },
   two_primaries: {
     means: 'Two servers say that they are the primary. Both may accept writes, and these can not be merged.',
     byItself: 'No slot is changed until there is one primary.',
