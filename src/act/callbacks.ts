@@ -63,6 +63,7 @@ function kindOf(action: DoneAction, role: CallbackRole): CallbackKind | null {
     case 'start_after_copy':
       return 'on_restart';
     case 'configure_server':
+      return action.recheck === undefined ? 'on_reload' : null;
     case 'follow':
       return 'on_reload';
     default:

@@ -10,6 +10,7 @@ import { encodeFailsafe, encodeSync, encodeTerms } from '../consul/codec/lead.ts
 import type { Peers } from '../peer/port.ts';
 import type { ManagedServer } from '../postgres/managed-port.ts';
 import type { LocalServer } from '../postgres/port.ts';
+import { reportOrThrow } from '../postgres/restart/settings-error.ts';
 import { askOthers } from './failsafe.ts';
 import { serviceReporter, type ServiceConfig } from './service.ts';
 
@@ -305,7 +306,8 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
     read_remote_slots: ({ question }, signal) => owned().readRemoteSlots(question, signal),
     compare_wal: ({ source, url }, signal) => owned().compareWal(source, url, signal),
     rewind: ({ source, url }, signal) => done(owned().rewind(source, url, signal)),
-    configure_server: ({ plan }, signal) => owned().configure(plan, signal),
+    configure_server: ({ plan, recheck }, signal) =>
+      owned().configure(plan, signal, recheck?.mode).catch(reportOrThrow),
     restart_server: ({ plan }, signal) => owned().restart(plan, signal),
   };
 }

@@ -3,7 +3,7 @@ import type { FailsafeAnswer, FailsafeCall } from './failsafe.ts';
 import type { CheckpointFound, RemoteLine, SyncState, Term, Upstream } from './lead.ts';
 import type { CopyRequest, CopyResult, FirstSlots, Ledger } from './local.ts';
 import type { Lsn } from './lsn.ts';
-import type { PendingRestart, RestartReason, ServerPlan } from './managed.ts';
+import type { PendingRestart, Recheck, RestartReason, ServerPlan, SettingsReport } from './managed.ts';
 import type { Reason } from './reason.ts';
 import type { Links, RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from './remote-slots.ts';
 import type { FeedbackMode, Role, ServerTrouble, SettingChange } from './server.ts';
@@ -187,7 +187,7 @@ export interface ActionKinds {
   /** Runs pg_rewind against `source`. No server runs afterwards. */
   rewind: { fields: { source: Upstream; url: string }; result: null };
   /** Writes PostgreSQL's configuration files, and reloads changed ones. The result lists settings that need a restart. */
-  configure_server: { fields: { plan: ServerPlan }; result: PendingRestart };
+  configure_server: { fields: { plan: ServerPlan; recheck?: Recheck }; result: PendingRestart | SettingsReport };
   /** `term`: the term in which it may accept writes again; null = it is a standby. */
   restart_server: { fields: { plan: ServerPlan; term: number | null; why: RestartReason }; result: PendingRestart };
 }

@@ -72,6 +72,18 @@ export interface SettingsReport {
 /** `apply` writes the files and reloads. `check` only examines the server and its files as they are. */
 export type ConfigureMode = 'apply' | 'check';
 
+/** A configuration is examined again although the plan has not changed. */
+export interface Recheck {
+  readonly mode: ConfigureMode;
+  /** When the server had last read its files. */
+  readonly readAtWallMs: number | null;
+}
+
+/** What the last examination of the running server's configuration found. */
+export interface SettingsReview extends Pick<Recheck, 'readAtWallMs'>, Pick<SettingsReport, 'objections'> {
+  readonly atMs: number;
+}
+
 export type RestartReason =
   | { readonly kind: 'operator' }
   /** Settings that need a restart, by name. */

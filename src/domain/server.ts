@@ -135,6 +135,8 @@ export interface ServerLook {
   readonly role: Role;
   readonly timeline: number;
   readonly startedAtWallMs: number;
+  /** Changes with every start and reload; absent = unknown. */
+  readonly configReadAtWallMs?: number;
   /** Primary: `pg_current_wal_lsn()`, written. Standby: null. */
   readonly currentLsn: Lsn | null;
   /** Standby: the highest received (flushed) and replayed positions. Primary: null. */

@@ -80,7 +80,8 @@ const backoffOf: Readonly<Record<ActionKind, BackoffPolicy>> = {
   compare_wal: processBackoff,
   rewind: processBackoff,
   configure_server: slotBackoff,
-  restart_server: serverBackoff,
+  // Each request is attempted once, so a back-off would only delay the operator's next one.
+  restart_server: promptBackoff,
 };
 
 /** `pass`, or why the action can't start now. `silent`: nothing is wrong, it only has to wait for its lane. */

@@ -32,6 +32,7 @@ export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): Se
     role: row.inRecovery ? 'standby' : 'primary',
     timeline,
     startedAtWallMs: row.startedAtMs,
+    ...(row.configReadAtMs === undefined ? {} : { configReadAtWallMs: row.configReadAtMs }),
     currentLsn: lsn(row.currentLsn),
     receivedLsn: lsn(row.receivedLsn),
     replayedLsn: lsn(row.replayedLsn),

@@ -7,7 +7,7 @@ import type { Health } from '../domain/health.ts';
 import type { ClockJump, RestartRequest, Upstream } from '../domain/lead.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
-import type { ManagedSelf, PendingRestart, ServerPlan } from '../domain/managed.ts';
+import type { ManagedSelf, PendingRestart, ServerPlan, SettingsReview } from '../domain/managed.ts';
 import type { NativeMemory } from '../domain/native.ts';
 import type { PositionMemory } from '../domain/positions.ts';
 import type { Problem } from '../domain/problem.ts';
@@ -249,6 +249,8 @@ export interface ConfiguredMemory {
   readonly isSeen: boolean;
   /** The settings that needed a restart at that time. */
   readonly pendingRestart: PendingRestart;
+  /** Absent = the configuration has not been examined since the agent started the server. */
+  readonly review?: SettingsReview;
 }
 
 /** What must be remembered to lead, or to take part in the race for it (`lead-memory.ts`). */

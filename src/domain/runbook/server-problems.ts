@@ -87,6 +87,18 @@ export const serverProblems = {
     toDo: '`slotkeeper restart`.',
     over: '`slotkeeper list` shows no pending restart.',
   },
+  settings_reverted: {
+    means:
+      'PostgreSQL did not start with its new configuration, so the agent started it with the last working settings.',
+    byItself: 'The new configuration is tried again at the next start. The agent does not restart the server for it.',
+    toDo: 'Correct the settings or the file in the message, or provide what the host lacks and run `slotkeeper restart`.',
+    over: 'The configuration has been changed, or the server has started with it.',
+  },
+  recovery_paused: {
+    means:
+      'WAL replay is paused on this standby: by `pg_wal_replay_pause()`, or because the primary has a higher `max_connections` or a similar limit.',
+    toDo: 'If a restart is pending, run `slotkeeper restart --pending`. Otherwise run `SELECT pg_wal_replay_resume()`.',
+  },
   server_start: {
     means:
       'The server runs, but would not start again with the files that slotkeeper found. Only `plan` and `doctor` say this.',
@@ -134,7 +146,8 @@ export const serverProblems = {
     over: '`slotkeeper list` shows the member as streaming.',
   },
   configuration_failed: {
-    means: 'The server could not be given its configuration, and runs on with the old one.',
+    means:
+      'A part of the configuration is invalid or could not be applied. An invalid parameter keeps its previous value.',
     byItself: 'The agent tries again.',
     toDo: "Correct the setting in the message: `slotkeeper edit-config`, or `postgresql` in the agent's file.",
   },

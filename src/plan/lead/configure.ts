@@ -8,6 +8,7 @@ import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act } from '../intent.ts';
 import { refusalOf } from '../refusal.ts';
+import { planRecheck } from './settings-review.ts';
 
 /** The wait after a change that had no effect. */
 const overruledForMs = 60_000;
@@ -23,7 +24,9 @@ export function planConfiguration(view: View, plan: ServerPlan): readonly Intent
   if (look.role === 'primary' && leadingTerm(view) === null) return [];
   // A standby keeps its present upstream in the files until the next one is known.
   const isOpen = look.role === 'standby' && plan.upstream === null && !view.self.tags.nostream && !holdsLeader(view);
-  if (isOpen || (equal(view.memory.lead.configured.plan, plan) && !isToRepeat(view, look, plan))) return [];
+  if (isOpen) return [];
+  if (equal(view.memory.lead.configured.plan, plan) && !isToRepeat(view, look, plan))
+    return planRecheck(view, look, plan);
   return [act({ kind: 'configure_server', plan })];
 }
 

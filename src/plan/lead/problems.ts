@@ -19,6 +19,7 @@ import { conflictWithoutLeader, relationOfStandby, relationOnDisk } from './hist
 import { ownBid, planRace } from './race.ts';
 import { isLongStreamless } from './remote-line.ts';
 import { remoteSlotProblems } from './remote-slots.ts';
+import { settingsProblems } from './settings-review.ts';
 
 /** Problems that keep this member from leading or following, and that an operator can fix (`ha: manage`). */
 export function leadProblems(view: View): readonly Problem[] {
@@ -38,6 +39,7 @@ export function leadProblems(view: View): readonly Problem[] {
     ...(obstacles.length > 0 ? [] : vacancyProblems(view)),
     ...mixedProblems(view),
     ...restartProblems(view),
+    ...settingsProblems(view),
     ...strangerProblems(view),
     ...streamProblems(view),
     ...failsafeProblems(view, isStuck(view)),

@@ -126,13 +126,20 @@ function dataAfter(view: View, { done, startedAtMs }: Extract<Outcome, { kind: '
   }
 }
 
-function configuredAfter(view: View, { action, result }: Done): ConfiguredMemory {
+function configuredAfter(view: View, done: Done): ConfiguredMemory {
+  const { action, result } = done;
   const { configured } = view.memory.lead;
   const anew = { atMs: view.nowMs, isSeen: false };
+  if (isDone('configure_server', done)) {
+    const { plan, recheck } = done.action;
+    const { pendingRestart, objections } =
+      'objections' in done.result ? done.result : { pendingRestart: done.result, objections: [] };
+    const review = { atMs: view.nowMs, readAtWallMs: recheck?.readAtWallMs ?? null, objections };
+    return { ...(recheck === undefined ? { ...anew, plan } : configured), pendingRestart, review };
+  }
   switch (action.kind) {
     case 'start_server':
     case 'restart_server':
-    case 'configure_server':
       return { ...anew, plan: action.plan, pendingRestart: pendingIn(result) };
     case 'bootstrap':
       return { ...anew, plan: action.plan, pendingRestart: new Map() };
