@@ -47,7 +47,11 @@ export async function configureServer(
   }
   await saveStartEnvironment(work, pid);
   const wasPinned = await work.alone(() => unpinSettings(directory, 'fallback'));
-  const before = await askIfAdmitted(work, configurationRead(), signal);
+  const before = await askIfAdmitted(work, configurationRead(), signal).catch(async (error: unknown) => {
+    // A starting standby may need WAL, and so its new credentials, before it can answer.
+    if (!signal.aborted && (await refreshUpstream(work, planned, major))) await signalReload(work);
+    throw error;
+  });
   await forgetUnfinished(work);
   const isStandby = await isStandbyOnDisk(directory, major);
   const isHeld = !isStandby && planned.primarySinceWallMs !== null;

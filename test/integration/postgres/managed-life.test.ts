@@ -4,6 +4,7 @@ import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
+import { placeOf } from '../../../src/postgres/managed/place.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
 import { completePostgres } from '../../support/majors.ts';
@@ -162,6 +163,19 @@ describe.each(await completePostgres())('a managed server, PostgreSQL $version',
     });
     expect(await two.query('select pg_postmaster_start_time()')).toEqual(started);
     await two.server.configure(two.plan(one), never);
+  });
+
+  test('a changed password reaches the password file while the server does not answer', async () => {
+    const replication = { ...two.settings.credentials, user: 'streamer', password: 'rotated' };
+    const timeouts = { ...two.settings.timeouts, connectMs: 200 };
+    const reloaded = createManagedServer(two.settings, () => ({ ...two.settings, replication, timeouts }));
+    const pid = Number.parseInt(await readFile(join(two.dataDir, 'postmaster.pid'), 'utf8'), 10);
+    process.kill(pid, 'SIGSTOP');
+    const configuring = reloaded.configure(two.plan(one), never).finally(() => process.kill(pid, 'SIGCONT'));
+    await expect(configuring).rejects.toMatchObject({ trouble: 'timeout' });
+    const written = await readFile(placeOf(two.settings).pgpass, 'utf8');
+    await two.server.configure(two.plan(one), never);
+    expect(written).toContain('streamer:rotated');
   });
 
   test('commits that wait for a standby which is gone go on with one that has them already', async () => {
