@@ -1,3 +1,4 @@
+import type { Lsn } from './lsn.ts';
 import type { Role } from './server.ts';
 
 /** What the control file says about a running server. */
@@ -20,6 +21,8 @@ export interface Probe {
   readonly accepts: boolean;
   /** Null = no server runs, or its control file is unreadable. */
   readonly identity: ServerIdentity | null;
+  /** A managed standby that refuses the agent has replayed at least this far; absent = unknown. */
+  readonly recoveredLsn?: Lsn;
 }
 
 /** A defect that an established connection does not show. */

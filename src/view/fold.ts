@@ -175,8 +175,12 @@ function withoutRefusedSlots(failures: ReadonlyMap<string, Failure>): ReadonlyMa
 function withTrouble(view: View, failed: Extract<Observation, { kind: 'server_trouble' }>): View {
   const { trouble, why, copyInterrupted, probed } = failed;
   const lead = probed === undefined ? view.memory.lead : leadAfterProbe(view, probed.probe, probed.startedAtMs);
+  // While the agent is locked out, no look will confirm an action.
+  const isConfirmed = ({ index, sinceMs }: Unconfirmed): boolean =>
+    index === null && probed?.probe.accepts === true && probed.startedAtMs >= sinceMs;
   return {
     ...view,
+    unconfirmed: filtered(view.unconfirmed, (entry) => !isConfirmed(entry)),
     local: {
       ...view.local,
       contact: broken(view.local.contact, view.nowMs, why),

@@ -4,6 +4,7 @@ import type { ConfigDecoder } from '../domain/config.ts';
 import { describeError } from '../base/errors.ts';
 import type { NotesOnDisk } from '../domain/disk.ts';
 import type { Ledger } from '../domain/local.ts';
+import { type Lsn, maxLsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
 import type { ManagedServer } from '../postgres/managed-port.ts';
@@ -40,6 +41,8 @@ export interface Remembered {
   /** After a failed attempt, the history is not read again before this time. */
   historyNotBeforeMs: number | null;
   diskIsUnreadable: boolean;
+  /** See `Probe.recoveredLsn`. It is read once for each run of the server, because that runs pg_controldata. */
+  recovered: { readonly startedAtWallMs: number; readonly lsn: Lsn } | null;
 }
 
 export function nothingRemembered(): Remembered {
@@ -49,6 +52,7 @@ export function nothingRemembered(): Remembered {
     historyOf: null,
     historyNotBeforeMs: null,
     diskIsUnreadable: false,
+    recovered: null,
   };
 }
 
@@ -75,7 +79,7 @@ export async function lookOnce(
   if (!seen.ok) {
     const trouble = await troubleOf(server, clock, seen.error, stop);
     if (trouble.probed?.probe.identity != null) await readNotes(place, remembered, emit, stop);
-    emit(trouble);
+    emit(await withRecoveredLsn(place, remembered, trouble, stop));
     if (managed === null || trouble.trouble !== 'not_running') return null;
     await readNotes(place, remembered, emit, stop);
     await inspect(managed, clock, remembered, emit, stop);
@@ -176,6 +180,24 @@ async function troubleOf(server: LocalServer, clock: Clock, error: unknown, stop
     // If this is not known, somebody else is assumed to have stopped the server.
     copyInterrupted: interrupted.ok && interrupted.value,
   };
+}
+
+async function withRecoveredLsn(
+  { managed, clock }: LocalPlace,
+  remembered: Remembered,
+  trouble: Trouble,
+  stop: AbortSignal,
+): Promise<Trouble> {
+  const { probed } = trouble;
+  if (managed === null || probed?.probe.identity?.role !== 'standby' || !probed.probe.accepts) return trouble;
+  const { startedAtWallMs } = probed.probe.identity;
+  if (remembered.recovered?.startedAtWallMs !== startedAtWallMs) {
+    const read = await answerOf(clock, stop, 'read the control file', (signal) => managed.inspect(signal));
+    if (!read.ok || read.value.kind !== 'cluster') return trouble;
+    const { checkpointLsn, minRecoveryEndLsn } = read.value.control;
+    remembered.recovered = { startedAtWallMs, lsn: maxLsn(checkpointLsn, minRecoveryEndLsn ?? 0n) };
+  }
+  return { ...trouble, probed: { ...probed, probe: { ...probed.probe, recoveredLsn: remembered.recovered.lsn } } };
 }
 
 async function readLedger(

@@ -57,6 +57,11 @@ describe('ha: manage, servers that refuse their agents', { timeout: 4 * timeoutM
     slotkeeper(alpha(), 'edit-config', '--force', '--set', `postgresql.pg_hba=${JSON.stringify(lines)}`);
 
   test('a pg_hba that locks the agent out at bootstrap is corrected by a reload', async () => {
+    // Otherwise the lifeline stops the server when the agent takes more than two seconds to restart.
+    await editFile(
+      alpha(),
+      (file) => void Object.assign(Reflect.get(file, 'consul') as object, { fast_failover: false }),
+    );
     await setHba(alpha(), withoutAgent);
     await cluster().startAgents('alpha');
     await untilLogin(cluster(), alpha(), 'refused');
@@ -68,7 +73,7 @@ describe('ha: manage, servers that refuse their agents', { timeout: 4 * timeoutM
     expect(await untilWhole(cluster())).toBe('alpha');
   });
 
-  test('both keep serving through restarts of their agents, until the cluster configuration is corrected', async () => {
+  test('both keep serving through restarts of their agents', async () => {
     const members = [alpha(), beta()];
     const postmasters = (): Promise<unknown> => Promise.all(members.map(({ server }) => server.postmasterPid()));
     const before = await postmasters();
@@ -89,11 +94,19 @@ describe('ha: manage, servers that refuse their agents', { timeout: 4 * timeoutM
     await restartAgent(alpha(), '/primary');
     await restartAgent(beta(), '/replica');
     await asClient(alpha(), 'create table written ()');
+    expect(await postmasters()).toEqual(before);
+  });
+
+  test('the leader resumes after its server was stopped, and the cluster configuration lets the agents in again', async () => {
+    const members = [alpha(), beta()];
+    await alpha().agent.stop();
+    await alpha().agent.start();
+    await eventually(async () => (await statusOf(alpha(), '/primary')) === 200, { what: 'a leader', timeoutMs });
+    await asClient(alpha(), 'insert into written default values');
 
     await setClusterHba(withAgent);
     for (const member of members) await untilLogin(cluster(), member, 'accepted');
     expect(await untilWhole(cluster())).toBe('alpha');
-    expect(await postmasters()).toEqual(before);
   });
 });
 

@@ -1,4 +1,5 @@
 import { candidatesFor, whyNot } from '../../cluster/candidates.ts';
+import { standingOf } from '../../cluster/handover.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { answeringServer, confirmedFault, lockedOutMs } from '../../view/health.ts';
 import { leasedTerm, mayWrite } from '../../view/lead/lease.ts';
@@ -76,9 +77,11 @@ function planForcedFailover(view: View): readonly Intent[] {
 /** A manual failover names no leader: the operator accepts that commits may be lost. */
 function isFailoverOrdered(view: View): boolean {
   const { keys } = view.consul;
-  const request = keys?.failover?.value ?? null;
-  if (keys === null || request?.candidate == null || request.candidate === view.self.name) return false;
-  if (request.leader !== null || request.scheduledAt !== null) return false;
+  if (keys === null) return false;
+  const standing = standingOf(keys, { nowWallMs: view.nowWallMs, seenForMs: 0, wasAheadInTerm: false });
+  if (standing.kind !== 'due') return false;
+  const { request } = standing;
+  if (request.leader !== null || request.candidate === null) return false;
   const occasion = { kind: 'failover', config: configOf(view), acceptsUnreadySlots: true, isDue: true } as const;
   return whyNot(keys, request.candidate, occasion) === null;
 }

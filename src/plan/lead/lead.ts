@@ -10,6 +10,7 @@ import { planFormerRun } from './former-run.ts';
 import { planPromotion } from './promote.ts';
 import { planRace } from './race.ts';
 import { planRelease } from './release.ts';
+import { planResume } from './resume.ts';
 import { missingConfig } from './saved-config.ts';
 import { leadershipOf, type LeadershipState } from './states.ts';
 import { planSwitchover } from './switchover.ts';
@@ -58,6 +59,8 @@ function planAgain(view: View): readonly Intent[] {
 
 function planCandidacy(view: View): readonly Intent[] {
   if (isMadeElsewhere(view)) return [hold('leader key', beingBootstrapped)];
+  const resume = planResume(view);
+  if (resume.length > 0) return resume;
   return answeringServer(view.local)?.role === 'primary' ? planPrimaryAcquires(view) : planRace(view);
 }
 

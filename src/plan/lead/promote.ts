@@ -1,3 +1,4 @@
+import { syncLeaderIn } from '../../cluster/sync.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { boundBecause } from '../../view/lead/failsafe.ts';
@@ -9,6 +10,7 @@ import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { behindOffer } from './fitness.ts';
 import { newestTimeline } from './leader-timelines.ts';
+import { canResume } from './resume.ts';
 import { isSyncReady } from './sync-mode.ts';
 import { isListed } from './terms.ts';
 
@@ -16,11 +18,15 @@ import { isListed } from './terms.ts';
 export function planPromotion(view: View, config: DynamicConfig): readonly Intent[] {
   const term = leadingTerm(view);
   const session = sessionId(view.session);
-  if (term === null || session === null || freshLook(view.local)?.role !== 'standby') return [];
+  if (term === null || session === null) return [];
+  const isResuming = canResume(view);
+  if (freshLook(view.local)?.role !== 'standby' && !isResuming) return [];
   if (config.lead.standbyCluster !== null) return [];
   const why = waitsToWrite(view, config, term) ?? behindOffer(view);
+  // No consumer is ahead of the server that it read from.
+  const beyond = isResuming ? null : beyondAtPromotion(view);
   return why === null
-    ? [act({ kind: 'promote', session, term, newestTimeline: newestTaken(view), beyond: beyondAtPromotion(view) })]
+    ? [act({ kind: 'promote', session, term, newestTimeline: newestTaken(view), beyond })]
     : [hold('promotion', why)];
 }
 
@@ -40,7 +46,9 @@ function newestTaken(view: View): number {
  * What is still missing before the server may accept writes in this term: keys in Consul, or enough of the lease; null = nothing.
  */
 export function waitsToWrite(view: View, config: DynamicConfig, term: number): Reason | null {
-  return termWaits(view, term) ?? (isSyncReady(view, config) ? leaseWaits(view) : { code: 'sync_key_awaited' });
+  // A leader that resumes with its own WAL keeps its synchronous standbys. Without a login it could not choose new ones.
+  const isReady = isSyncReady(view, config) || (canResume(view) && syncLeaderIn(view.consul.keys) === view.self.name);
+  return termWaits(view, term) ?? (isReady ? leaseWaits(view) : { code: 'sync_key_awaited' });
 }
 
 /** Why nobody may write in this term yet; null = it is known to all. */

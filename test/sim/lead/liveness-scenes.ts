@@ -78,6 +78,24 @@ export const livenessScenes = {
     },
   },
 
+  /** Every server refuses its agent, and the leader's host restarts. */
+  lockedOutLeaderRestarts: {
+    config: {},
+    lastsMs: 70_000,
+    endsWith: writesResume,
+    happens: (world, random) => {
+      const leader = leaderOf(world);
+      if (leader === null) return;
+      for (const { host } of world.members) host.faults.refusesLogins = true;
+      world.time.in(random.int(6_000, 10_000), () => {
+        world.killHost(leader);
+        world.time.in(random.int(100, 25_000), () => {
+          world.startAgent(leader);
+        });
+      });
+    },
+  },
+
   /** Crash recovery takes several times `primary_start_timeout`. */
   recoveryIsSlow: {
     config: { primaryStartTimeout: 10 },

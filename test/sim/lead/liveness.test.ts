@@ -23,6 +23,10 @@ describe('liveness', { timeout: 600_000 }, () => {
     expect(defects.filter((defect) => !happened.includes(`leaders broken: ${defect}`))).toEqual([]);
   });
 
+  test('writes resume after a restart of the leader while every agent is locked out', async () => {
+    expect(await play(livenessScenes.lockedOutLeaderRestarts, 4)).toContain('promotions');
+  });
+
   test.each(['loginsRefused', 'recoveryIsSlow'] as const)('%s: the leader stays', async (name) => {
     expect(await play(livenessScenes[name], 5)).not.toContain('servers stopped at once by their agent');
   });

@@ -6,8 +6,18 @@ import { plan } from '../../../../src/plan/plan.ts';
 import { fold } from '../../../../src/view/fold.ts';
 import type { View } from '../../../../src/view/view.ts';
 import type { LocalNews } from '../../../../src/watch/local-look.ts';
-import { aDisk, aRequest, leadConfig, managed, managedKeys, membersKey } from '../../../support/lead.ts';
-import { systemIdentifier } from '../../../support/turns.ts';
+import {
+  aDisk,
+  aRequest,
+  aTerm,
+  leadConfig,
+  managed,
+  managedKeys,
+  membersKey,
+  term,
+  vacantKeys,
+} from '../../../support/lead.ts';
+import { aKey, systemIdentifier } from '../../../support/turns.ts';
 
 type News = (view: View) => LocalNews;
 
@@ -74,6 +84,24 @@ describe('a server that refuses its agent', () => {
   test('gets the whole primary_start_timeout when it crashes later', () => {
     const disk: News = ({ nowMs }) => ({ kind: 'disk', startedAtMs: nowMs, disk: aDisk() });
     expect(steps(after(after(leader(), 60, refused), 1, gone, disk))).toEqual(['start_server']);
+  });
+
+  test('leads again only with the data of the last term, all published WAL, and no other candidate', () => {
+    const resumes = (keys: Partial<ClusterKeys>, recoveredLsn: bigint): boolean => {
+      const lead = {
+        guard: null,
+        data: { recordedTerm: null, writtenUnder: { member: 'alpha', systemIdentifier, term } },
+      };
+      const first = managed('alpha', { keys: vacantKeys({ members: membersKey('alpha'), ...keys }), lead });
+      const known = { ...first, memory: { ...first.memory, lastStatus: managedKeys().status!.value } };
+      const view = after(known, 3, failed('refused', { accepts: true, recoveredLsn }, 'standby'));
+      return plan(view).actions.some(({ kind }) => kind === 'acquire_leader');
+    };
+    const end = managedKeys().status!.value!.optime;
+    expect(resumes({}, end)).toBe(true);
+    expect(resumes({}, end - 1n)).toBe(false);
+    expect(resumes({ members: membersKey('alpha', 'beta') }, end)).toBe(false);
+    expect(resumes({ terms: aKey([aTerm(), aTerm({ term: term + 1, leader: 'beta' })]) }, end)).toBe(false);
   });
 
   test('is fenced beside another leader only if it is a primary', () => {

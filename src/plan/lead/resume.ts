@@ -1,0 +1,45 @@
+import { isTaggedOut } from '../../cluster/candidates.ts';
+import { lockedOutAfterMs, lockedOutMs, servingServer } from '../../view/health.ts';
+import { unlistedBecause } from '../../view/lead/failsafe.ts';
+import { hasLeaseLeft, leadingTerm, mayWrite } from '../../view/lead/lease.ts';
+import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
+import { ledElsewhere } from '../../view/lead/takeover.ts';
+import { configOf, isPaused, sessionId } from '../../view/select.ts';
+import type { View } from '../../view/view.ts';
+import type { Intent } from '../intent.ts';
+import { acquireLeader } from '../leadership.ts';
+import { refusalOf } from '../refusal.ts';
+import { hasSuccessor } from './broken.ts';
+import { failedPromotion } from './fitness.ts';
+import { newestTimeline } from './leader-timelines.ts';
+
+/**
+ * A changed password locks out every agent, so after a restart of the leader's agent no member could win the election. As a last
+ * resort the former leader takes the key again without a login (L15).
+ */
+export function planResume(view: View): readonly Intent[] {
+  const session = sessionId(view.session);
+  const { vacant, lastLeader } = view.memory.lead;
+  const isOpen = vacant?.openSinceMs != null && view.consul.contact.kind === 'good' && hasLeaseLeft(view);
+  if (session === null || !isOpen || mayWrite(view) || !canResume(view) || hasSuccessor(view)) return [];
+  // A Patroni leads without listing its term.
+  const isLast = lastLeader === null || lastLeader.name === view.self.name;
+  return isLast && unlistedBecause(view) === null ? [acquireLeader(view, session)] : [];
+}
+
+/**
+ * Whether this standby, which refuses its agent, provably has all of the cluster's WAL: its data was the primary's in the last
+ * term, and its control file has reached the last published position.
+ */
+export function canResume(view: View): boolean {
+  const server = servingServer(view.local);
+  if (server?.role !== 'standby' || lockedOutMs(view) < lockedOutAfterMs) return false;
+  if (configOf(view) === null || isPaused(view) || standbyClusterOf(view) !== null) return false;
+  if (isTaggedOut(view.self.tags) || (refusalOf(view) ?? ledElsewhere(view) ?? failedPromotion(view)) !== null)
+    return false;
+  const last = view.consul.keys?.terms?.value?.findLast(({ term }) => term !== leadingTerm(view));
+  if (last?.leader !== view.self.name || last.term !== view.memory.lead.data.writtenUnder?.term) return false;
+  const reached = view.local.health.probe?.recoveredLsn;
+  const hasAll = reached !== undefined && reached >= (view.memory.lastStatus?.optime ?? 0n);
+  return hasAll && server.timeline >= newestTimeline(view.consul);
+}
