@@ -116,9 +116,9 @@ export function openPorts(
 function onOwnData(dataDir: string, managed: ManagedServer): ManagedServer {
   return {
     ...managed,
-    stop: async (mode, signal) => {
+    stop: async (mode, signal, successors) => {
       await refuseSharedData(dataDir);
-      await managed.stop(mode, signal);
+      await managed.stop(mode, signal, successors);
     },
   };
 }
