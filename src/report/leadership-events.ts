@@ -1,3 +1,4 @@
+import { standbysUnder, syncLeaderIn } from '../cluster/sync.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import { readTimestamp } from '../domain/timestamp.ts';
 import { leadershipOf } from '../plan/lead/states.ts';
@@ -54,7 +55,7 @@ function presentMembers({ members }: ClusterKeys): readonly string[] {
 
 function candidates(view: View, keys: ClusterKeys, others: readonly string[]): readonly string[] {
   const synchronousMode = configOf(view)?.lead.synchronousMode !== false;
-  const synchronous = synchronousMode ? (keys.sync?.value?.standbys ?? []) : others;
+  const synchronous = synchronousMode ? standbysUnder(keys, syncLeaderIn(keys)) : others;
   const isOut = (name: string): boolean => keys.members.get(name)?.value?.tags.nofailover === true;
   return others.filter((name) => synchronous.includes(name) && !isOut(name));
 }

@@ -1,3 +1,4 @@
+import { mayBeReliedOn } from '../../cluster/sync.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
@@ -73,9 +74,7 @@ function dataElsewhere(view: View): Reason | null {
 function cannotRestore(view: View): Reason | null {
   if (view.self.managed?.canRestore !== true) return { code: 'no_leader_to_copy' };
   // The key `sync` says that this member has every acknowledged commit, which no backup has (L9).
-  const sync = view.consul.keys?.sync?.value ?? null;
-  const isListed = sync !== null && [sync.leader, ...sync.standbys].includes(view.self.name);
-  return isListed ? { code: 'no_leader_to_copy_synchronous' } : null;
+  return mayBeReliedOn(view.consul.keys, view.self.name) ? { code: 'no_leader_to_copy_synchronous' } : null;
 }
 
 /** Removes what interrupted work has left. A copy or a rewind may be all that is left of the cluster until it can be replaced. */

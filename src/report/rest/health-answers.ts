@@ -1,5 +1,5 @@
+import { isSyncStandby } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
-import type { SyncState } from '../../domain/lead.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { replicationStateOf } from '../../domain/server.ts';
 import { answeringServer, confirmedFault, isLockedOut } from '../../view/health.ts';
@@ -108,16 +108,11 @@ export function isReplica(moment: AnswerContext, query: URLSearchParams): Health
   return isNear(view, 'apply', lagLimit(query));
 }
 
-/** Whether the key `sync` names a member as a synchronous standby; PostgreSQL compares such names without case. */
-export function isListed(sync: SyncState | null, name: string): boolean {
-  return sync?.leader != null && sync.standbys.some((standby) => standby.toLowerCase() === name.toLowerCase());
-}
-
 /** Whether this standby is a synchronous one by the key `sync`, so that it has every transaction that was acknowledged. */
 export function isSynchronous({ turn: { view } }: AnswerContext): HealthAnswer {
   if (configOf(view)?.lead.synchronousMode === false) return no('synchronous_mode is off');
   if (view.consul.contact.kind !== 'good') return no('Consul does not answer: who is synchronous is not known');
-  return isListed(view.consul.keys?.sync?.value ?? null, view.self.name)
+  return isSyncStandby(view.consul.keys, view.self.name)
     ? yes
     : no('this member is not listed as a synchronous standby');
 }
