@@ -42,6 +42,7 @@ import { restTls, serverOptions } from './report/rest/tls.ts';
 import { serviceManager } from './report/service-manager.ts';
 import { statusOf } from './report/service-status.ts';
 import { tellTurns } from './report/telling.ts';
+import { withTimeout } from './base/with-timeout.ts';
 
 export interface RunOptions {
   readonly agentVersion: string;
@@ -58,6 +59,9 @@ export interface RunOptions {
 /** How many early events are kept for subscribers that come later. There are few, such as the start of the REST interface. */
 const eventsKept = 16;
 const reloadWaitMs = 500;
+
+/** Less than `slotkeeper reinit` waits for its answer. */
+const copyCheckMs = 20_000;
 
 /**
  * The daemon: the loop of `agent.ts` and everything that reports about it. Resolves when it was told to stop and has left in
@@ -146,7 +150,14 @@ export async function runAgent(
       ...requestPolicy(config),
       reload,
       commands:
-        config.managed === null ? null : { failoverKey: settings.keys.failover, ask: (it) => requests$.next(it) },
+        config.managed === null
+          ? null
+          : {
+              failoverKey: settings.keys.failover,
+              ask: (it) => requests$.next(it),
+              copyObstacle: async (source) =>
+                (await ports.managed?.copyObstacle(source, withTimeout(stop, copyCheckMs))) ?? null,
+            },
       clock: ports.clock,
       report: (event) => said$.next(event),
       config: { consul: ports.consul, key: settings.keys.config, canBegin: config.ha === 'observe' },

@@ -270,7 +270,12 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       owned().endCopy();
       return Promise.resolve(null);
     },
-    remove_data: (_action, signal) => done(owned().removeData(signal)),
+    remove_data: async (action, signal) => {
+      const obstacle = action.source === undefined ? null : await owned().copyObstacle(action.source, signal);
+      if (obstacle !== null) throw new Error(`the data is kept: ${obstacle}`);
+      return done(owned().removeData(signal, action));
+    },
+    archive_wal: (_action, signal) => done(owned().archiveWal(signal)),
     start_server: ({ plan, term }, signal) => owned().start(plan, term, signal),
     stop_server: ({ mode, successors }, signal) => done(owned().stop(mode, signal, successors)),
     promote: async ({ session, term, newestTimeline, beyond }, signal) => {
@@ -305,7 +310,7 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
     read_line: ({ source, systemIdentifier }, signal) => owned().readLine(source, systemIdentifier, signal),
     read_remote_slots: ({ question }, signal) => owned().readRemoteSlots(question, signal),
     compare_wal: ({ source, url }, signal) => owned().compareWal(source, url, signal),
-    rewind: ({ source, url }, signal) => done(owned().rewind(source, url, signal)),
+    rewind: (action, signal) => done(owned().rewind(action.source, action.url, signal, action)),
     configure_server: ({ plan, recheck }, signal) =>
       owned().configure(plan, signal, recheck?.mode).catch(reportOrThrow),
     restart_server: ({ plan }, signal) => owned().restart(plan, signal),

@@ -1,3 +1,4 @@
+import type { DiscardOptions, RewindOptions } from './disk.ts';
 import type { HistoryEntry, Member, SlotHistoryEntry, Status } from './cluster.ts';
 import type { FailsafeAnswer, FailsafeCall } from './failsafe.ts';
 import type { CheckpointFound, RemoteLine, SyncState, Term, Upstream } from './lead.ts';
@@ -146,8 +147,10 @@ export interface ActionKinds {
   bring_slots: { fields: { request: FirstSlots }; result: CopyResult };
   /** Aborts a running copy or rewind, because its data will be removed. */
   end_copy: { fields: object; result: null };
-  /** Removes what an unfinished action left, or data that can't follow the leader. */
-  remove_data: { fields: { why: Reason }; result: null };
+  /** Removes what an unfinished action left, or data that can't follow the leader. `source`: only if that server can be copied. */
+  remove_data: { fields: { why: Reason; source?: Upstream } & DiscardOptions; result: null };
+  /** Archives the WAL that the server left unarchived as a primary. Fails while any remains. */
+  archive_wal: { fields: object; result: null };
   /**
    * `term`: the term in which it may accept writes; null = it starts as a standby. The result lists settings that could not be
    * applied as planned.
@@ -185,7 +188,7 @@ export interface ActionKinds {
   /** Checks whether the leader's WAL contains the latest checkpoint of the data here. */
   compare_wal: { fields: { source: Upstream; url: string }; result: CheckpointFound };
   /** Runs pg_rewind against `source`. No server runs afterwards. */
-  rewind: { fields: { source: Upstream; url: string }; result: null };
+  rewind: { fields: { source: Upstream; url: string } & RewindOptions; result: null };
   /** Writes PostgreSQL's configuration files, and reloads changed ones. The result lists settings that need a restart. */
   configure_server: { fields: { plan: ServerPlan; recheck?: Recheck }; result: PendingRestart | SettingsReport };
   /** `term`: the term in which it may accept writes again; null = it is a standby. */
@@ -291,6 +294,8 @@ export function laneOf(action: Action): string {
     case 'stop_server':
       // Fencing must not wait for the action that it interrupts.
       return action.mode === 'immediate' ? 'fence' : 'server';
+    case 'archive_wal':
+      return 'archive';
     case 'end_copy':
       return 'copy';
     case 'save_ledger':
@@ -370,6 +375,7 @@ export function letsWrite(action: Action): boolean {
     case 'clone':
     case 'restore_data':
     case 'bring_slots':
+    case 'archive_wal':
     case 'end_copy':
     case 'remove_data':
     case 'stop_server':
@@ -393,7 +399,7 @@ export function letsWrite(action: Action): boolean {
  * ended, and then those that began meanwhile. An agent that stops does not wait for it.
  */
 export function mayLast({ kind }: Action): boolean {
-  return kind === 'create_logical_slot' || kind === 'create_template';
+  return kind === 'create_logical_slot' || kind === 'create_template' || kind === 'archive_wal';
 }
 
 /** The name under which failures of an action are counted, without details that change from turn to turn. */

@@ -64,6 +64,7 @@ const backoffOf: Readonly<Record<ActionKind, BackoffPolicy>> = {
   bring_slots: processBackoff,
   end_copy: promptBackoff,
   remove_data: processBackoff,
+  archive_wal: { firstMs: 1_000, factor: 2, maxMs: 10_000 },
   start_server: processBackoff,
   // Actions that decide which server may accept writes are retried at once, because a deadline limits them.
   stop_server: promptBackoff,

@@ -1,4 +1,4 @@
-import type { DiskState, NotesOnDisk } from '../domain/disk.ts';
+import type { DiscardOptions, DiskState, NotesOnDisk, RewindOptions } from '../domain/disk.ts';
 import type { CheckpointFound, Guard, Leaving, RemoteLine, Upstream } from '../domain/lead.ts';
 import type { CopyResult, FirstSlots } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
@@ -38,7 +38,11 @@ export interface ManagedServer {
   /** Aborts a running `clone`, `restore` or `rewind`, which then throws soon; what it leaves behind counts as unfinished. */
   endCopy(): void;
   /** Deletes the data, or moves it aside if a person may still need it. Never while a server runs there. */
-  removeData(signal: AbortSignal): Promise<void>;
+  removeData(signal: AbortSignal, options?: DiscardOptions): Promise<void>;
+  /** Why the data could not be replaced by a copy of `source`; null = no obstacle is known. */
+  copyObstacle(source: Upstream, signal: AbortSignal): Promise<string | null>;
+  /** Archives the WAL that the server left unarchived as a primary. Throws while any remains. */
+  archiveWal(signal: AbortSignal): Promise<void>;
   /**
    * Starts the server. With a term it is a primary that may accept writes in that term, which is recorded beside the
    * data first (L7). Without a term it is a standby of `plan.upstream`. Resolves when the server accepts connections,
@@ -77,7 +81,7 @@ export interface ManagedServer {
   /** Whether the WAL of the running primary `source` contains the latest checkpoint of the data here. */
   compareWal(source: Upstream, url: string, signal: AbortSignal): Promise<CheckpointFound>;
   /** Runs pg_rewind against the running primary `source`. Then the directory is that of a standby of `source`. */
-  rewind(source: Upstream, url: string, signal: AbortSignal): Promise<void>;
+  rewind(source: Upstream, url: string, signal: AbortSignal, options?: RewindOptions): Promise<void>;
   /** Writes configuration files that differ, and reloads a running server. Resolves to the settings that need a restart. */
   configure(plan: ServerPlan, signal: AbortSignal, mode?: ConfigureMode): Promise<PendingRestart>;
   /** Why a running server would not start again with its present configuration; null = no obstacle is known. */

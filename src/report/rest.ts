@@ -1,6 +1,6 @@
 import type { TlsOptions } from 'node:tls';
 import type { Clock } from '../base/clock.ts';
-import type { AgentRequest } from '../domain/request.ts';
+import type { CommandTools } from './rest/command.ts';
 import type { Turn } from '../plan/plan.ts';
 import type { AgentEvent } from './event.ts';
 import { sampleOf, seenOf } from './page/seen.ts';
@@ -20,7 +20,7 @@ export interface RestOptions extends Omit<RouteOptions, 'commands'>, RequestPoli
   /** As `loadTls` reads it; null = plain HTTP. */
   readonly tls: TlsOptions | null;
   /** The key `failover`, and the way for requests into the agent's loop; null = slotkeeper observes. */
-  readonly commands: { readonly failoverKey: string; readonly ask: (request: AgentRequest) => void } | null;
+  readonly commands: Pick<CommandTools, 'failoverKey' | 'ask' | 'copyObstacle'> | null;
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
   readonly report: (event: AgentEvent) => void;
 }

@@ -40,6 +40,7 @@ import { movedSlot, withLaterMoves, withMovedSlot } from './slots/moved-slots.ts
 import { rememberGate } from './slots/standby-gate.ts';
 import { verdictsOf } from './slots/verdict.ts';
 import type { Contact, Failure, RequestMemory, Self, Unconfirmed, View, Running } from './view.ts';
+import { isMovedToStandbyCluster } from './lead/takeover.ts';
 
 /** How long an effect is waited for at most: a lost observation must not stop a lane for good. */
 const confirmationMs = 5_000;
@@ -118,8 +119,11 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
     case 'disk':
       return withDisk(view, observation.disk, observation.startedAtMs);
     case 'notes': {
-      const memory = { ...view.memory, lead: leadAfterNotes(view, observation.notes) };
-      const saved = { config: observation.config, configText: observation.notes.configText };
+      const { notes, config } = observation;
+      const saved = isMovedToStandbyCluster(view, notes.ledUnder)
+        ? { config: null, configText: null }
+        : { config, configText: notes.configText };
+      const memory = { ...view.memory, lead: leadAfterNotes(view, { ...notes, configText: saved.configText }) };
       return withSavedConfig({ ...view, memory }, saved, decodeConfig);
     }
     case 'ledger':
@@ -235,6 +239,7 @@ const doneByRunning: ReadonlySet<string> = new Set<ActionKind>([
   'clone',
   'restore_data',
   'bring_slots',
+  'remove_data',
   'start_server',
 ]);
 

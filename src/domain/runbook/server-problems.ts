@@ -145,6 +145,20 @@ export const serverProblems = {
     toDo: "See the agent's log. If the leader no longer has the WAL that is needed, take a fresh copy: `slotkeeper reinit <member>`.",
     over: '`slotkeeper list` shows the member as streaming.',
   },
+  data_removal_failed: {
+    means:
+      'The data must be replaced, but a copy would fail, unarchived WAL would be lost, or files cannot be deleted.',
+    byItself: 'The agent retries. The server stays down.',
+    toDo: 'Fix the cause that the message names.',
+    over: '`slotkeeper list` shows the member as streaming.',
+  },
+  wal_not_archived: {
+    means: 'This former primary has WAL that never reached the archive. A backup cannot be recovered across the gap.',
+    byItself:
+      'The agent keeps the files in a spool directory and retries `archive_command`. It never archives WAL of an abandoned timeline.',
+    toDo: 'Fix `archive_command` on this member. With `archive_library`, archive the files yourself or take a new backup, and then delete the spool directory. Delete a directory of diverged WAL once nobody needs its transactions.',
+    over: 'The spool directory is gone.',
+  },
   configuration_failed: {
     means:
       'A part of the configuration is invalid or could not be applied. An invalid parameter keeps its previous value.',

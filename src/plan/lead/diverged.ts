@@ -9,7 +9,9 @@ import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { clusterPostgresOf } from './cluster-postgres.ts';
 import type { HistoryRelation } from './history-relation.ts';
-import { leaderSource, remoteSource } from './source.ts';
+import { leaderSource, remoteSource, cloneSource } from './source.ts';
+import { discardOptions } from './pending-wal.ts';
+import { remoteLine } from './remote-line.ts';
 
 type Cluster = Extract<DiskState, { kind: 'cluster' }>;
 type Diverged = Extract<HistoryRelation, { kind: 'diverged' }>;
@@ -27,7 +29,10 @@ export function remedyFor(view: View, disk: Cluster, { isAmbiguous }: Diverged):
   // pg_rewind relies on the timelines, which are not reliable here.
   if (isAmbiguous) return { kind: 'remove' };
   const canRewind = usePgRewind && disk.control.isRewindable;
-  if (canRewind && !(view.failures.has('rewind') && removeDataOnRewindFailure)) return { kind: 'rewind' };
+  // An unreachable source or a refused login says nothing about the data.
+  const failure = view.failures.get('rewind');
+  const isRejected = failure !== undefined && (failure.trouble ?? 'other') === 'other';
+  if (canRewind && !(isRejected && removeDataOnRewindFailure)) return { kind: 'rewind' };
   if (canRewind || removeDataOnDivergedTimelines) return { kind: 'remove' };
   return { kind: 'nothing', why: { code: usePgRewind ? 'rewind_needs_hints' : 'rewind_off' } };
 }
@@ -48,9 +53,15 @@ export function planDiverged(view: View, disk: Cluster, relation: Diverged): rea
   const source = standbyClusterOf(view) === null ? leaderSource(view) : remoteSource(view);
   const leader = (view.consul.keys === null ? null : leaderName(view.consul.keys)) ?? '?';
   if (source === null) return [hold('server', { code: 'diverged_without_source', cause, leader })];
-  if (remedy.kind === 'remove') return [act({ kind: 'remove_data', why: cause })];
+  // A remote standby may merely not have reached this timeline yet.
+  if (remoteLine(view)?.isPrimary === false && cause.code === 'other_history' && cause.timeline > cause.leading)
+    return [hold('server', { code: 'diverged_without_source', cause, leader: source.source.member })];
+  const options = discardOptions(view, disk);
+  if (remedy.kind === 'remove')
+    return [act({ kind: 'remove_data', why: cause, source: (cloneSource(view) ?? source).source, ...options })];
   const { rewound } = view.memory.lead.data;
   const notBeforeMs = rewound === null ? 0 : rewound.atMs + backoffMs(again, rewound.count, fractionOf(view.self.name));
   if (view.nowMs < notBeforeMs) return [hold('server', { code: 'rewound_in_vain', cause })];
-  return [act({ kind: 'rewind', ...source })];
+  const restoreCommand = standbyClusterOf(view)?.recovery['restore_command'];
+  return [act({ kind: 'rewind', ...source, ...options, ...(restoreCommand === undefined ? {} : { restoreCommand }) })];
 }

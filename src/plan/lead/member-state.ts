@@ -28,7 +28,10 @@ export function managedState(view: View): string {
   // Callers that wait for a fresh copy check for this state, so it starts with the operator's request. It is not shown between
   // failed attempts.
   const { reinitialize } = view.memory.requests;
-  const hasFailed = reinitialize?.step === 'copy' && copySteps.some((step) => view.failures.has(step));
+  const hasFailed =
+    reinitialize?.step === 'copy'
+      ? copySteps.some((step) => view.failures.has(step))
+      : view.failures.has('remove_data');
   if (reinitialize !== null && (action !== undefined || !hasFailed)) return 'creating replica';
   const doing = action === undefined ? undefined : whileRunning[action];
   if (doing !== undefined) return doing;

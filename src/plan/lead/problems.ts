@@ -20,6 +20,7 @@ import { ownBid, planRace } from './race.ts';
 import { isLongStreamless } from './remote-line.ts';
 import { remoteSlotProblems } from './remote-slots.ts';
 import { settingsProblems } from './settings-review.ts';
+import { pendingWalProblems } from './pending-wal.ts';
 
 /** Problems that keep this member from leading or following, and that an operator can fix (`ha: manage`). */
 export function leadProblems(view: View): readonly Problem[] {
@@ -34,6 +35,7 @@ export function leadProblems(view: View): readonly Problem[] {
     ...obstacles,
     ...remoteProblems(view),
     ...remoteSlotProblems(view),
+    ...pendingWalProblems(view.failures),
     ...pauseProblems(view),
     // The reason is reported only once.
     ...(obstacles.length > 0 ? [] : vacancyProblems(view)),
@@ -124,6 +126,7 @@ const failing = {
   bootstrap: ['bootstrap', 'no cluster could be made', "correct the section bootstrap of the agent's file"],
   clone: ['clone', 'the data could not be copied', 'see the log of the agent and of the server that is copied'],
   restore_data: ['restore', 'the data could not be restored from a backup', 'see the log of the agent'],
+  remove_data: ['data_removal', 'the data could not be removed for a fresh copy', 'fix the cause that is named'],
   rewind: ['rewind', 'the data could not be rewound', 'see the log of the agent, or take a fresh copy'],
   configure_server: [
     'configuration',

@@ -4,6 +4,7 @@ import { cannotReinitialize } from '../../view/lead/requests.ts';
 import type { View, Memory } from '../../view/view.ts';
 import { act, hold, type Intent } from '../intent.ts';
 import { upstreamMissing } from './upstream.ts';
+import { discardOptions } from './pending-wal.ts';
 
 /**
  * The next step of an operator's request: a restart, a reload or a fresh copy. A request comes before all other actions for the
@@ -32,6 +33,9 @@ function planReinitialize(view: View): readonly Intent[] | null {
   const { disk } = view.local;
   switch (disk?.kind) {
     case undefined:
+      // A damaged control file is a usual reason for the request.
+      if (view.reported.has('data_directory_unreadable'))
+        return [act({ kind: 'remove_data', why: { code: 'reinitialize' }, hasStrayWal: true })];
       return [hold('reinitialize', { code: 'disk_not_looked_at' })];
     case 'foreign':
       return [hold('reinitialize', { code: 'directory_holds_other', what: disk.what })];
@@ -39,7 +43,7 @@ function planReinitialize(view: View): readonly Intent[] | null {
       return [];
     case 'unfinished':
     case 'cluster':
-      return [act({ kind: 'remove_data', why: { code: 'reinitialize' } })];
+      return [act({ kind: 'remove_data', why: { code: 'reinitialize' }, ...discardOptions(view, disk) })];
   }
 }
 

@@ -2,8 +2,8 @@ import type { DiskState } from '../../domain/disk.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
-import { copyLeader, makeCluster } from './empty.ts';
+import { hold } from '../intent.ts';
+import { copyLeader, makeCluster, clearUnfinished } from './empty.ts';
 import { serve, tendSilent, stream } from './running.ts';
 import type { LeadershipState, ServerState } from './states.ts';
 import { startAlone, startBesideLeader, startToLead } from './stopped.ts';
@@ -45,7 +45,7 @@ const ask: ServerStep = { does: 'waits for Consul', plan: () => [hold('server', 
 const look: ServerStep = { does: 'waits for a look', plan: () => [hold('server', { code: 'disk_not_looked_at' })] };
 const pause: ServerStep = { does: 'waits for resume', plan: () => [hold('server', { code: 'down_in_pause' })] };
 const leave: ServerStep = { does: 'touches nothing', plan: ({ local: { disk } }) => leaveForeign(disk) };
-const clear: ServerStep = { does: 'removes it', plan: ({ local: { disk } }) => clearUnfinished(disk) };
+const clear: ServerStep = { does: 'removes it, once it can be replaced', plan: clearUnfinished };
 const make: ServerStep = { does: 'makes a cluster, or restores one', plan: makeCluster };
 const copy: ServerStep = { does: 'copies the leader', plan: copyLeader };
 const alone: ServerStep = { does: 'starts it as a standby, unless its WAL is in doubt', plan: startAlone };
@@ -83,10 +83,4 @@ export function serverStep(server: ServerState, leadership: LeadershipState): Se
 
 function leaveForeign(disk: DiskState | null): readonly Intent[] {
   return disk?.kind === 'foreign' ? [hold('server', { code: 'directory_holds_other', what: disk.what })] : [];
-}
-
-function clearUnfinished(disk: DiskState | null): readonly Intent[] {
-  return disk?.kind === 'unfinished'
-    ? [act({ kind: 'remove_data', why: { code: 'unfinished', what: disk.what } })]
-    : [];
 }

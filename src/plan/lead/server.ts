@@ -13,6 +13,7 @@ import { planRequests } from './requests.ts';
 import { wantedServerPlan } from './server-plan.ts';
 import { serverStep } from './server-table.ts';
 import { leadershipOf, serverStateOf } from './states.ts';
+import { planPendingWal } from './pending-wal.ts';
 
 /**
  * `ha: manage`: the next step for the server, by its state and by who leads (`server-table.ts`). Each step's result is observed
@@ -42,5 +43,6 @@ export function planServer(view: View): readonly Intent[] {
     ...planRemoteLine(view),
     ...planRemoteSlots(view),
     ...planComparison(view),
+    ...planPendingWal(view),
   ];
 }

@@ -66,7 +66,8 @@ function withData(view: View, start: (disk: Cluster) => readonly Intent[]): read
   if (disk?.kind !== 'cluster') return [];
   const refusal = foreignBecause(view, disk.control.systemIdentifier);
   const isVain = isUnusedBootstrap(view) && disk.term === null;
-  if (refusal !== null) return [isVain ? act({ kind: 'remove_data', why: unusedBootstrap }) : hold('server', refusal)];
+  if (refusal !== null)
+    return [isVain ? act({ kind: 'remove_data', why: unusedBootstrap, hasStrayWal: true }) : hold('server', refusal)];
   return isVain && isMadeElsewhere(view) ? [hold('server', beingBootstrapped)] : start(disk);
 }
 

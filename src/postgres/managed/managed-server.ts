@@ -26,6 +26,8 @@ import type { ManagedServerSettings } from './settings.ts';
 import { stopImmediately } from './stop-server.ts';
 import { openForWrites } from './writers.ts';
 import { readLastTerm, readScope, writeScope, writeTerm } from './term-file.ts';
+import { copyObstacle } from './copy-obstacle.ts';
+import { createArchiver, hasPendingWal, spoolBeforeFollowing } from './pending-wal.ts';
 
 /**
  * The real server of an agent that manages it. Nothing is touched before the first call. `latest` returns the settings
@@ -37,6 +39,7 @@ export function createManagedServer(
 ): ManagedServer {
   const place = placeOf(settings);
   const alone = oneAtATime();
+  const archiver = createArchiver();
   const urgentStop = createUrgentStop();
   const readRemoteSlots = remoteReader();
   let copy: AbortController | null = null;
@@ -80,7 +83,8 @@ export function createManagedServer(
   return {
     inspect: (signal) => doing('look at the data directory', (work) => inspect(work, signal)),
     recall: () =>
-      doing('read what is noted beside the data', async () => ({
+      doing('read what is noted beside the data', async (work) => ({
+        ...((await hasPendingWal(work).catch(() => true)) ? { hasPendingWal: true as const } : {}),
         ...(await readLastTerm(place.directory, settings.member)),
         ledUnder: await readScope(place.directory),
         configText: await readSavedConfig(place.directory),
@@ -98,15 +102,20 @@ export function createManagedServer(
         return result;
       }),
     endCopy: () => copy?.abort(),
-    removeData: () =>
+    copyObstacle: (source, signal) => doing('check the copy', (work) => copyObstacle(work, source, signal)),
+    archiveWal: (signal) => doing('archive WAL', (work) => archiver.run(work, signal)),
+    removeData: (signal, options) =>
       doing('remove the data', async (work) => {
         working = (await readWorkingSettings(work)) ?? working;
-        await removeData(work);
+        await archiver.without(() => removeData(work, options?.hasStrayWal === true ? 'stray' : 'own', signal));
       }),
     start: (plan, term, signal) =>
       fenced('start the server', signal, async (work, limited) => {
         const slots = brought;
         brought = [];
+        // A failure does not keep the server down: `archiveWal` tries again, and reports it.
+        if (term === null && plan.upstream !== null)
+          await archiver.without(() => spoolBeforeFollowing(work, limited)).catch(() => undefined);
         try {
           return await startServer(work, plan, term === null ? 'standby' : { term }, limited);
         } catch (error) {
@@ -131,8 +140,10 @@ export function createManagedServer(
       doing('read the timelines', (work) => readLine(work, source, identifier, signal)),
     readRemoteSlots: (question, signal) => doing('read the slots', (work) => readRemoteSlots(work, question, signal)),
     compareWal: (source, url, signal) => doing('compare the WAL', (work) => compareWal(work, source, url, signal)),
-    rewind: (source, url, signal) =>
-      copying('rewind', signal, (work, limited) => rewindData(work, source, url, limited)),
+    rewind: (source, url, signal, options) =>
+      copying('rewind', signal, (work, limited) =>
+        archiver.without(() => rewindData(work, source, url, limited, options)),
+      ),
     configure: (plan, signal, mode) =>
       doing('configure the server', (work) => (mode === 'check' ? checkServer : configureServer)(work, plan, signal)),
     startObstacle: (signal) =>

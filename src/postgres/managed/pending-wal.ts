@@ -10,7 +10,7 @@ import { privateOwnership } from '../server-user.ts';
 import { systemIdentifierIn } from './control-data.ts';
 import { namesIn } from './inspect.ts';
 import { savedStartEnvironment } from './kept-environment.ts';
-import type { ManagedContext } from './managed-context.ts';
+import { type ManagedContext, oneAtATime } from './managed-context.ts';
 import { ownFiles } from './place.ts';
 import { runProgram } from './program.ts';
 import { hasBeenStandby, majorOnDisk } from './recovery-signal.ts';
@@ -59,8 +59,30 @@ export async function hasPendingWal(work: ManagedContext): Promise<boolean> {
   return (await namesIn(work.place.walSpool)).length > 0 || isLeftOnStandby(work);
 }
 
+export interface Archiver {
+  run(work: ManagedContext, signal: AbortSignal): Promise<void>;
+  /** Interrupts `run`, whose command may hang, for a task that uses the same files. */
+  without(task: () => Promise<void>): Promise<void>;
+}
+
+export function createArchiver(): Archiver {
+  const alone = oneAtATime();
+  let interruption = new AbortController();
+  return {
+    run: (work, signal) => {
+      interruption = new AbortController();
+      const limited = AbortSignal.any([signal, interruption.signal]);
+      return alone(() => archivePendingWal(work, limited));
+    },
+    without: (task) => {
+      interruption.abort();
+      return alone(task);
+    },
+  };
+}
+
 /** Archives what is pending while the server runs. Throws, naming the directory, as long as anything remains. */
-export async function archivePendingWal(work: ManagedContext, signal: AbortSignal): Promise<void> {
+async function archivePendingWal(work: ManagedContext, signal: AbortSignal): Promise<void> {
   const { directory, walSpool } = work.place;
   const own = await systemIdentifierIn(directory);
   if (await isLeftOnStandby(work))
@@ -91,7 +113,7 @@ async function isLeftInPgWal(work: ManagedContext): Promise<boolean> {
 async function wasPrimary({ place: { directory } }: ManagedContext): Promise<boolean> {
   const names = await namesIn(directory.root);
   if (names.includes(ownFiles.term)) return true;
-  return !names.includes('backup_label') && !(await hasBeenStandby(directory.root));
+  return !names.includes('backup_label') && !(await hasBeenStandby(directory.root).catch(() => false));
 }
 
 /** If the configuration cannot be read, the `.ready` files show that archiving was on. */

@@ -1,4 +1,5 @@
 import type { ConsulPort } from '../../consul/port.ts';
+import type { Upstream } from '../../domain/lead.ts';
 import type { AgentRequest } from '../../domain/request.ts';
 import { isMap } from '../../config/field.ts';
 import { refusal, type Answer } from './answer.ts';
@@ -15,6 +16,8 @@ export interface CommandTools {
   /** Hands a request to the agent's loop; its id is given by `nextId`. */
   readonly ask: (request: AgentRequest) => void;
   readonly nextId: () => number;
+  /** Why the data here could not be replaced by a copy of `source`; null = no obstacle is known. */
+  readonly copyObstacle?: (source: Upstream) => Promise<string | null>;
   readonly following: Following;
 }
 

@@ -1,6 +1,7 @@
 import type { Answer } from './answer.ts';
 import { isTrue, readCommand, sentence, type CommandTools } from './command.ts';
 import { outcomeOf } from './restart.ts';
+import { cloneSource, leaderSource } from '../../plan/lead/source.ts';
 
 /** The loop answers a request within milliseconds. If it hangs, the client waits no longer than this. */
 const takenDownMs = 5_000;
@@ -16,8 +17,13 @@ export async function postReinitialize(tools: CommandTools, body: string): Promi
   const command = readCommand(body, true);
   if (command.kind === 'refused') return command.answer;
   const { fields } = command;
+  const fromLeader = isTrue(fields['from_leader']);
+  // Without a source, the loop refuses the request.
+  const from = await tools.following.until(({ turn }) => (fromLeader ? leaderSource : cloneSource)(turn.view), 0);
+  const obstacle = from === null ? null : ((await tools.copyObstacle?.(from.source)) ?? null);
+  if (obstacle !== null) return sentence(503, `reinitialize refused, nothing was changed: ${obstacle}`);
   const id = tools.nextId();
-  tools.ask({ kind: 'reinitialize', id, force: isTrue(fields['force']), fromLeader: isTrue(fields['from_leader']) });
+  tools.ask({ kind: 'reinitialize', id, force: isTrue(fields['force']), fromLeader });
   const outcome = await tools.following.until((now) => outcomeOf(now, id), takenDownMs);
   switch (outcome?.kind) {
     case 'accepted':

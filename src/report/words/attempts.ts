@@ -62,6 +62,7 @@ const attempts: Readonly<Record<ActionKind, readonly [what: string, told: ToldCa
   restore_data: ['restore the data from a backup', 'problem'],
   bring_slots: ['copy the slots before the first start, so they follow after it', null],
   end_copy: ['end the copy', null],
+  archive_wal: ['archive the remaining WAL', 'problem'],
   remove_data: ['clear the data directory', null],
   start_server: ['start PostgreSQL', 'problem'],
   stop_server: ['stop PostgreSQL', 'problem'],

@@ -29,6 +29,8 @@ export interface DataMemory {
   readonly compared: Compared | null;
   /** The agent has already tried to put slots into this new copy before its first start. */
   readonly hasTriedSlots: boolean;
+  /** WAL from the server's time as a primary may wait to be archived. Checked after each start as a standby. */
+  readonly mayHavePendingWal: boolean;
 }
 
 /** The memory for data that was just created, copied, restored or removed. */
@@ -44,4 +46,5 @@ export const newData: DataMemory = {
   remoteStandby: null,
   compared: null,
   hasTriedSlots: false,
+  mayHavePendingWal: false,
 };

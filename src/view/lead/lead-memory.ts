@@ -106,7 +106,14 @@ function dataAfter(view: View, { done, startedAtMs }: Extract<Outcome, { kind: '
     case 'record_term':
       return { ...data, recordedTerm: action.term, writtenUnder: null };
     case 'start_server':
-      return { ...data, recordedTerm: action.term, writtenUnder: action.term === null ? data.writtenUnder : null };
+      return {
+        ...data,
+        recordedTerm: action.term,
+        writtenUnder: action.term === null ? data.writtenUnder : null,
+        mayHavePendingWal: data.mayHavePendingWal || action.term === null,
+      };
+    case 'archive_wal':
+      return { ...data, mayHavePendingWal: false };
     case 'bootstrap':
       return { ...newData, isUnled: true };
     case 'clone':
@@ -199,14 +206,20 @@ export function leadAfterProbe({ memory: { lead }, nowMs }: View, probe: Probe, 
  */
 export function leadAfterNotes(
   { memory: { lead } }: View,
-  { term, isUnled, ledUnder, configText }: NotesOnDisk,
+  { term, isUnled, ledUnder, configText, hasPendingWal }: NotesOnDisk,
 ): LeadMemory {
   const { data } = lead;
   const isKnown = data.recordedTerm !== null || data.writtenUnder !== null;
   const noted = isKnown ? {} : { writtenUnder: term, isUnled: data.isUnled || isUnled };
   return {
     ...lead,
-    data: { ...data, ...noted, ledUnder: data.ledUnder ?? ledUnder, savedConfig: { text: configText } },
+    data: {
+      ...data,
+      ...noted,
+      ledUnder: data.ledUnder ?? ledUnder,
+      savedConfig: { text: configText },
+      mayHavePendingWal: hasPendingWal ?? data.mayHavePendingWal,
+    },
   };
 }
 

@@ -61,6 +61,31 @@ describe.runIf(mountIsAllowed).each(await completePostgres())('a full disk, Post
     expect(await readdir(disk)).not.toContain('data.failed-1');
   });
 
+  test('mount points for WAL and logs inside the data directory survive a bootstrap and a reinit', async () => {
+    const member = await managedMember(sandbox, postgres, 'mounts');
+    const mounts = ['pg_wal', 'log'].map((name) => join(member.dataDir, name));
+    await makeOwned(member.dataDir);
+    try {
+      for (const path of mounts) {
+        await mkdir(path);
+        await run('mount', ['-t', 'tmpfs', '-o', 'size=100m', 'slotkeeper-test', path]);
+        await makeOwned(path);
+        await mkdir(join(path, 'lost+found'), { mode: 0o700 });
+      }
+      await member.server.bootstrap(member.plan(), allowed, never);
+      await member.server.stop('fast', never);
+      await member.server.removeData(never);
+      expect(await member.server.inspect(never)).toEqual({ kind: 'empty' });
+      await member.server.clone(upstreamOf(primary), primary.url, never);
+      await member.server.start(member.plan(primary), null, never);
+      expect(await member.query('select pg_is_in_recovery() as standby')).toEqual([{ standby: true }]);
+      for (const path of mounts) await run('mountpoint', [path]);
+    } finally {
+      await member.server.stop('immediate', never);
+      await run('umount', ['-l', ...mounts]);
+    }
+  });
+
   test('on a mount point, and with WAL and a tablespace elsewhere, the data is deleted to the last', async () => {
     const [wal, space] = [join(primary.home, 'wal'), join(primary.home, 'space')];
     await makeOwned(space);

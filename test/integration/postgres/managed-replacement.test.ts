@@ -118,6 +118,28 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
     await member.server.stop('immediate', never);
   });
 
+  test.each([
+    ['is spooled when archive_command hangs', false],
+    ['is kept but never archived if it is of an abandoned timeline', true],
+  ])('the WAL of removed data %s', async (_what, hasStrayWal) => {
+    const member = await managedMember(sandbox, postgres, `owing_${hasStrayWal}`);
+    const archive_command = 'test -e ../works || exec sleep 100; cp %p ../archive/%f';
+    const plan = member.plan(primary, { archive_mode: 'on', archive_command });
+    const name = '000000010000000000000001';
+    await clone(member);
+    await member.server.configure(plan, never);
+    await member.server.recordTerm(1, never);
+    await shell(member, `mkdir archive; cd data/pg_wal; echo owed > ${name}; touch archive_status/${name}.ready`);
+    await member.server.removeData(never, { hasStrayWal });
+    await clone(member);
+    await member.server.configure(plan, never);
+    await shell(member, `touch works; grep owed data.slotkeeper-wal/*/${name}`);
+    expect(await member.server.recall(never)).toHaveProperty('hasPendingWal');
+    const failure = await member.server.archiveWal(never).then(() => '', String);
+    expect(failure).toMatch(hasStrayWal ? /diverged-/ : /^$/);
+    expect(await readdir(join(member.home, 'archive'))).toEqual(hasStrayWal ? [] : [name]);
+  });
+
   describe('with links, a tablespace and an archive', () => {
     let member: ManagedMember;
     let archive: string;

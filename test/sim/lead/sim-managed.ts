@@ -137,6 +137,8 @@ export function simManaged({ time, random, cluster, host, process, newSystemIden
       host.admit();
     },
     startObstacle: () => Promise.resolve(null),
+    copyObstacle: () => Promise.resolve(null),
+    archiveWal: () => Promise.resolve(),
     endCopy: () => undefined,
     clone: async (source, _url, signal) => {
       if (host.directory !== 'empty') throw broken('pg_basebackup: directory is not empty');
