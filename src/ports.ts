@@ -9,7 +9,7 @@ import { createConsulClient, type ConsulClient } from './consul/client.ts';
 import { memberKey, scopeKeys } from './consul/keys.ts';
 import type { ConsulSecrets } from './consul/request.ts';
 import { combined, type Credential } from './credentials/credential.ts';
-import { holdData, refuseSharedData } from './lifeline/data-holder.ts';
+import { holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts';
 import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
 import { machineMs } from './lifeline/message.ts';
 import { createLocalServer } from './postgres/local-server.ts';
@@ -116,9 +116,9 @@ export function openPorts(
 function onOwnData(dataDir: string, managed: ManagedServer): ManagedServer {
   return {
     ...managed,
-    stop: async (mode, signal, successors) => {
-      await refuseSharedData(dataDir);
-      await managed.stop(mode, signal, successors);
+    stop: async (...request) => {
+      await refuseSharedDataUnlessHung(dataDir);
+      await managed.stop(...request);
     },
   };
 }

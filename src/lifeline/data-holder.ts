@@ -1,5 +1,6 @@
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { join, resolve, dirname } from 'node:path';
+import { bounded } from '../process/bounded.ts';
 import { bootId, isAlive, isSame, type ProcessIdentity, processWith } from '../process/process-table.ts';
 import { openOwned } from './guard-file.ts';
 import { existingSidePaths, sidePath } from '../postgres/side-files.ts';
@@ -34,6 +35,12 @@ export async function refuseSharedData(dataDir: string): Promise<void> {
     if (holder === null || holder.root !== root || holder.bootId !== bootId()) continue;
     if (!isSame(holder.agent, self) && isAlive(holder.agent)) throw new SharedDataError(holder);
   }
+}
+
+/** The same before a stop, which a hung disk must not prevent. */
+export async function refuseSharedDataUnlessHung(dataDir: string): Promise<void> {
+  const check = await bounded(1_000, refuseSharedData(dataDir));
+  if (check.kind === 'failed') throw check.error;
 }
 
 /** Makes this process the one that works on it, from now until it ends. Throws SharedDataError when another one does. */
