@@ -10,6 +10,7 @@ export const serverReasons = {
   stop_timeout: () => 'it takes longer to stop than primary_stop_timeout allows',
   start_timeout: () => 'it has not answered within primary_start_timeout, and is making no progress',
   server_faulty: ({ detail }: { readonly detail: string }) => `it cannot serve clients: ${detail}`,
+  locked_out: () => 'its agent cannot query its server',
   forced_failover: () => 'an operator has requested a failover',
   gives_up: ({ cause }: { readonly cause: Cause }, say: Say) => `${say(cause)}; another member takes over`,
   orphaned_backends: () => 'backends are still running although the postmaster has exited',

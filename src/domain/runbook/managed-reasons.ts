@@ -32,6 +32,10 @@ export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverRe
     means: "The leader's storage has failed or stalled, or its postmaster hangs.",
     toDo: 'Check the kernel log and the storage of that host.',
   },
+  locked_out: {
+    means: 'The server accepts connections but refuses its agent, so its WAL position is unknown.',
+    toDo: 'See `slotkeeper explain login_refused`.',
+  },
   forced_failover: { means: 'An operator has requested a failover from a leader that cannot hand over normally.' },
   gives_up: {
     means: 'The leader stops its server immediately, and releases the leader key once it can no longer commit.',

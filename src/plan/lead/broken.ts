@@ -34,7 +34,7 @@ export function abdicatesBecause(view: View): Reason | null {
   // The winner of an election cannot promote a server that it cannot query.
   const isUnpromoted = answeringServer(view.local)?.role === 'standby' && standbyClusterOf(view) === null;
   const isStuck = isUnpromoted && !mayWrite(view) && lockedOutMs(view) >= standstillMs;
-  return isStuck && hasSuccessor(view) ? { code: 'server_down' } : null;
+  return isStuck && hasSuccessor(view) ? { code: 'locked_out' } : null;
 }
 
 /** Whether another member would win an election now. */

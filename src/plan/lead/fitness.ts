@@ -5,7 +5,7 @@ import type { Lsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isUnready } from '../../domain/slot.ts';
-import { confirmedFault } from '../../view/health.ts';
+import { isLockedOut, confirmedFault } from '../../view/health.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { dueRequest, isManualFailover } from '../../view/lead/handover.ts';
 import { mayWrite } from '../../view/lead/lease.ts';
@@ -28,6 +28,7 @@ export const requestedForMs = 10_000;
 export function unfitBecause(view: View): Reason | null {
   if (isTakenByAnother(view)) return { code: 'name_taken_by_agent', member: view.self.name };
   const look = freshLook(view.local);
+  if (isLockedOut(view.local)) return { code: 'locked_out' };
   if (look === null || confirmedFault(view.local) !== null) return { code: 'server_down' };
   if (look.role === 'primary' || mayWrite(view)) return { code: 'not_known_standby' };
   // While nobody leads, this may be the only data left, and the operator decides. While somebody leads, promoting it would undo
