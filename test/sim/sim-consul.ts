@@ -31,6 +31,8 @@ export class SimConsul {
   readonly state: ConsulState;
   /** What each local client agent has registered: id → service. A restarted client agent has forgotten it. */
   readonly services = new Map<string, Map<string, ServiceSpec>>();
+  /** The last reported status of each TTL check. */
+  readonly checkStatuses = new Map<string, CheckStatus>();
   sessionTtlMinSeconds = 10;
   running = true;
   readonly #time: VirtualTime;
@@ -135,11 +137,12 @@ export class SimConsul {
           for (const service of services().values())
             services().set(service.id, { ...service, checks: service.checks.filter(({ id }) => id !== checkId) });
         }),
-      updateTtlCheck: (checkId: string, _status: CheckStatus, _output: string, signal: AbortSignal) =>
+      updateTtlCheck: (checkId: string, status: CheckStatus, _output: string, signal: AbortSignal) =>
         call(signal, () => {
           const known = [...services().values()].some((service) =>
             service.checks.some((check) => check.id === checkId),
           );
+          if (known) this.checkStatuses.set(checkId, status);
           return known ? 'updated' : 'unknown';
         }),
     };

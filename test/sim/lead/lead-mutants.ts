@@ -35,6 +35,7 @@ import { leadSlotMutants } from './lead-slot-mutants.ts';
 import type { LeadRule } from './lead-violation.ts';
 import type { LeadSabotage } from './lead-world.ts';
 import { livenessMutants } from './liveness-mutants.ts';
+import { noHarmMutants } from './no-harm-mutants.ts';
 
 /** A rule that is broken on purpose: `finds` = what the checks then may find, in histories of the scene. */
 export interface LeadMutant {
@@ -398,4 +399,5 @@ export const leadMutants: readonly LeadMutant[] = [
   },
   ...leadSlotMutants,
   ...livenessMutants,
+  ...noHarmMutants,
 ];

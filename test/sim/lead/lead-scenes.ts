@@ -2,6 +2,7 @@ import type { Random } from '../random.ts';
 import type { LeadScopeConfig } from './lead-config.ts';
 import type { LeadWorld } from './lead-world.ts';
 import { livenessScenes } from './liveness-scenes.ts';
+import { noHarmScenes } from './no-harm-scenes.ts';
 import { outlookScenes } from './outlook-scenes.ts';
 import { returnScenes } from './return-scenes.ts';
 import { ruleScenes } from './rule-scenes.ts';
@@ -38,6 +39,7 @@ export const leadScenes = {
   ...siteScenes,
   ...outlookScenes,
   ...livenessScenes,
+  ...noHarmScenes,
 
   /** Its agent stands still for longer than any lease. */
   leaderFrozen: {

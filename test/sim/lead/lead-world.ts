@@ -1,5 +1,6 @@
 import { NEVER, Subject } from 'rxjs';
 import type { AgentPorts } from '../../../src/agent.ts';
+import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { noTags, type Tags } from '../../../src/domain/config.ts';
 import type { Ledger } from '../../../src/domain/local.ts';
 import type { Lsn } from '../../../src/domain/lsn.ts';
@@ -231,7 +232,7 @@ export class LeadWorld {
     member.process = process;
     const settings = agentSettings(member.name, member.tags);
     member.agent = runAgent(
-      { ...settings, self: { ...settings.self, ha: 'manage', managed: managedSelf } },
+      { ...settings, decodeConfig: (raw, lastGood) => decodeDynamicConfig(raw, 'manage', lastGood), self: { ...settings.self, ha: 'manage', managed: managedSelf } },
       process,
       this.#sabotage.ports?.(ports, member, this) ?? ports,
       time.nowMs(),

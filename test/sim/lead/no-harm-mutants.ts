@@ -1,0 +1,33 @@
+import { serviceReporter } from '../../../src/act/service.ts';
+import { configIn } from '../../../src/cluster/config.ts';
+import { reportUnknownKeys } from '../../../src/config/misspelled-keys.ts';
+import { defaultConfig } from '../../../src/domain/default-config.ts';
+import { replace } from '../breakable.ts';
+import type { LeadMutant } from './lead-mutants.ts';
+
+export const noHarmMutants: readonly LeadMutant[] = [
+  {
+    name: 'no harm: an unreadable configuration is replaced by the defaults',
+    scene: 'smallMistakes',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(configIn, (real) => (keys, sources) => real(keys, sources) ?? defaultConfig);
+    },
+  },
+  {
+    name: 'no harm: a misspelled key is ignored',
+    scene: 'smallMistakes',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(reportUnknownKeys, () => () => undefined);
+    },
+  },
+  {
+    name: "no harm: slot health is the status of the database's service",
+    scene: 'smallMistakes',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(serviceReporter, (real) => (consul, service) => real(consul, { ...service, monitoring: null }));
+    },
+  },
+];
