@@ -1,7 +1,9 @@
 import { equal } from '../base/equal.ts';
 import { checkStateOf, checkStatusOf } from '../domain/check.ts';
+import { leaderName } from '../domain/cluster.ts';
 import type { CheckState, ServiceState } from '../domain/service.ts';
 import { answeringServer } from '../view/health.ts';
+import { leadingTerm } from '../view/lead/lease.ts';
 import { standbyClusterOf } from '../view/lead/standby-cluster.ts';
 import { holdsLeader } from '../view/select.ts';
 import type { View } from '../view/view.ts';
@@ -17,9 +19,13 @@ const rewordEveryMs = 5_000;
 
 /** The Consul service named after the scope: its tag tells the role, and its check lists slots that are unusable here. */
 export function planService(view: View): readonly Intent[] {
-  if (!view.self.registerService || view.local.contact.kind === 'never') return [];
+  const { keys } = view.consul;
+  // Until the role is known, the registration of an earlier run stays as it is.
+  if (!view.self.registerService || view.local.contact.kind === 'never' || keys === null) return [];
   const { service, checkReportedAtMs } = view.memory;
-  const role = holdsLeader(view) ? roleOfHolder(view) : 'replica';
+  // A leader is without its own lock after a restart of its agent, and in failsafe mode. The role check covers the lease.
+  const isLeader = holdsLeader(view) || leaderName(keys) === view.self.name || leadingTerm(view) !== null;
+  const role = isLeader ? roleOfHolder(view) : 'replica';
   const wanted: Omit<ServiceState, 'slots'> = { tags: [role], checkPath: `/${role}` };
   if (service === null || !equal({ ...service.state, slots: null }, { ...wanted, slots: null }))
     return [act({ kind: 'register_service', service: { ...wanted, slots: wantedCheck(view) } })];

@@ -232,7 +232,11 @@ export class LeadWorld {
     member.process = process;
     const settings = agentSettings(member.name, member.tags);
     member.agent = runAgent(
-      { ...settings, decodeConfig: (raw, lastGood) => decodeDynamicConfig(raw, 'manage', lastGood), self: { ...settings.self, ha: 'manage', managed: managedSelf } },
+      {
+        ...settings,
+        decodeConfig: (raw, lastGood) => decodeDynamicConfig(raw, 'manage', lastGood),
+        self: { ...settings.self, ha: 'manage', managed: managedSelf },
+      },
       process,
       this.#sabotage.ports?.(ports, member, this) ?? ports,
       time.nowMs(),

@@ -20,11 +20,19 @@ function goodConfig({ config }: LeadWorld): Record<string, unknown> {
 
 function misspelled(word: string, random: Random): string {
   const at = random.int(0, word.length - 1);
-  return random.pick([word.slice(0, at) + word.slice(at + 1), word.slice(0, at + 1) + word.slice(at), word.toUpperCase()]);
+  return random.pick([
+    word.slice(0, at) + word.slice(at + 1),
+    word.slice(0, at + 1) + word.slice(at),
+    word.toUpperCase(),
+  ]);
 }
 
 function invalidConfig(world: LeadWorld, random: Random): string {
-  const error = random.pick<object>([{ maximum_lag_on_failover: '16MB' }, { synchronous_mode: 'quorum' }, { ttl: 'soon' }]);
+  const error = random.pick<object>([
+    { maximum_lag_on_failover: '16MB' },
+    { synchronous_mode: 'quorum' },
+    { ttl: 'soon' },
+  ]);
   return JSON.stringify({ ...goodConfig(world), ...error });
 }
 
@@ -42,7 +50,14 @@ export const mishaps: Readonly<Record<string, Mishap>> = {
   'invalid value': (world, random) => world.putByHand(simKeys.config, invalidConfig(world, random)),
   'garbled configuration': (world, random) => world.putByHand(simKeys.config, random.pick([...badConfigs, ''])),
   'misspelled key': (world, random) => {
-    const key = random.pick(['slots', 'synchronous_mode', 'synchronous_mode_strict', 'postgresql', 'parameters', 'plugin']);
+    const key = random.pick([
+      'slots',
+      'synchronous_mode',
+      'synchronous_mode_strict',
+      'postgresql',
+      'parameters',
+      'plugin',
+    ]);
     const text = JSON.stringify(goodConfig(world)).replace(`"${key}"`, `"${misspelled(key, random)}"`);
     world.putByHand(simKeys.config, text);
   },
@@ -86,7 +101,10 @@ function hiddenBecause({ consul, time }: LeadWorld, { name, agent, sparedUntilMs
   if (failing !== undefined) return `its check ${failing.id} is not passing`;
   if (agent?.turn == null || time.nowMs() < sparedUntilMs) return null;
   const { nowMs, nowWallMs } = agent.turn.view;
-  const answer = healthChecks['/primary']!({ turn: agent.turn, turnAtMs: nowMs, nowMs, nowWallMs }, new URLSearchParams());
+  const answer = healthChecks['/primary']!(
+    { turn: agent.turn, turnAtMs: nowMs, nowMs, nowWallMs },
+    new URLSearchParams(),
+  );
   return answer.kind === 'yes' ? null : `/primary fails: ${JSON.stringify(answer)}`;
 }
 
