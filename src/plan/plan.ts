@@ -6,7 +6,7 @@ import type { Problem } from '../domain/problem.ts';
 import type { VerdictKind } from '../domain/slot.ts';
 import type { Observation } from '../view/observation.ts';
 import { movedSlot } from '../view/slots/moved-slots.ts';
-import type { View, LocalView } from '../view/view.ts';
+import type { View } from '../view/view.ts';
 import { mayStart } from './may-start.ts';
 import type { Hold, Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
@@ -21,7 +21,7 @@ import { problemsOf } from './problems.ts';
 import { planMember, planPublications, wantedMember } from './publish.ts';
 import { refusalOf, untouchableBecause } from './refusal.ts';
 import { planService } from './service.ts';
-import { giveTurn, isDownForCopy, keepTurn } from './slots/copy.ts';
+import { giveTurn, isDownForCopy, isStartedByCopy, keepTurn } from './slots/copy.ts';
 import { planFeedback } from './slots/feedback.ts';
 import { planIdleSlots } from './slots/idle-slots.ts';
 import { planAgainstIdleTimeout } from './slots/idle-timeout.ts';
@@ -67,7 +67,7 @@ export function plan(view: View): Plan {
     ...planMember(view, member),
     ...planPublications(view),
     ...planService(view),
-    ...planInterruptedCopy(view.local),
+    ...planInterruptedCopy(view),
     ...local,
     ...planTurn(view, local),
     ...planLedger(view),
@@ -139,8 +139,9 @@ function planPhysical(view: View): readonly Intent[] {
 }
 
 /** An earlier run of the agent stopped the server for a copy and died. This run starts the server again. */
-function planInterruptedCopy(local: LocalView): readonly Intent[] {
-  if (local.contact.kind === 'good' || !local.copyInterrupted) return [];
+function planInterruptedCopy(view: View): readonly Intent[] {
+  const { local } = view;
+  if (local.contact.kind === 'good' || !isStartedByCopy(view)) return [];
   return local.trouble === 'not_running' ? [act({ kind: 'start_after_copy' })] : [];
 }
 

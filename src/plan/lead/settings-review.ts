@@ -34,7 +34,7 @@ function dueMode(view: View, readAtWallMs: number | null): ConfigureMode | null 
 
 /** Settings that are not in effect, and a replay that may be waiting for them. */
 export function settingsProblems(view: View): readonly Problem[] {
-  const { review, pendingRestart } = view.memory.lead.configured;
+  const { review } = view.memory.lead.configured;
   const fix = "correct it with `slotkeeper edit-config`, in the agent's file, or wherever it was set";
   const hasFailed = answeredFailure(view, 'configure_server') !== null;
   const problems = (review?.objections ?? [])
@@ -45,10 +45,7 @@ export function settingsProblems(view: View): readonly Problem[] {
     code: 'recovery_paused',
     severity: 'warning',
     what: 'WAL replay is paused on this standby',
-    fix:
-      pendingRestart.size > 0
-        ? `\`slotkeeper restart ${view.self.scope} ${view.self.name}\``
-        : '`SELECT pg_wal_replay_resume();`',
+    fix: `unless it was paused on purpose: \`slotkeeper restart ${view.self.scope} ${view.self.name}\``,
   };
   return [...problems, paused];
 }

@@ -4,6 +4,7 @@ import { leadingTerm } from '../../view/lead/lease.ts';
 import { isServerAskedFor } from '../../view/lead/requests.ts';
 import { freshLook, holdsLeader, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
+import { isStartedByCopy } from '../slots/copy.ts';
 import { isHandingOver } from './switchover.ts';
 
 /** Who leads, as this member sees it, in the order of the columns of the tables. */
@@ -49,12 +50,12 @@ export const leadershipOf = onceForEach((view: View): LeadershipState => {
 export function serverStateOf(view: View): ServerState {
   const look = freshLook(view.local);
   if (look !== null) return look.role;
-  const { trouble, disk, contact, copyInterrupted } = view.local;
+  const { trouble, disk, contact } = view.local;
   if (contact.kind === 'never') return 'unseen';
   if (view.running.has('server')) return 'in_work';
   if (trouble !== 'not_running') return 'silent';
   if (disk === null) return 'uninspected';
-  if (copyInterrupted) return 'in_copy';
+  if (isStartedByCopy(view)) return 'in_copy';
   // The hand-over includes starting the former leader as a standby.
   const isAskedFor = isServerAskedFor(view) || view.memory.lead.handover !== null;
   if (isPaused(view) && !isAskedFor) return 'left_alone';

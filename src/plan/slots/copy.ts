@@ -203,6 +203,15 @@ export function isDownForCopy(local: LocalView): boolean {
   return local.copyInterrupted && local.contact.kind === 'broken' && local.trouble !== 'refused';
 }
 
+/**
+ * Whether the start of a stopped server is left to the interrupted copy. A managed server gets one such attempt, and then
+ * the usual start, which rewrites the configuration and can return to the last working settings.
+ */
+export function isStartedByCopy({ self, local: { contact, copyInterrupted }, failures }: View): boolean {
+  const failedAtMs = failures.get('start_after_copy')?.lastAtMs ?? -Infinity;
+  return copyInterrupted && !(self.ha === 'manage' && contact.kind === 'broken' && failedAtMs >= contact.sinceMs);
+}
+
 /** Until this server is back, no other standby may stop. A later run of the agent keeps the turn, too. */
 export function keepTurn(view: View): readonly Intent[] {
   const turn = restartTurnOf(view);

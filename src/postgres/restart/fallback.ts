@@ -124,7 +124,8 @@ export async function revertedBecause(work: ManagedContext, signal: AbortSignal)
   const working = await readWorkingSettings(work);
   if (working?.reverted == null) return null;
   const { values, files, error } = working.reverted;
-  const names = Object.keys(values);
+  // A TLS setting works without a restart once its file is corrected.
+  const names = Object.keys(values).filter((name) => working.values[name] !== values[name]);
   const now = await valuesInFiles(work, names, signal);
   const isUnchanged = names.every((name) => now.get(name) === values[name]);
   const unresolved = await onWorkingFiles(work, 'unresolved', files);

@@ -23,6 +23,10 @@ export async function tlsObstacle(root: string, values: ReadonlyMap<string, stri
   const certificate = async (name: string): Promise<X509Certificate> => new X509Certificate(await read(name));
   const isCertificate = (name: string): Promise<boolean> => certificate(name).then(() => true);
   const isFile = async (name: string): Promise<boolean> => (await stat(pathOf(name))).isFile();
+  const contains =
+    (label: string) =>
+    async (name: string): Promise<boolean> =>
+      (await read(name)).includes(label);
   const isPrivate = async (name: string): Promise<boolean> => {
     const { uid, mode } = await stat(pathOf(name));
     return uid === 0 ? (mode & 0o037) === 0 : (mode & 0o077) === 0 && uid === (await stat(root)).uid;
@@ -36,6 +40,8 @@ export async function tlsObstacle(root: string, values: ReadonlyMap<string, stri
     ...tlsFiles.map((name) => [name, isFile, 'is not a file'] as const),
     ['ssl_cert_file', isCertificate, 'contains no certificate'],
     ['ssl_ca_file', isCertificate, 'contains no certificate'],
+    ['ssl_crl_file', contains('-----END '), 'is not in PEM format'],
+    ['ssl_dh_params_file', contains('DH PARAMETERS'), 'contains no DH parameters'],
     ['ssl_key_file', isPrivate, "must belong to the server's user with mode 0600, or to root with mode 0640"],
     ['ssl_key_file', isKey, 'is not the key of ssl_cert_file'],
   ];

@@ -1,12 +1,15 @@
-import { appendFile, readFile, rm, writeFile } from 'node:fs/promises';
+import { appendFile, chown, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { ServerPlan } from '../../../src/domain/managed.ts';
 import { createLocalServer } from '../../../src/postgres/local-server.ts';
 import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
+import { probeServer } from '../../../src/postgres/monitor/probe.ts';
+import type { ServerError } from '../../../src/postgres/port.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
+import { makeAuthority } from '../../support/certificates.ts';
 import { eventually } from '../../support/eventually.ts';
 import { allowed, type ManagedMember, managedMember, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
@@ -131,6 +134,30 @@ describe('invalid settings on servers that speak German', { timeout: 120_000 }, 
       expect(await one.server.configure(primary(), never)).toEqual(new Map());
     });
 
+    test('keeps TLS with its former key until a new key is valid', async () => {
+      const authority = makeAuthority(one.home, 'test');
+      const { cert, key } = authority.issue('one');
+      const { uid, gid } = await stat(one.dataDir);
+      for (const [name, text] of Object.entries({
+        'server.crt': cert,
+        'server.key': key,
+        'new.key': authority.issue('other').key,
+      })) {
+        await writeFile(join(one.dataDir, name), text, { mode: 0o600 });
+        await chown(join(one.dataDir, name), uid, gid);
+      }
+      await one.server.configure(primary({ ssl: 'on' }), never);
+      const plan = primary({ ssl: 'on', ssl_key_file: 'new.key' });
+      await expect(one.server.configure(plan, never)).rejects.toThrow('is not the key of ssl_cert_file');
+      await one.server.stop('immediate', never);
+      expect([...(await one.server.start(plan, 1, never))]).toEqual([
+        ['ssl_key_file', { from: 'server.key', to: 'new.key' }],
+      ]);
+      await writeFile(join(one.dataDir, 'new.key'), key);
+      await one.query('select pg_reload_conf()');
+      expect(await one.server.configure(plan, never)).toEqual(new Map());
+    });
+
     test('is recognized as stopping', async () => {
       const local = localOf(one);
       const session = one.query('select pg_sleep(100)').catch(() => null);
@@ -146,7 +173,8 @@ describe('invalid settings on servers that speak German', { timeout: 120_000 }, 
         { what: 'the shutdown' },
       );
       try {
-        await expect(local.look(never)).rejects.toMatchObject({ trouble: 'stopping' });
+        const failure = (await local.look(never).catch((error: unknown) => error)) as ServerError;
+        expect(await probeServer(one.dataDir, one.settings, failure)).toMatchObject({ trouble: 'stopping' });
       } finally {
         await local.close();
         await one.server.restart(primary(), never);

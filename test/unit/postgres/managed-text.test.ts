@@ -97,6 +97,10 @@ describe('pg_controldata', () => {
   });
   test('in a state that is unknown is not read', () =>
     expect(() => parseControlData(said.replace('in production', 'unrecognized status code'))).toThrow(/cluster state/));
+  test('with a wrong checksum is not read', () =>
+    expect(() => parseControlData(`WARNING: Calculated CRC checksum does not match\n${said}`)).toThrow(
+      /wrong checksum/,
+    ));
   test('without a line is not read', () =>
     expect(() => parseControlData(said.replace(/^Data page.*$/m, ''))).toThrow(
       /"nothing" for "Data page checksum version"/,

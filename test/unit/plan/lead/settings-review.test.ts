@@ -3,8 +3,8 @@ import type { ServerLook } from '../../../../src/domain/server.ts';
 import { leadProblems } from '../../../../src/plan/lead/problems.ts';
 import { wantedServerPlan } from '../../../../src/plan/lead/server-plan.ts';
 import type { View } from '../../../../src/view/view.ts';
-import { managed, withConfig, withLead } from '../../../support/lead.ts';
-import { actionsOf, aFailure, after, done } from '../../../support/situations.ts';
+import { aDisk, down, managed, withConfig, withLead } from '../../../support/lead.ts';
+import { actionsOf, aFailure, after, done, kindsOf } from '../../../support/situations.ts';
 import { aStandbyLook, nowMs } from '../../../support/turns.ts';
 
 const objections = [{ code: 'settings_reverted', what: 'huge_pages' }] as const;
@@ -35,4 +35,15 @@ test('an objection is a problem until the next examination finds none', () => {
 
 test('a paused replay is reported', () => {
   expect(leadProblems(seen({ replayPaused: true }))).toMatchObject([{ code: 'recovery_paused' }]);
+});
+
+test('a failed start after a slot copy is followed by a managed start, which can revert settings', () => {
+  const disk = aDisk({ state: 'shut down in recovery' }, { isStandby: true, term: null });
+  const view = managed('beta', { local: { ...down(disk), copyInterrupted: true } });
+  const starts = (lastAtMs: number): readonly string[] =>
+    kindsOf({ ...view, failures: new Map([['start_after_copy', aFailure({ lastAtMs })]]) }).filter((kind) =>
+      kind.startsWith('start_'),
+    );
+  expect(starts(nowMs - 600_000)).toEqual(['start_after_copy']);
+  expect(starts(nowMs)).toEqual(['start_server']);
 });
