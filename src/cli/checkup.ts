@@ -1,3 +1,4 @@
+import { currentStatus } from '../cluster/members.ts';
 import type { RestConfig } from '../config/sections/restapi.ts';
 import { checkStateOf } from '../domain/check.ts';
 import { leaderName, type ClusterKeys, type GateReport } from '../domain/cluster.ts';
@@ -10,7 +11,7 @@ import type { Turn } from '../plan/plan.ts';
 import { accessOf, isOpenToAll } from '../report/rest/access.ts';
 import { describeGate } from '../report/explain.ts';
 import { entryOf } from '../report/runbook.ts';
-import { currentStatus, freshLook } from '../view/select.ts';
+import { freshLook } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 
 /** One prerequisite: its state, what was found, and how to correct it. */

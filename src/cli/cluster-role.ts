@@ -1,5 +1,6 @@
 import { describeError } from '../base/errors.ts';
 import { configIn, isPausedIn } from '../cluster/config.ts';
+import { addressOf, currentStatus } from '../cluster/members.ts';
 import type { AccessOptions } from '../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../config/dynamic.ts';
 import { patchConfig } from '../config/patch.ts';
@@ -12,7 +13,6 @@ import {
   type Member,
   type MemberRole,
 } from '../domain/cluster.ts';
-import { addressOf, currentStatus } from '../view/select.ts';
 import { summarize } from './cluster-summary.ts';
 import { withCluster, type ClusterReading } from './cluster.ts';
 import { confirmed } from './confirmation.ts';

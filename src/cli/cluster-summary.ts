@@ -1,4 +1,5 @@
 import { configIn, isPausedIn } from '../cluster/config.ts';
+import { roleIn } from '../cluster/members.ts';
 import { pendingRestartToJson } from '../consul/codec/pending-restart.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
 import { describeVerdict } from '../domain/check.ts';
@@ -6,7 +7,7 @@ import type { Lsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { VerdictKind } from '../domain/slot.ts';
 import { parseUrl } from '../postgres/conninfo.ts';
-import { roleIn, scheduledSwitchover } from '../report/rest/cluster.ts';
+import { scheduledSwitchover } from '../report/rest/cluster.ts';
 
 /** One member as `list` shows it, under the field names of Patroni's `GET /cluster`. */
 export interface MemberSummary {

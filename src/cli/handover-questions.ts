@@ -1,7 +1,7 @@
 import { isPausedIn } from '../cluster/config.ts';
+import { currentStatus } from '../cluster/members.ts';
 import { leaderName, otherSiteOf, type ClusterKeys, type Member } from '../domain/cluster.ts';
 import { formatLsn, maxLsn } from '../domain/lsn.ts';
-import { currentStatus } from '../view/select.ts';
 import { summarize } from './cluster-summary.ts';
 import { lagCell } from './member-rows.ts';
 import { slotRows } from './slot-rows.ts';

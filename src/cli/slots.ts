@@ -1,3 +1,4 @@
+import { currentStatus } from '../cluster/members.ts';
 import type { AccessOptions } from '../config/cluster-access.ts';
 import { verdictWords } from '../domain/check.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
@@ -5,7 +6,6 @@ import { formatLsn } from '../domain/lsn.ts';
 import type { Method } from '../domain/slot.ts';
 import { describeGate, templateRows, type TemplateRow } from '../report/explain.ts';
 import { gateToJson, historyToJson, lostToJson, templateToJson } from '../report/slots-json.ts';
-import { currentStatus } from '../view/select.ts';
 import { withCluster } from './cluster.ts';
 import type { Format } from './display-options.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';

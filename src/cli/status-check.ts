@@ -1,8 +1,8 @@
 import { describeError } from '../base/errors.ts';
+import { alarmOf, isHarmless, outlookOf } from '../cluster/outlook.ts';
 import type { AccessOptions } from '../config/cluster-access.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import { sayOutlook } from '../plan/outlook-words.ts';
-import { alarmOf, isHarmless, outlookOf } from '../plan/outlook.ts';
 import { redact } from '../report/redact.ts';
 import { withCluster } from './cluster.ts';
 import type { ExitCode } from './exit-code.ts';

@@ -1,11 +1,4 @@
 import { printable } from '../base/printable.ts';
-import type { AccessOptions } from '../config/cluster-access.ts';
-import type { RestAccess } from '../config/sections/ctl.ts';
-import { ConsulError } from '../consul/port.ts';
-import type { ClusterKeys } from '../domain/cluster.ts';
-import { sentenceOf } from '../domain/reason.ts';
-import { askMember } from '../peer/member-rest.ts';
-import { sayOutlook } from '../plan/outlook-words.ts';
 import {
   isHarmless,
   outlookOf,
@@ -13,7 +6,14 @@ import {
   type SlotOutcome,
   type Outlook,
   type SlotOutlook,
-} from '../plan/outlook.ts';
+} from '../cluster/outlook.ts';
+import type { AccessOptions } from '../config/cluster-access.ts';
+import type { RestAccess } from '../config/sections/ctl.ts';
+import { ConsulError } from '../consul/port.ts';
+import type { ClusterKeys } from '../domain/cluster.ts';
+import { sentenceOf } from '../domain/reason.ts';
+import { askMember } from '../peer/member-rest.ts';
+import { sayOutlook } from '../plan/outlook-words.ts';
 import { restartAdvice, sayRestart } from '../plan/restart-advice.ts';
 import { describePromotion } from '../report/explain.ts';
 import { failoversOf, leaderBefore } from '../report/failovers.ts';

@@ -2,9 +2,8 @@ import { listed } from '../base/listed.ts';
 import { onceForEach } from '../base/once.ts';
 import { printable } from '../base/printable.ts';
 import { sizeText } from '../base/size.ts';
+import { isHarmless, type Outlook, type SlotOutlook, type StandbyOutlook, type Writing } from '../cluster/outlook.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
-import { isHarmless, type Outlook, type SlotOutlook, type StandbyOutlook } from './outlook.ts';
-import type { Writing } from './writing.ts';
 
 /**
  * The outlook in one sentence, the same in every report. For example: `If the primary (node1) died now: node2 takes over in about

@@ -1,10 +1,11 @@
+import { currentStatus } from '../cluster/members.ts';
 import type { Action } from '../domain/action.ts';
 import { leaderName } from '../domain/cluster.ts';
 import { maxLsn } from '../domain/lsn.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import { leasedTerm } from '../view/lead/lease.ts';
 import { untilTokenMs } from '../view/memory.ts';
-import { currentStatus, holdsLeader, membersWaiting, reportsPromptly } from '../view/select.ts';
+import { holdsLeader, membersWaiting, reportsPromptly } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import type { Hold } from './intent.ts';
 import { untilRemoteReadMs } from './lead/remote-slots.ts';

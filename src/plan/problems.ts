@@ -1,3 +1,4 @@
+import { provenPrimaries, whichToStop } from '../cluster/split.ts';
 import { configProblems } from './config-problems.ts';
 import { healthProblems } from './health-problems.ts';
 import { patroniProblems } from './patroni-problems.ts';
@@ -30,7 +31,6 @@ import type { View, Memory } from '../view/view.ts';
 import { durabilityProblems } from './durability-problems.ts';
 import { leadProblems } from './lead/problems.ts';
 import { isTakenByAnother, severalPrimaries } from './leadership.ts';
-import { provenPrimaries, whichToStop } from './split.ts';
 import { hasRoom, retentionProblems, roomProblem } from './slots/budget.ts';
 import { isDownForCopy } from './slots/copy.ts';
 import { isFeedbackOverruled } from './slots/feedback.ts';

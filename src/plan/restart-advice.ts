@@ -1,14 +1,14 @@
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { configIn } from '../cluster/config.ts';
+import { currentStatus, downstreamOf } from '../cluster/members.ts';
+import { isHarmless, outlookOf } from '../cluster/outlook.ts';
+import { splitIn } from '../cluster/split.ts';
 import { standbysUnder, syncLeaderIn } from '../cluster/sync.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { slotNameFromMemberName } from '../domain/slot.ts';
-import { currentStatus, downstreamOf } from '../view/select.ts';
 import type { View } from '../view/view.ts';
-import { isHarmless, outlookOf } from './outlook.ts';
-import { splitIn } from './split.ts';
 
 /** Whether a server may be restarted now: without a cost, at the stated cost, or not. */
 export interface RestartAdvice {

@@ -1,15 +1,9 @@
+import type { Writing } from '../cluster/outlook.ts';
 import { leaderName } from '../domain/cluster.ts';
 import { acceptanceOf } from '../view/lead/acceptance.ts';
 import { agreedTerm, leadingTerm } from '../view/lead/lease.ts';
 import { configOf, isPaused } from '../view/select.ts';
 import type { View } from '../view/view.ts';
-
-/**
- * Whether clients can write while Consul does not answer here. `free`: nothing stops the primary. `patroni`: Patroni decides.
- * `lease`: this primary's lease is still valid. `agreement`: all members have agreed that the primary goes on. `over`: this
- * primary's lease has ended. `primary`: it depends on whether the primary, another member, reaches Consul.
- */
-export type Writing = 'free' | 'patroni' | 'lease' | 'agreement' | 'over' | 'primary';
 
 /** Null = Consul answers. */
 export function writingWithoutConsul(view: View): Writing | null {

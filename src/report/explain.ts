@@ -1,7 +1,7 @@
+import { currentStatus } from '../cluster/members.ts';
 import { leaderName, type ClusterKeys, type SlotHistoryEntry } from '../domain/cluster.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { Method, SlotVerdict, Verdict } from '../domain/slot.ts';
-import { currentStatus } from '../view/select.ts';
 
 /** One slot on one member. Lags in bytes. */
 export interface SlotRow {

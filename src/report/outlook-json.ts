@@ -1,6 +1,6 @@
+import type { Outlook, SlotOutlook } from '../cluster/outlook.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 import { sayOutlook } from '../plan/outlook-words.ts';
-import type { Outlook, SlotOutlook } from '../plan/outlook.ts';
 import { redact } from './redact.ts';
 
 /** The outlook for `GET /failover-outlook` and `slotkeeper status --json`. */

@@ -1,9 +1,9 @@
+import { currentStatus } from '../cluster/members.ts';
 import { saidVerdict } from '../domain/check.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../domain/cluster.ts';
 import { formatLsn, type Lsn } from '../domain/lsn.ts';
 import type { FormerSite } from '../domain/remote-slots.ts';
 import type { Gap, Undone, Verdict } from '../domain/slot.ts';
-import { currentStatus } from '../view/select.ts';
 import { describeGate, describePromotion, type SlotRow, type SlotSummary, type TemplateRow } from './explain.ts';
 import type { SlotDrop } from '../domain/slot-drop.ts';
 import { describeDrop } from './slot-drops.ts';

@@ -1,3 +1,4 @@
+import { currentStatus } from '../cluster/members.ts';
 import type { Action, ActionKind, Outcome } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
@@ -32,7 +33,7 @@ import {
 } from './memory.ts';
 import type { Observation } from './observation.ts';
 import { afterRestore, restoredAfterWrite } from './restored.ts';
-import { currentStatus, findSlot, sessionId } from './select.ts';
+import { findSlot, sessionId } from './select.ts';
 import { rememberClusterSlots } from './slots/cluster-slots.ts';
 import { ledgerAfterLook, ledgerAfterOutcome } from './slots/ledger.ts';
 import { nativeAfterOutcome, rememberNative } from './slots/native-memory.ts';

@@ -1,3 +1,4 @@
+import { currentStatus } from '../cluster/members.ts';
 import type { Action, Outcome } from '../domain/action.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import { leaderName } from '../domain/cluster.ts';
@@ -11,7 +12,6 @@ import { noRequests } from './lead/requests.ts';
 import type { FollowedSlot } from './select.ts';
 import {
   configOf,
-  currentStatus,
   findSlot,
   followedSlots,
   freshLook,

@@ -1,7 +1,7 @@
 import { onceForEach } from '../base/once.ts';
 import { configIn, isPausedIn, timesIn, type ClusterTimes, type ConfigSources } from '../cluster/config.ts';
-import type { ClusterKeys, Key, LogicalSlotReport, Member, Status } from '../domain/cluster.ts';
-import { leaderName } from '../domain/cluster.ts';
+import { addressOf, currentStatus, isRunningPrimary } from '../cluster/members.ts';
+import type { LogicalSlotReport } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
 import type { ServerLook } from '../domain/server.ts';
@@ -63,23 +63,6 @@ export const primaries = onceForEach((view: View): readonly string[] => {
   if (freshLook(view.local)?.role === 'primary') names.add(view.self.name);
   return [...names].sort();
 });
-
-/** The same, from the keys alone. */
-export function primariesIn({ members }: ClusterKeys): readonly string[] {
-  const names = [...members].filter(([, { session, value }]) => session !== null && isRunningPrimary(value));
-  return names.map(([name]) => name).sort();
-}
-
-function isRunningPrimary(member: Member | null): boolean {
-  return member !== null && member.role === 'primary' && member.state === 'running';
-}
-
-/** The status, only if the present leader wrote it in its present term: then the primary's slots are known. */
-export function currentStatus(keys: ClusterKeys | null): Status | null {
-  if (keys === null || leaderName(keys) === null) return null;
-  const status = keys.status?.value ?? null;
-  return status?.extras != null && status.extras.term === keys.leader?.modifyIndex ? status : null;
-}
 
 /** Where the present timeline begins; null = not known. */
 export function beginningOf({ history }: LocalView, look: ServerLook): Lsn | null {
@@ -155,23 +138,6 @@ export const followedSlots = onceForEach((view: View): readonly FollowedSlot[] |
   return followed.sort((a, b) => (a.name < b.name ? -1 : 1));
 });
 
-/** The members that stream through `name`, directly or not. */
-export function downstreamOf(keys: ClusterKeys, name: string): readonly string[] {
-  const found = new Set<string>();
-  for (let grew = true; grew;) {
-    grew = false;
-    for (const [member, key] of keys.members) {
-      const upstream = key.value?.extras?.upstream ?? null;
-      if (upstream === null || found.has(member) || member === name) continue;
-      if (upstream === name || found.has(upstream)) {
-        found.add(member);
-        grew = true;
-      }
-    }
-  }
-  return [...found].sort();
-}
-
 /**
  * The member that this server streams from: the one whose connection URL has the receiver's host and port; else the one
  * that the tag `replicatefrom` names; else the leader when the receiver's slot is active there.
@@ -194,32 +160,6 @@ export const ownUpstream = onceForEach((view: View): string | null => {
   }
   return null;
 });
-
-export interface MemberAddress {
-  readonly host: string;
-  readonly port: number;
-}
-
-/** A cache: a member key stays the same object until it is written again, and parsing URLs takes time. */
-const addresses = new WeakMap<Key<Member>, MemberAddress | null>();
-
-/** The address of a member's server, from its connection URL; null = the key has none. */
-export function addressOf(key: Key<Member>): MemberAddress | null {
-  const known = addresses.get(key);
-  if (known !== undefined) return known;
-  const address = addressIn(key.value?.connUrl ?? null);
-  addresses.set(key, address);
-  return address;
-}
-
-function addressIn(url: string | null): MemberAddress | null {
-  if (url === null || !URL.canParse(url)) return null;
-  const parsed = new URL(url);
-  return {
-    host: parsed.hostname.replaceAll(/[[\]]/g, ''),
-    port: parsed.port === '' ? 5432 : Number(parsed.port),
-  };
-}
 
 /**
  * The last failure of an action; null = none, or the server did not answer. That is a problem of its own and says nothing about

@@ -26,7 +26,10 @@ describe.each(await completePostgres())('a planned handover, PostgreSQL $version
   const startOf = ({ server }: SandboxMember): Promise<unknown> => server.query('select pg_postmaster_start_time()');
   const request = (): Promise<unknown> => {
     const value = JSON.stringify({ leader: leader.name, member: candidate.name });
-    return cluster().client.transact([{ verb: 'set', key: cluster().keys.failover, value }], AbortSignal.timeout(timeoutMs));
+    return cluster().client.transact(
+      [{ verb: 'set', key: cluster().keys.failover, value }],
+      AbortSignal.timeout(timeoutMs),
+    );
   };
   const untilRequestIsGone = (): Promise<unknown> =>
     eventually(async () => (await cluster().read()).failover === null, { what: 'the end of the request', timeoutMs });
@@ -36,7 +39,9 @@ describe.each(await completePostgres())('a planned handover, PostgreSQL $version
     let [lastMs, longestMs, isDone] = [performance.now(), 0, false];
     const write = async (): Promise<boolean> => {
       const isLast = isDone;
-      await cluster().member(leaderName(await cluster().read()) ?? '').server.query('insert into beats default values');
+      await cluster()
+        .member(leaderName(await cluster().read()) ?? '')
+        .server.query('insert into beats default values');
       longestMs = Math.max(longestMs, performance.now() - lastMs);
       lastMs = performance.now();
       return isLast;
@@ -66,12 +71,17 @@ describe.each(await completePostgres())('a planned handover, PostgreSQL $version
         postgresql['pre_promote'] = `test ! -e ${flag(member, 'no-promotion')}`;
       });
     await cluster().startAgents();
-    await cluster().member(await untilWhole(cluster())).server.query('create table beats()');
+    await cluster()
+      .member(await untilWhole(cluster()))
+      .server.query('create table beats()');
   });
 
   beforeEach(async () => {
     leader = cluster().member(await untilWhole(cluster()));
-    [candidate, third] = [...cluster().members.values()].filter((one) => one !== leader) as [SandboxMember, SandboxMember];
+    [candidate, third] = [...cluster().members.values()].filter((one) => one !== leader) as [
+      SandboxMember,
+      SandboxMember,
+    ];
     await eventually(
       async () => {
         const { members } = await cluster().read();
@@ -112,7 +122,9 @@ describe.each(await completePostgres())('a planned handover, PostgreSQL $version
   test('is refused if the candidate lacks its required watchdog, and flush ends the request', async () => {
     const restartWith = async (mode: string): Promise<void> => {
       await candidate.agent.stop();
-      await editFile(candidate, (file) => Object.assign(file, { watchdog: { mode, device: flag(candidate, 'missing') } }));
+      await editFile(candidate, (file) =>
+        Object.assign(file, { watchdog: { mode, device: flag(candidate, 'missing') } }),
+      );
       await candidate.agent.start();
       await untilWhole(cluster());
     };
@@ -124,7 +136,9 @@ describe.each(await completePostgres())('a planned handover, PostgreSQL $version
       { what: 'the leader to report the watchdog', timeoutMs },
     );
     expect(await slotkeeper(leader, 'flush', 'switchover', '--force')).toContain('Success');
-    await expect(slotkeeper(leader, 'switchover', '--force', '--candidate', candidate.name)).rejects.toThrow('watchdog');
+    await expect(slotkeeper(leader, 'switchover', '--force', '--candidate', candidate.name)).rejects.toThrow(
+      'watchdog',
+    );
     expect((await cluster().read()).failover).toBeNull();
     expect(await startOf(leader)).toEqual(started);
     await restartWith('off');

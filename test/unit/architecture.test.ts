@@ -223,6 +223,13 @@ describe('files', () => {
     expect([...new Set(users.map(({ name }) => folderOf(name)))].sort()).toEqual(['cluster', 'config']);
   });
 
+  test('only cluster/ and the readers use the value of the key sync', () => {
+    // The key's index may be used anywhere, and `file.sync()` is something else.
+    const raw = /\bsync[?!]?\.(?:value|problem)\b|\bkeys[?!]?\.sync\b(?![?!]?\.modifyIndex|, encodeSync)/;
+    const users = source.filter(({ text }) => raw.test(withoutComments(text))).map(({ name }) => name);
+    expect(users.filter((name) => !['config', 'consul'].includes(folderOf(name)))).toEqual(['src/cluster/sync.ts']);
+  });
+
   test('every folder, and every file beside them, is named in src/README.md', () => {
     const readme = readFileSync(path.join(root, 'src/README.md'), 'utf8');
     const names = new Set(source.map(({ name }) => folderOf(name)));

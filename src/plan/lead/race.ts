@@ -1,6 +1,7 @@
 import { reportOf } from '../../cluster/candidates.ts';
+import { anySite, bidsMs, compareData, favouredSites, guardMs, isBefore } from '../../cluster/election.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
-import type { ClusterKeys, Member } from '../../domain/cluster.ts';
+import type { Member } from '../../domain/cluster.ts';
 import type { Bid, Candidacy } from '../../domain/lead.ts';
 import { type Reason } from '../../domain/reason.ts';
 import { boundInRace } from '../../view/lead/failsafe.ts';
@@ -14,16 +15,13 @@ import { acquireLeader } from '../leadership.ts';
 import { missedShutdown } from './failed-handover.ts';
 import { furthest, requestedCandidate, requestedForMs, unfitBecause, unreadySlots } from './fitness.ts';
 
-/** How long members wait for bids, and how long each candidate waits for a better one. */
-export const bidsMs = 1_000;
+/** How long each candidate waits for a better one. */
 const turnMs = 1_000;
 /**
  * A Patroni makes no bids. It asks the other members, for up to two seconds each, and then takes the key or leaves it. By then
  * its member key also has its position.
  */
 const patroniMs = 5_000;
-/** `promotion_guard: prefer`: how long a standby with slots that are not ready waits for a better one (L4). */
-export const guardMs = 2_000;
 
 /**
  * This member's bid; null = there is no race, or its server may accept writes. A member that can't lead makes a bid too, because
@@ -98,12 +96,6 @@ export function awaitsFormerLeader(view: View): Reason | null {
   if (!hasMissed && (hasStreamed || isSynchronous || requestedCandidate(view) === view.self.name)) return null;
   const isEarly = view.nowMs - (vacant?.openSinceMs ?? view.nowMs) < timesOf(view).ttl * 1_000;
   return isEarly ? { code: hasMissed ? 'shutdown_missed' : 'former_awaited', leader } : null;
-}
-
-export interface Rival {
-  readonly name: string;
-  readonly site: string | null;
-  readonly bid: Bid;
 }
 
 /** Why this member must wait for other candidates. Turns are counted from the moment when any member may take the key. */
@@ -190,40 +182,4 @@ function bidOfPatroni(local: LocalView, { state, role, tags, xlogLocation, timel
     priority: tags.failoverPriority,
     unfit,
   };
-}
-
-/** The preferred sites of the next leader, among members with the same data; null = any. */
-export interface FavouredSites {
-  /** The site that an operator's switchover names. */
-  readonly asked: string | null;
-  /** The site of the last leader. */
-  readonly home: string | null;
-}
-
-const anySite: FavouredSites = { asked: null, home: null };
-
-export function favouredSites({ failover, status }: ClusterKeys): FavouredSites {
-  return { asked: failover?.value?.site ?? null, home: status?.value?.currentSite ?? null };
-}
-
-/**
- * The order of candidates. The newest timeline and position come first: neither a slot nor a site is worth a lost transaction
- * (L2). The name only breaks ties.
- */
-export function isBefore(a: Rival, b: Rival, { asked, home }: FavouredSites): boolean {
-  const more = compareData(a.bid, b.bid);
-  if (more !== 0) return more > 0;
-  if (a.bid.unreadySlots !== b.bid.unreadySlots) return a.bid.unreadySlots < b.bid.unreadySlots;
-  const isAsked = asked !== null && a.site === asked;
-  if (asked !== null && isAsked !== (b.site === asked)) return isAsked;
-  const isHome = home !== null && a.site === home;
-  if (home !== null && isHome !== (b.site === home)) return isHome;
-  if (a.bid.priority !== b.bid.priority) return a.bid.priority > b.bid.priority;
-  return a.name < b.name;
-}
-
-/** Above 0 = the first one has newer data. */
-function compareData(a: Bid, b: Bid): number {
-  if (a.timeline !== b.timeline) return a.timeline - b.timeline;
-  return a.position === b.position ? 0 : a.position > b.position ? 1 : -1;
 }

@@ -21,12 +21,12 @@ export function planSync(view: View, config: DynamicConfig): readonly Intent[] {
   const session = sessionId(view.session);
   if (session === null || leadingTerm(view) === null) return [];
   const wanted = wantedSync(view, config);
-  const before = view.consul.keys?.sync ?? null;
+  const index = view.consul.keys?.sync?.modifyIndex ?? 0;
   const isSaid = wanted !== null && syncSays(view.consul.keys, wanted);
   // A new write over the same version makes sure that no earlier one can still succeed.
   const isSettled = view.memory.lead.syncAttempted === null && !isOutdated(view, 'sync');
   if (wanted === null || (isSaid && isSettled)) return [];
-  return [act({ kind: 'publish_sync', session, sync: wanted, index: before?.modifyIndex ?? 0, settles: isSaid })];
+  return [act({ kind: 'publish_sync', session, sync: wanted, index, settles: isSaid })];
 }
 
 /** Whether this leader may be promoted: the key must name it alone. Nobody else has its commits until standbys are synchronous. */

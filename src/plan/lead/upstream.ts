@@ -1,10 +1,11 @@
+import { addressOf, downstreamOf } from '../../cluster/members.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Upstream } from '../../domain/lead.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { addressOf, downstreamOf, holdsLeader, ownUpstream } from '../../view/select.ts';
+import { holdsLeader, ownUpstream } from '../../view/select.ts';
 import { hasMemberSlots } from '../../view/slots/physical-slots.ts';
 import type { View, ConsulView } from '../../view/view.ts';
 

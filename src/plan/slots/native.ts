@@ -1,10 +1,11 @@
+import { currentStatus } from '../../cluster/members.ts';
 import type { Action } from '../../domain/action.ts';
 import { keyOf } from '../../domain/action.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { AlterableSetting, ServerLook } from '../../domain/server.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
-import { configOf, currentStatus, followedSlots, freshLook, logicalSlots } from '../../view/select.ts';
+import { configOf, followedSlots, freshLook, logicalSlots } from '../../view/select.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { needsFeedback } from '../../view/slots/feedback.ts';
 import { isNativePossible, nativeSince } from '../../view/slots/method.ts';

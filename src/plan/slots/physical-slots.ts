@@ -1,3 +1,4 @@
+import { currentStatus } from '../../cluster/members.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -10,7 +11,6 @@ import { toldPosition } from '../../view/lead/acceptance.ts';
 import { agreedTerm } from '../../view/lead/lease.ts';
 import {
   configOf,
-  currentStatus,
   findSlot,
   freshLook,
   holdsLeader,

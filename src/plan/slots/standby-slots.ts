@@ -1,3 +1,4 @@
+import { currentStatus } from '../../cluster/members.ts';
 import { minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, Method } from '../../domain/slot.ts';
@@ -6,7 +7,6 @@ import { followsRemoteSlots, standbyClusterOf } from '../../view/lead/standby-cl
 import type { FollowedSlot } from '../../view/select.ts';
 import {
   configOf,
-  currentStatus,
   findSlot,
   followedSlots,
   freshLook,

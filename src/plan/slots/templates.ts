@@ -1,10 +1,11 @@
+import { currentStatus } from '../../cluster/members.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { minLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { decodingOf, type ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { walHolderName, templateName } from '../../domain/template.ts';
-import { currentStatus, findSlot, type FollowedSlot } from '../../view/select.ts';
+import { findSlot, type FollowedSlot } from '../../view/select.ts';
 import { undecodableWith } from '../../view/slots/output-plugins.ts';
 import {
   templateDamage,

@@ -1,4 +1,5 @@
-import { outlookOfView, type SlotOutcome } from '../../plan/outlook.ts';
+import type { SlotOutcome } from '../../cluster/outlook.ts';
+import { outlookOfView } from '../../plan/outlook.ts';
 import { single, type Metric } from './metric.ts';
 
 const outcomes: readonly SlotOutcome[] = ['goes_on', 'repeats', 'gap', 'lost'];

@@ -1,6 +1,7 @@
+import { currentStatus } from '../../cluster/members.ts';
 import { saidVerdict } from '../../domain/check.ts';
 import type { Gap, SlotVerdict, VerdictKind } from '../../domain/slot.ts';
-import { currentStatus, freshLook } from '../../view/select.ts';
+import { freshLook } from '../../view/select.ts';
 import type { Contact, View, ConsulView } from '../../view/view.ts';
 import { ageMs } from '../rest/member-status.ts';
 import { runbookAt } from '../runbook.ts';

@@ -1,7 +1,7 @@
 import { listed } from '../../base/listed.ts';
 import { isPausedIn } from '../../cluster/config.ts';
+import { isHarmless, outlookOf, type StandbyOutlook } from '../../cluster/outlook.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
-import { isHarmless, outlookOf, type StandbyOutlook } from '../../plan/outlook.ts';
 import { restartAdviceNow, type RestartAdvice } from '../../plan/restart-advice.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { html, type Html, type Part } from './html.ts';

@@ -1,9 +1,9 @@
 import { sizeText } from '../../base/size.ts';
 import { configIn } from '../../cluster/config.ts';
+import { roleIn } from '../../cluster/members.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
 import { versionText } from '../../domain/version.ts';
 import { restartAdviceNow, sayRestart, type RestartAdvice } from '../../plan/restart-advice.ts';
-import { roleIn } from '../rest/cluster.ts';
 import { chartOf } from './charts.ts';
 import { time } from './figures.ts';
 import { html, idOf, type Html } from './html.ts';

@@ -1,9 +1,10 @@
 import { listed } from '../../base/listed.ts';
 import { isPausedIn } from '../../cluster/config.ts';
+import { alarmOf } from '../../cluster/outlook.ts';
+import { splitIn } from '../../cluster/split.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
-import { alarmOf, outlookFrom } from '../../plan/outlook.ts';
-import { splitIn } from '../../plan/split.ts';
+import { outlookFrom } from '../../plan/outlook.ts';
 import { actionsSection } from './actions.ts';
 import { configurationSection } from './configuration.ts';
 import { eventsSection } from './events.ts';

@@ -1,9 +1,10 @@
+import { currentStatus } from '../../cluster/members.ts';
+import type { Writing } from '../../cluster/outlook.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { SlotVerdict } from '../../domain/slot.ts';
-import { writingWithoutConsul, type Writing } from '../../plan/writing.ts';
-import { currentStatus } from '../../view/select.ts';
+import { writingWithoutConsul } from '../../plan/writing.ts';
 import type { Contact, Self, View } from '../../view/view.ts';
 import type { AnswerContext } from '../rest/answer.ts';
 import type { Loudness } from '../loudness.ts';

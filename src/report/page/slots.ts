@@ -1,10 +1,10 @@
 import { sizeText } from '../../base/size.ts';
+import { currentStatus } from '../../cluster/members.ts';
+import { outlookOf, type SlotOutlook } from '../../cluster/outlook.ts';
 import { verdictWords } from '../../domain/check.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { codeOf, sentenceOf, type Reason } from '../../domain/reason.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
-import { outlookOf, type SlotOutlook } from '../../plan/outlook.ts';
-import { currentStatus } from '../../view/select.ts';
 import { describeGate, slotsUnknownBecause, slotSummaries, type SlotRow, type SlotSummary } from '../explain.ts';
 import { chartOf } from './charts.ts';
 import { html, idOf, type Html } from './html.ts';

@@ -1,10 +1,10 @@
 import { listed } from '../../base/listed.ts';
 import { sizeText } from '../../base/size.ts';
+import { isHarmless, type Outlook, type SlotOutlook } from '../../cluster/outlook.ts';
 import type { ClusterKeys, Member } from '../../domain/cluster.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import { codeOf, sentenceOf } from '../../domain/reason.ts';
 import { isUnready } from '../../domain/slot.ts';
-import { isHarmless, type Outlook, type SlotOutlook } from '../../plan/outlook.ts';
 import { entryOf } from '../runbook.ts';
 import { html, prose, type Html } from './html.ts';
 import { troubleOf } from './members.ts';

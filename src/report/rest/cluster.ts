@@ -1,8 +1,7 @@
-import { isSyncStandby } from '../../cluster/sync.ts';
+import { roleIn } from '../../cluster/members.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
-import type { DynamicConfig } from '../../domain/config.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { configOf, isPaused } from '../../view/select.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
@@ -26,18 +25,6 @@ export function answerCluster({ turn: { view }, nowMs }: AnswerContext): Answer 
     scope: view.self.scope,
     slotkeeper: { consul: contactStatus(contact, nowMs) },
   });
-}
-
-/** A member's role in the cluster, which may say more than the role in its key. */
-export function roleIn(
-  keys: ClusterKeys,
-  config: DynamicConfig | null,
-  name: string,
-  key: Key<Member> | undefined,
-): 'leader' | 'standby_leader' | 'sync_standby' | 'replica' {
-  if (name === leaderName(keys))
-    return config?.lead.standbyCluster != null || key?.value?.role === 'standby_leader' ? 'standby_leader' : 'leader';
-  return config?.lead.synchronousMode !== false && isSyncStandby(keys, name) ? 'sync_standby' : 'replica';
 }
 
 /** `scheduled_switchover`, if an operator has scheduled one. */

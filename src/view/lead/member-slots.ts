@@ -1,5 +1,6 @@
+import { currentStatus } from '../../cluster/members.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
-import { configOf, currentStatus, holdsLeader } from '../select.ts';
+import { configOf, holdsLeader } from '../select.ts';
 import { hasMemberSlots } from '../slots/physical-slots.ts';
 import type { LeadMemory, View, ConsulView } from '../view.ts';
 

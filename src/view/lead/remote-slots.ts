@@ -1,3 +1,4 @@
+import { currentStatus } from '../../cluster/members.ts';
 import type { DoneOf } from '../../domain/action.ts';
 import type { LogicalSlotReport, PhysicalSlotReport, StatusExtras } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
@@ -18,7 +19,7 @@ import { tableSyncSlotPattern } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import type { Xid } from '../../domain/xid.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
-import { configOf, currentStatus, isIgnored, physicalSlots } from '../select.ts';
+import { configOf, isIgnored, physicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
 import type { DataMemory } from './data-memory.ts';
 import { heldTerm } from './lease.ts';

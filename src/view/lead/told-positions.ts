@@ -1,8 +1,9 @@
+import { currentStatus } from '../../cluster/members.ts';
 import type { Acceptance, FailsafeCall } from '../../domain/failsafe.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
-import { currentStatus, freshLook } from '../select.ts';
+import { freshLook } from '../select.ts';
 import { mostPassedBytes } from '../slots/positions.ts';
 import type { View } from '../view.ts';
 import { isConsulSilent } from './acceptance.ts';

@@ -1,3 +1,4 @@
+import { currentStatus } from '../../cluster/members.ts';
 import type { ClusterKeys, PhysicalSlotReport } from '../../domain/cluster.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
@@ -5,7 +6,7 @@ import type { RemoteReport } from '../../domain/remote-slots.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Xid } from '../../domain/xid.ts';
 import { xidPrecedesOrEquals } from '../../domain/xid.ts';
-import { currentStatus, ownUpstream } from '../select.ts';
+import { ownUpstream } from '../select.ts';
 import type { View } from '../view.ts';
 
 /** Whether catalog rows back to some xid are protected on every link from a standby to the primary. */

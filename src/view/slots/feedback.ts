@@ -1,4 +1,5 @@
-import { downstreamOf, followedSlots, freshLook, logicalSlots } from '../select.ts';
+import { downstreamOf } from '../../cluster/members.ts';
+import { followedSlots, freshLook, logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
 import { excludedBecause } from './exclusion.ts';
 import { templateDatabase } from './templates.ts';

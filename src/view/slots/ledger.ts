@@ -1,3 +1,4 @@
+import { currentStatus } from '../../cluster/members.ts';
 import type { Outcome } from '../../domain/action.ts';
 import type { LogicalSlotReport } from '../../domain/cluster.ts';
 import type { Ledger, LedgerSlot } from '../../domain/local.ts';
@@ -6,7 +7,6 @@ import type { Lsn } from '../../domain/lsn.ts';
 import type { AlterableSetting, ServerLook, SettingChange } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
-import { currentStatus } from '../select.ts';
 import type { View } from '../view.ts';
 import { isOtherIdentity } from './first-positions.ts';
 

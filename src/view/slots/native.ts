@@ -1,3 +1,4 @@
+import { currentStatus } from '../../cluster/members.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -6,7 +7,7 @@ import { invalidationOf } from '../../domain/slot.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
 import { followsRemoteSlots } from '../lead/standby-cluster.ts';
 import type { FollowedSlot } from '../select.ts';
-import { currentStatus, findSlot, followedSlots, freshLook, ownUpstream } from '../select.ts';
+import { findSlot, followedSlots, freshLook, ownUpstream } from '../select.ts';
 import type { View, ConsulView } from '../view.ts';
 import { undecodableBecause } from './decodable.ts';
 import { excludedBecause } from './exclusion.ts';

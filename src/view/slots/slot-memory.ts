@@ -1,8 +1,9 @@
+import { currentStatus } from '../../cluster/members.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Xid } from '../../domain/xid.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
 import type { FollowedSlot } from '../select.ts';
-import { currentStatus, findSlot } from '../select.ts';
+import { findSlot } from '../select.ts';
 import type { SlotMemory, View } from '../view.ts';
 import { protectionOf } from './chain.ts';
 

@@ -1,9 +1,10 @@
+import { currentStatus } from '../../cluster/members.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
-import { currentStatus, isIgnored, isTransient, logicalSlots } from '../select.ts';
+import { isIgnored, isTransient, logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
 import { templatesSince } from './method.ts';
 

@@ -1,3 +1,4 @@
+import { currentStatus } from '../../cluster/members.ts';
 import type { Ledger } from '../../domain/local.ts';
 import type { LostSlot } from '../../domain/cluster.ts';
 import { leaderName } from '../../domain/cluster.ts';
@@ -11,7 +12,6 @@ import { standbyClusterOf } from '../lead/standby-cluster.ts';
 import type { FollowedSlot } from '../select.ts';
 import {
   configOf,
-  currentStatus,
   findSlot,
   followedSlots,
   freshLook,

@@ -1,6 +1,6 @@
 import { afterAll, describe, expect, test } from 'vitest';
+import { currentStatus } from '../../../src/cluster/members.ts';
 import { leaderName } from '../../../src/domain/cluster.ts';
-import { currentStatus } from '../../../src/view/select.ts';
 import { templatesSince } from '../../../src/view/slots/method.ts';
 import { Consumer } from '../../demo/consumer.ts';
 import { Writer } from '../../demo/writer.ts';

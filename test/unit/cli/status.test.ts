@@ -2,9 +2,9 @@ import { describe, expect, test } from 'vitest';
 import { checkResult } from '../../../src/cli/status-check.ts';
 import { summarize } from '../../../src/cli/cluster-summary.ts';
 import { statusLines } from '../../../src/cli/status.ts';
+import { outlookOf } from '../../../src/cluster/outlook.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import type { Verdict } from '../../../src/domain/slot.ts';
-import { outlookOf } from '../../../src/plan/outlook.ts';
 import { aKey, aMember, aStatus, because, sessionOf, someKeys } from '../../support/turns.ts';
 
 /** `alpha` leads, and `beta` says this of the slot `orders`. */

@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest';
+import { outlookOf, withoutConsul } from '../../../src/cluster/outlook.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { noTags, type DynamicConfig } from '../../../src/domain/config.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
 import type { SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
-import { outlookOf, outlookOfView, withoutConsul } from '../../../src/plan/outlook.ts';
+import { outlookOfView } from '../../../src/plan/outlook.ts';
 import { aKey, aLogicalReport, aMember, aStatus, aView, nowMs, sessionOf, someKeys } from '../../support/turns.ts';
 
 const ready: Verdict = { kind: 'ready' };

@@ -1,13 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { equal } from '../../../src/base/equal.ts';
+import { currentStatus } from '../../../src/cluster/members.ts';
 import { keyOf, laneOf, type Action, type ActionKind } from '../../../src/domain/action.ts';
 import { invalidationOf, type LogicalSlot, tableSyncSlotPattern } from '../../../src/domain/slot.ts';
 import { walHolderName, isTemplateName } from '../../../src/domain/template.ts';
 import { plan } from '../../../src/plan/plan.ts';
 import { fold } from '../../../src/view/fold.ts';
 import type { Observation } from '../../../src/view/observation.ts';
-import { currentStatus, followedSlots, holdsLeader, isIgnored, sessionId } from '../../../src/view/select.ts';
+import { followedSlots, holdsLeader, isIgnored, sessionId } from '../../../src/view/select.ts';
 import { methodOf } from '../../../src/view/slots/method.ts';
 import { templateFor } from '../../../src/view/slots/templates.ts';
 import { damageOf } from '../../../src/view/slots/verdict.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { splitIn } from '../../../src/cluster/split.ts';
 import type { Member } from '../../../src/domain/cluster.ts';
-import { splitIn } from '../../../src/plan/split.ts';
 import { aKey, aMember, sessionOf, someKeys } from '../../support/turns.ts';
 
 const primary = (name: string) =>

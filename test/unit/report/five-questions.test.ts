@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { summarize } from '../../../src/cli/cluster-summary.ts';
 import { statusLines } from '../../../src/cli/status.ts';
+import { outlookOf } from '../../../src/cluster/outlook.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
-import { outlookOf, outlookOfView } from '../../../src/plan/outlook.ts';
+import { outlookOfView } from '../../../src/plan/outlook.ts';
 import { sectionsOf } from '../../../src/report/page/page.ts';
 import { seenOf } from '../../../src/report/page/seen.ts';
 import { states } from '../../page/states.ts';

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { sizeText } from '../../../src/base/size.ts';
+import { alarmOf } from '../../../src/cluster/outlook.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
@@ -16,7 +17,7 @@ import { sampleOf, seenOf, type Seen } from '../../../src/report/page/seen.ts';
 import { matrixOf } from '../../../src/report/page/slots.ts';
 import { sparkline } from '../../../src/report/page/sparkline.ts';
 import { tasksIn } from '../../../src/report/page/todo.ts';
-import { alarmOf, outlookFrom } from '../../../src/plan/outlook.ts';
+import { outlookFrom } from '../../../src/plan/outlook.ts';
 import { earlier, states } from '../../page/states.ts';
 import { aKey, nowMs, nowWallMs } from '../../support/turns.ts';
 

@@ -1,6 +1,6 @@
 import { listed } from '../base/listed.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
-import { addressOf, primariesIn } from '../view/select.ts';
+import { addressOf, primariesIn } from './members.ts';
 
 /** Split brain: several servers accept writes at the same time. */
 export interface Split {

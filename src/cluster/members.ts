@@ -1,0 +1,75 @@
+import { type ClusterKeys, type Key, leaderName, type Member, type Status } from '../domain/cluster.ts';
+import type { DynamicConfig } from '../domain/config.ts';
+import { isSyncStandby } from './sync.ts';
+
+/** The members that report a running primary and whose sessions are alive; sorted. */
+export function primariesIn({ members }: ClusterKeys): readonly string[] {
+  const names = [...members].filter(([, { session, value }]) => session !== null && isRunningPrimary(value));
+  return names.map(([name]) => name).sort();
+}
+
+export function isRunningPrimary(member: Member | null): boolean {
+  return member !== null && member.role === 'primary' && member.state === 'running';
+}
+
+/** The status, only if the present leader wrote it in its present term: then the primary's slots are known. */
+export function currentStatus(keys: ClusterKeys | null): Status | null {
+  if (keys === null || leaderName(keys) === null) return null;
+  const status = keys.status?.value ?? null;
+  return status?.extras != null && status.extras.term === keys.leader?.modifyIndex ? status : null;
+}
+
+/** The members that stream through `name`, directly or not. */
+export function downstreamOf(keys: ClusterKeys, name: string): readonly string[] {
+  const found = new Set<string>();
+  for (let grew = true; grew;) {
+    grew = false;
+    for (const [member, key] of keys.members) {
+      const upstream = key.value?.extras?.upstream ?? null;
+      if (upstream === null || found.has(member) || member === name) continue;
+      if (upstream === name || found.has(upstream)) {
+        found.add(member);
+        grew = true;
+      }
+    }
+  }
+  return [...found].sort();
+}
+
+export interface MemberAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** A cache: a member key stays the same object until it is written again, and parsing URLs takes time. */
+const addresses = new WeakMap<Key<Member>, MemberAddress | null>();
+
+/** The address of a member's server, from its connection URL; null = the key has none. */
+export function addressOf(key: Key<Member>): MemberAddress | null {
+  const known = addresses.get(key);
+  if (known !== undefined) return known;
+  const address = addressIn(key.value?.connUrl ?? null);
+  addresses.set(key, address);
+  return address;
+}
+
+function addressIn(url: string | null): MemberAddress | null {
+  if (url === null || !URL.canParse(url)) return null;
+  const parsed = new URL(url);
+  return {
+    host: parsed.hostname.replaceAll(/[[\]]/g, ''),
+    port: parsed.port === '' ? 5432 : Number(parsed.port),
+  };
+}
+
+/** A member's role in the cluster, which may say more than the role in its key. */
+export function roleIn(
+  keys: ClusterKeys,
+  config: DynamicConfig | null,
+  name: string,
+  key: Key<Member> | undefined,
+): 'leader' | 'standby_leader' | 'sync_standby' | 'replica' {
+  if (name === leaderName(keys))
+    return config?.lead.standbyCluster != null || key?.value?.role === 'standby_leader' ? 'standby_leader' : 'leader';
+  return config?.lead.synchronousMode !== false && isSyncStandby(keys, name) ? 'sync_standby' : 'replica';
+}

@@ -1,0 +1,288 @@
+import { onceForEach } from '../base/once.ts';
+import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
+import type { Bid } from '../domain/lead.ts';
+import type { Lsn } from '../domain/lsn.ts';
+import { sentenceOf, type Reason } from '../domain/reason.ts';
+import { isUnready, slotNameFromMemberName, type SlotVerdict } from '../domain/slot.ts';
+import { whyNot } from './candidates.ts';
+import { configIn, isPausedIn, timesIn } from './config.ts';
+import { bidsMs, favouredSites, guardMs, isBefore, type Rival } from './election.ts';
+import { requestIn } from './handover.ts';
+import { currentStatus, primariesIn } from './members.ts';
+import { slotFix } from './outlook-fixes.ts';
+import { splitIn, type Split } from './split.ts';
+
+/**
+ * What a failover means for a slot's consumer. It goes on, with its last changes twice at most; it gets much of the past again;
+ * it may miss changes; or its slot is gone.
+ */
+export type SlotOutcome = 'goes_on' | 'repeats' | 'gap' | 'lost';
+
+export interface SlotOutlook {
+  readonly slot: string;
+  readonly outcome: SlotOutcome;
+  /** The standby for which this holds. */
+  readonly on: string;
+  /** Null = it goes on. */
+  readonly reason: Reason | null;
+  /** What an operator can do about it; null = nothing known helps but time. */
+  readonly fix: string | null;
+}
+
+export interface StandbyOutlook {
+  readonly member: string;
+  /** Why it could not take over; null = it could. */
+  readonly unfit: Reason | null;
+  /** What would happen to each slot if this member were promoted; empty while its server is down, because nothing is known then. */
+  readonly slots: readonly SlotOutlook[];
+}
+
+/**
+ * Whether clients can write while Consul does not answer here. `free`: nothing stops the primary. `patroni`: Patroni decides.
+ * `lease`: this primary's lease is still valid. `agreement`: all members have agreed that the primary goes on. `over`: this
+ * primary's lease has ended. `primary`: it depends on whether the primary, another member, reaches Consul.
+ */
+export type Writing = 'free' | 'patroni' | 'lease' | 'agreement' | 'over' | 'primary';
+
+/** What happens if the primary dies now. */
+export interface Outlook {
+  /** Null = nobody leads. */
+  readonly leader: string | null;
+  readonly isStandbyCluster: boolean;
+  /** Null = there is one primary at most. */
+  readonly split: Split | null;
+  /** Whether a server accepts writes, as far as the keys tell. */
+  readonly isWritable: boolean;
+  /** Whether clients can write without Consul; null = Consul answers, or it is not known. */
+  readonly writing: Writing | null;
+  /** `others`: slotkeeper only observes, and `successor` is the standby that is best to promote. */
+  readonly promotes: 'slotkeeper' | 'others';
+  readonly successor: string | null;
+  /** Who takes over instead if it has received more WAL by then: newer data counts more than a slot. */
+  readonly orElse: readonly string[];
+  /** Why nobody takes over; null = somebody does. */
+  readonly reason: Reason | null;
+  /** How long until another member has the leader key; null = nobody takes over, or something else decides. */
+  readonly takesOverMs: number | null;
+  /** The same if the whole host fails: Consul must notice that first. */
+  readonly afterHostLossMs: number | null;
+  /** How many bytes of the newest WAL `successor` lacks; null = none, or too few to report. */
+  readonly lacks: bigint | null;
+  /** While nobody leads: how many slots `successor` could not take over; null = not known, or `slots` has them. */
+  readonly unreadySlots: number | null;
+  /** The worst outcome of each slot among `successor` and `orElse`. */
+  readonly slots: readonly SlotOutlook[];
+  /** Why nothing can be said of the slots; null = all are known. */
+  readonly slotsUnknown: Reason | null;
+  readonly standbys: readonly StandbyOutlook[];
+}
+
+/** If a copy is further behind than this, its consumer gets much more than its last changes again. */
+const muchBytes = 16n * 1024n * 1024n;
+
+/** What a restart of a standby usually takes. */
+const restartMs = 4_000;
+
+const worstFirst: readonly SlotOutcome[] = ['lost', 'gap', 'repeats', 'goes_on'];
+
+/** Without Consul nobody can take the leader key, and the keys read last may be outdated. */
+export function withoutConsul(keys: ClusterKeys | null, writing: Writing | null): Outlook {
+  const reason: Reason = { code: 'consul_silent' };
+  return { ...nobody(keys, reason), writing, slotsUnknown: reason };
+}
+
+/** The result of the next election, computed from the member keys in the order of the race for the leader key. */
+export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
+  const leader = leaderName(keys);
+  const status = currentStatus(keys);
+  const standbys = [...keys.members]
+    .filter(([name]) => name !== leader)
+    .map(([name, key]) => ({ name, key, unfit: whyNot(keys, name, { kind: 'election' }), slots: slotsOn(keys, name) }));
+  const said = standbys
+    .map(({ name, unfit, slots }): StandbyOutlook => ({ member: name, unfit, slots }))
+    .sort((a, b) => (a.member < b.member ? -1 : 1));
+  const known = {
+    standbys: said,
+    slotsUnknown:
+      status?.extras != null ? null : leader === null ? noLeader : ({ code: 'primary_status_unknown' } as const),
+  };
+  const isManaged = promotesItself(keys);
+  if (isManaged && isPausedIn(keys)) return { ...nobody(keys, { code: 'paused' }), ...known };
+  const sites = favouredSites(keys);
+  const rivals = standbys
+    .flatMap(({ name, key, unfit }) => (unfit === null && key.value !== null ? [rivalOf(keys, name, key.value)] : []))
+    .sort((a, b) => (isBefore(a, b, sites) ? -1 : 1));
+  const request = requestIn(keys);
+  const asked = rivals.find(({ name }) => request?.scheduledAt === null && name === request.candidate);
+  const first = asked ?? rivals[0];
+  const returning = isManaged ? standbys.filter(({ key }) => isRestarting(key)).map(({ name }) => name) : [];
+  // If nobody leads, the time has already begun.
+  const afterHostLossMs = leader === null ? null : timesIn(keys).ttl * 1_000;
+  const times = isManaged ? { takesOverMs: bidsMs, afterHostLossMs } : {};
+  if (first === undefined) {
+    const [successor = null, ...orElse] = returning;
+    if (successor === null) return { ...nobody(keys, noneBecause(said)), ...known };
+    const later = { takesOverMs: restartMs + bidsMs, slotsUnknown: { code: 'server_down' } as const };
+    return { ...nobody(keys, null), ...known, ...times, ...later, successor, orElse };
+  }
+  const isOpen = isManaged && asked === undefined;
+  const equals = rivals.slice(1).filter(({ bid }) => bid.position === everything);
+  const orElse = isOpen ? equals.map(({ name }) => name) : [];
+  const isAwaited = first.bid.unreadySlots > 0 && configIn(keys)?.lead.promotionGuard === 'prefer';
+  return {
+    ...nobody(keys, null),
+    ...known,
+    ...times,
+    ...(isManaged && isAwaited ? { takesOverMs: bidsMs + guardMs } : {}),
+    successor: first.name,
+    lacks: lackingOn(keys, first.name),
+    unreadySlots: leader === null ? (keys.members.get(first.name)?.value?.extras?.bid?.unreadySlots ?? null) : null,
+    orElse: isOpen ? [...orElse, ...returning] : [],
+    slots: worstOf(said.filter(({ member }) => member === first.name || orElse.includes(member))),
+  };
+});
+
+/** Whether the consumer of the slot misses nothing. */
+export function isHarmless({ outcome }: SlotOutlook): boolean {
+  return outcome === 'goes_on' || outcome === 'repeats';
+}
+
+/**
+ * Critical: no leader, no possible successor, several primaries, or a slot that is already lost. Warning: the next failover would
+ * lose a slot or the newest WAL.
+ */
+export function alarmOf(outlook: Outlook, keys: ClusterKeys | null): 'ok' | 'warning' | 'critical' {
+  const { leader, split, successor, reason, lacks, slots, slotsUnknown } = outlook;
+  const isStuck = successor === null && reason?.code !== 'paused';
+  const hasLost = (keys?.status?.value?.extras?.lost.size ?? 0) > 0;
+  if (leader === null || split !== null || isStuck || hasLost) return 'critical';
+  const isSafe = successor !== null && lacks === null && slotsUnknown === null && slots.every(isHarmless);
+  return isSafe ? 'ok' : 'warning';
+}
+
+const noLeader: Reason = { code: 'no_leader' };
+
+function nobody(keys: ClusterKeys | null, reason: Reason | null): Outlook {
+  return {
+    leader: keys === null ? null : leaderName(keys),
+    isStandbyCluster: (keys?.config?.value?.lead.standbyCluster ?? null) !== null,
+    split: keys === null ? null : splitIn(keys),
+    isWritable: keys === null || !promotesItself(keys) || leaderName(keys) !== null || primariesIn(keys).length > 0,
+    promotes: keys !== null && promotesItself(keys) ? 'slotkeeper' : 'others',
+    ...{ writing: null, successor: null, orElse: [], reason, takesOverMs: null, afterHostLossMs: null, lacks: null },
+    ...{ unreadySlots: null, slots: [], slotsUnknown: null, standbys: [] },
+  };
+}
+
+/** Whether agents elect the leader (`ha: manage`): then member keys say who could lead. */
+function promotesItself({ members }: ClusterKeys): boolean {
+  return [...members.values()].some(({ value }) => (value?.extras?.candidacy ?? value?.extras?.bid ?? null) !== null);
+}
+
+/** A restarting member may be back before the election is over. Its key does not list its slots while its server is down. */
+function isRestarting({ session, value }: Key<Member>): boolean {
+  const isAway = value?.state === 'restarting' || value?.state === 'starting';
+  return session !== null && isAway && !value.tags.nofailover;
+}
+
+function noneBecause(standbys: readonly StandbyOutlook[]): Reason {
+  const causes = standbys.flatMap(({ member, unfit }) => {
+    const text = unfit === null ? null : sentenceOf(unfit);
+    if (text === null) return [];
+    const named = text.startsWith('it ') ? text.replace('it', member) : `${member}: ${text}`;
+    return [{ code: 'told', as: null, text: text.includes(member) ? text : named }];
+  });
+  return causes.length === 0 ? { code: 'no_other_member' } : { code: 'none_ready', causes };
+}
+
+/** The position assumed for a standby that streams: when the leader dies, it has all WAL up to the last moment. */
+const everything = (1n << 64n) - 1n;
+
+/**
+ * How much WAL this standby lacks; null = not known, or only what is in transit. The primary's `status` decides, because it has
+ * both positions from the same moment.
+ */
+function lackingOn(keys: ClusterKeys, name: string): bigint | null {
+  const status = currentStatus(keys);
+  const member = keys.members.get(name)?.value ?? null;
+  if (status === null || member === null) return null;
+  const slot = member.extras?.primarySlotName ?? slotNameFromMemberName(name);
+  const positions = [status.slots.get(slot), member.receiveLsn, member.xlogLocation].map((lsn) => lsn ?? 0n);
+  const furthest = positions.reduce((most, lsn) => (lsn > most ? lsn : most));
+  const lead = configIn(keys)?.lead;
+  const lacks = status.optime - furthest;
+  // Commits that a synchronous standby lacks were never acknowledged. A standby that lacks more than is allowed does not take
+  // over.
+  const most =
+    promotesItself(keys) && lead !== undefined
+      ? BigInt(lead.synchronousMode ? 0 : lead.maximumLagOnFailoverBytes)
+      : lacks;
+  const lost = lacks < most ? lacks : most;
+  return lost > muchBytes ? lost : null;
+}
+
+function rivalOf(keys: ClusterKeys, name: string, member: Member): Rival {
+  const known = member.receiveLsn ?? member.xlogLocation ?? 0n;
+  const hasAll = member.replicationState === 'streaming' && lackingOn(keys, name) === null;
+  const bid: Bid = {
+    after: 0,
+    position: hasAll ? everything : known,
+    isProvisional: false,
+    timeline: member.timeline ?? 1,
+    unreadySlots: member.extras?.bid?.unreadySlots ?? [...member.slots.values()].filter(isUnready).length,
+    priority: member.tags.failoverPriority,
+    unfit: null,
+  };
+  return { name, site: member.site, bid };
+}
+
+/** What would happen to each consumer's slot if this member were promoted. */
+function slotsOn(keys: ClusterKeys, name: string): readonly SlotOutlook[] {
+  const status = currentStatus(keys);
+  const member = keys.members.get(name)?.value ?? null;
+  if (member?.state !== 'running') return [];
+  const primary = keys.members.get(leaderName(keys) ?? '')?.value ?? null;
+  const unprotected = [...(status?.extras?.unprotected.keys() ?? [])].map((slot) =>
+    outlookFor(slot, name, primary?.slots.get(slot), null),
+  );
+  // A slot that PostgreSQL has invalidated is already lost.
+  const followed = [...(status?.extras?.logical ?? [])]
+    .filter(([, { invalidation }]) => invalidation === null)
+    .map(([slot]) => outlookFor(slot, name, member.slots.get(slot), status?.slots.get(slot) ?? null));
+  const problems = member.extras?.problems ?? [];
+  return [...unprotected, ...followed]
+    .map((found) => ({ ...found, fix: isHarmless(found) ? null : slotFix(found.reason, problems) }))
+    .sort((a, b) => (a.slot < b.slot ? -1 : 1));
+}
+
+/** `confirmed`: the consumer's position on the primary. */
+function outlookFor(slot: string, on: string, found: SlotVerdict | undefined, confirmed: Lsn | null): SlotOutlook {
+  const as = (outcome: SlotOutcome, reason: Reason | null): SlotOutlook => ({ slot, outcome, on, reason, fix: null });
+  if (found === undefined) return as('lost', { code: 'not_here', cause: null });
+  const { verdict, position } = found;
+  switch (verdict.kind) {
+    case 'ready': {
+      const behind = (confirmed ?? 0n) - (position ?? 0n);
+      return behind > muchBytes ? as('repeats', { code: 'far_behind', bytes: behind }) : as('goes_on', null);
+    }
+    case 'ahead':
+      return as('gap', verdict.reason);
+    case 'not_ready':
+      return as(position === null ? 'lost' : 'gap', verdict.reason);
+    case 'lost':
+    case 'orphan':
+    case 'unprotected':
+      return as('lost', verdict.reason);
+  }
+}
+
+/** The worst outcome of each slot, since any of these members may take over. */
+function worstOf(standbys: readonly StandbyOutlook[]): readonly SlotOutlook[] {
+  const worst = new Map<string, SlotOutlook>();
+  for (const found of standbys.flatMap(({ slots }) => slots)) {
+    const known = worst.get(found.slot);
+    const isWorse = known === undefined || worstFirst.indexOf(found.outcome) < worstFirst.indexOf(known.outcome);
+    if (isWorse) worst.set(found.slot, found);
+  }
+  return [...worst.values()];
+}
