@@ -19,7 +19,7 @@ import {
   type Observable,
 } from 'rxjs';
 import { execute } from './act/act.ts';
-import type { ServiceConfig } from './act/executors.ts';
+import type { ServiceConfig } from './act/service.ts';
 import { createExecutors } from './act/executors.ts';
 import { shutDown } from './act/shutdown.ts';
 import { guardKeeper } from './act/guard.ts';

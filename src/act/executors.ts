@@ -19,8 +19,6 @@ export type Executors = {
   readonly [K in ActionKind]: (action: ActionOf<K>, signal: AbortSignal) => Promise<ResultOf<K>>;
 };
 
-export type { ServiceConfig };
-
 export interface ExecutorDeps {
   readonly consul: ConsulPort;
   readonly server: LocalServer;
