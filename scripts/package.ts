@@ -37,7 +37,7 @@ type Maker = (tree: string, arch: Arch) => Promise<string>;
 
 const makers: Readonly<Record<string, Maker>> = {
   npm: async () => {
-    await run('npm', ['pack', '--ignore-scripts', '--pack-destination', outputs], { cwd: root });
+    await run('npm', ['pack', '--ignore-scripts', '--pack-destination', outputs], { cwd: root, timeoutMs: packingMs });
     return `packages/slotkeeper-${version}.tgz`;
   },
 

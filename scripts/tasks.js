@@ -53,7 +53,9 @@ const tasks = {
   async prepare() {
     if (!isInstalledElsewhere(root, process.env)) return;
     undoGlobalLink(root, process.env);
-    await tasks.build();
+    await installDependencies();
+    // Type checking takes most of the compiler's time and memory, and does not change its output.
+    await build(['--noCheck']);
   },
 
   /** What people install. Arguments: see scripts/package.ts. */
@@ -258,7 +260,7 @@ function whyInstall() {
 
 // --- build ---
 
-async function build() {
+async function build(compilerOptions = []) {
   const sources = filesBelow('src');
   const fingerprint = createHash('sha256');
   for (const file of [...sources, 'tsconfig.json', 'tsconfig.build.json', 'package-lock.json']) {
@@ -271,7 +273,9 @@ async function build() {
   say('building');
   // What runs in browsers has types of its own.
   for (const project of ['tsconfig.build.json', join('src', 'page')]) {
-    await run(process.execPath, [join('node_modules', 'typescript', 'bin', 'tsc'), '-p', project], { explain: true });
+    await run(process.execPath, [join('node_modules', 'typescript', 'bin', 'tsc'), '-p', project, ...compilerOptions], {
+      explain: true,
+    });
   }
   const outputs = new Set(['.built-from']);
   for (const source of sources) {
