@@ -139,7 +139,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'flush <what..>',
-      'Take back what is scheduled: [cluster] [members..] restart, or [cluster] switchover',
+      'Cancel what is pending: [cluster] [members..] restart, or [cluster] switchover',
       (y) =>
         roleOptions(placeOptions(y).alias('config', 'c'))
           .positional('what', {

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { watchdogOf } from '../../../src/lifeline/watchdog.ts';
+import { watchdogOf, watchdogObstacle } from '../../../src/lifeline/watchdog.ts';
 
 describe('the watchdog, a plain file in its place', () => {
   let folder: string;
@@ -35,6 +35,13 @@ describe('the watchdog, a plain file in its place', () => {
     watchdog.feed(9_000);
     watchdog.close();
     expect(await written()).toBe('\0\0V');
+  });
+
+  test('can be checked without arming it', async () => {
+    expect(await watchdogObstacle(join(folder, 'watchdog'), 5_000, folder)).toBeNull();
+    expect(await watchdogObstacle(join(folder, 'watchdog'), 4_000, folder)).toContain('wdctl --settimeout 4');
+    expect(await watchdogObstacle(join(folder, 'missing'), 5_000, folder)).toContain('cannot be used');
+    expect(await written()).toBe('');
   });
 
   test('required: one that comes too late, or is not there, refuses the guard', async () => {
