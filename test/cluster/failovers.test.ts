@@ -67,7 +67,7 @@ describe.each(clusterVariants())('three failovers, PostgreSQL %i, %s', { timeout
     cluster().configure({
       loop_wait: 2,
       slots: { ...declared, ...memberSlots(cluster()) },
-      failover_slots: { ...failoverSlots, ...more },
+      failover_slots: { removal_grace: 0, ...failoverSlots, ...more },
     });
 
   /** Where slots cost no restart, no server was started anew but by the scenario itself. */

@@ -37,7 +37,11 @@ describe.each(postgresMajors())('slots that are followed by name, PostgreSQL %i'
       loop_wait: 2,
       slots: memberSlots(cluster()),
       ignore_slots: (more.ignore ?? []).map((name) => ({ name })),
-      failover_slots: { synchronize_slot_names: filter, drop_extra_slots: more.dropExtraSlots ?? true },
+      failover_slots: {
+        removal_grace: 0,
+        synchronize_slot_names: filter,
+        drop_extra_slots: more.dropExtraSlots ?? true,
+      },
     });
 
   /** Writes a row. */

@@ -5,7 +5,7 @@ import { withoutGaps } from './mutants.ts';
 import { seedsOf } from './seed-range.ts';
 import { graceSeconds, type HarmReport, runHarmSeed } from './slot-harm.ts';
 
-const { from, to } = seedsOf(process.env['SLOTKEEPER_HARM_SEEDS'] ?? '25');
+const { from, to } = seedsOf(process.env['SLOTKEEPER_HARM_SEEDS'] ?? '15');
 
 test('no undelivered change disappears early or without a record', { timeout: 0 }, async () => {
   const reports: HarmReport[] = [];

@@ -15,7 +15,7 @@ import { isSurplus, retiringSlots } from './retiring-slots.ts';
 /** A slot that nobody has used for this long counts as abandoned. A consumer that only restarts is back sooner. */
 const unusedForMs = 10_000;
 /** How long a slot without undelivered changes is kept, so that a typo that is corrected at once costs nothing. */
-const drainedAfterMs = 30_000;
+const drainedAfterMs = 25_000;
 
 /** The next step toward a drop. `record`: what `slot_history` must contain first, if the step is the drop itself. */
 interface Step {

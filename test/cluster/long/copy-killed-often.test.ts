@@ -26,7 +26,7 @@ describe.each(clusterMajors())(`an agent killed at any moment of a file copy, se
       const name = `s${round}`;
       await cluster().configure({
         slots: { [name]: slot, ...memberSlots(cluster()) },
-        failover_slots: { method: 'file_copy' },
+        failover_slots: { removal_grace: 0, method: 'file_copy' },
       });
       const victim = await eventually(async () => (await cluster().read()).restartTurn?.value, {
         what: 'a standby to take its turn',

@@ -167,7 +167,7 @@ describe.each(clusterMajors())('what others put under the prefix, PostgreSQL %i'
     // one of three, since a machine may be busy for a moment
     expect(Math.min(...tookMs)).toBeLessThan(1_000);
     // nothing asks for them any more, the filter neither
-    await cluster().configure({ slots: slots(), failover_slots: { synchronize_slot_names: '' } });
+    await cluster().configure({ slots: slots(), failover_slots: { removal_grace: 0, synchronize_slot_names: '' } });
     await untilSlots(alpha().server, { lacks: ['quick1', 'quick2', 'quick3'] });
   });
 
