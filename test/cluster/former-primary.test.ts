@@ -91,6 +91,11 @@ describe.each(await completePostgres())(
       await next.agent.stop();
       await old.agent.stop();
       await next.agent.start();
+      // Otherwise it would wait a whole ttl for the former leader.
+      await eventually(
+        async () => (await post(next, '/failover', { candidate: next.name })).ok || !(await next.server.isInRecovery()),
+        { what: 'a failover', timeoutMs },
+      );
       await untilWhole(cluster(), [next.name]);
       for (const i of [1, 2]) await next.server.query(`insert into t values (${i}); select pg_switch_wal()`);
       const remote = { host: '127.0.0.1', port: next.server.port, restore_command: `cp ${archive}/%f %p` };
@@ -103,7 +108,7 @@ describe.each(await completePostgres())(
       await eventually(
         async () => {
           expect(await askAgent(old, '/standby-leader')).toMatchObject({ role: 'standby_leader' });
-          expect(await old.server.query('select i from t')).toHaveLength(2);
+          return (await old.server.query('select i from t')).length === 2;
         },
         { what: 'the standby leader', timeoutMs },
       );

@@ -114,8 +114,8 @@ export function createManagedServer(
         const slots = brought;
         brought = [];
         // A failure does not keep the server down: `archiveWal` tries again, and reports it.
-        if (term === null && plan.upstream !== null)
-          await archiver.without(() => spoolBeforeFollowing(work, limited)).catch(() => undefined);
+        if (term === null)
+          await archiver.without(() => spoolBeforeFollowing(work, plan, limited)).catch(() => undefined);
         try {
           return await startServer(work, plan, term === null ? 'standby' : { term }, limited);
         } catch (error) {

@@ -2,6 +2,7 @@ import { readFile, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
+import type { ServerPlan } from '../../domain/managed.ts';
 import { withNames } from '../archive-timeline.ts';
 import { archiveOf } from '../backup/archive.ts';
 import { makeDirectory, nullWhenMissing } from '../durable-file.ts';
@@ -26,6 +27,7 @@ import { configuredValues } from '../restart/configured-values.ts';
 
 /** How long a stopped server waits for the archive. */
 const stoppedMs = 15_000;
+const leaderlessMs = 3_000;
 /** The limit for one file while nothing waits for it. */
 const fileMs = 60_000;
 /** One file that the archive refuses must not block the others. */
@@ -37,21 +39,29 @@ const mostFailures = 3;
  */
 export async function rescueWal(work: ManagedContext, kind: 'own' | 'stray', signal: AbortSignal): Promise<void> {
   const { wal } = work.place.directory;
+  const diverged = `diverged-${Math.round(work.settings.clock.wallMs())}`;
+  // Files may have been spooled before it was known that their timeline is abandoned.
+  for (const name of kind === 'stray' ? await namesIn(work.place.walSpool) : [])
+    if (/^\d+$/.test(name)) await serverShell(work, 'mv "$1/$2" "$1/$3-$2"', [work.place.walSpool, name, diverged]);
   if ((await readyIn(wal)).length === 0) return;
   const mode = await archiveMode(work);
   if (mode === 'off' || (mode !== 'always' && !(await wasPrimary(work)))) return;
   // `archivePendingWal` retries what fails here, and reports it.
   if (kind === 'own') await archiveFolder(work, wal, withTimeout(signal, stoppedMs)).catch(() => undefined);
-  const folder =
-    kind === 'own'
-      ? await systemIdentifierIn(work.place.directory)
-      : `diverged-${Math.round(work.settings.clock.wallMs())}`;
-  await spool(work, folder, signal);
+  await spool(work, kind === 'own' ? await systemIdentifierIn(work.place.directory) : diverged, signal);
 }
 
 /** Runs before a former primary starts as a standby, whose first restartpoint may recycle the files. */
-export async function spoolBeforeFollowing(work: ManagedContext, signal: AbortSignal): Promise<void> {
-  if (await isLeftInPgWal(work)) await spool(work, await systemIdentifierIn(work.place.directory), signal);
+export async function spoolBeforeFollowing(
+  work: ManagedContext,
+  { upstream }: ServerPlan,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!(await isLeftInPgWal(work))) return;
+  // Without an upstream the server may be about to lead again: it must start soon, and can call its `archive_library`.
+  if (upstream === null && (await commandsOf(work, signal)).archive === '') return;
+  const limit = upstream === null ? withTimeout(signal, leaderlessMs) : signal;
+  await spool(work, await systemIdentifierIn(work.place.directory), limit);
 }
 
 /** Whether `archivePendingWal` has anything to do. */
@@ -157,7 +167,8 @@ async function spool(work: ManagedContext, folder: string, signal: AbortSignal):
   for (const name of names) await serverShell(work, script, [directory.wal, name, join(walSpool, folder)], signal);
 }
 
-async function archiveFolder(work: ManagedContext, folder: string, signal: AbortSignal): Promise<void> {
+/** Empty = there is none. */
+async function commandsOf(work: ManagedContext, signal: AbortSignal): Promise<Record<'archive' | 'restore', string>> {
   const { directory } = work.place;
   const major = (await majorOnDisk(directory)) ?? 0;
   const names = [
@@ -166,14 +177,19 @@ async function archiveFolder(work: ManagedContext, folder: string, signal: Abort
     ...(major >= 15 ? ['archive_library'] : []),
   ];
   const values = await configuredValues(work, configOptions(work), names, signal);
-  const command = (values.get('archive_library') ?? '') === '' ? (values.get('archive_command') ?? '') : '';
+  const archive = (values.get('archive_library') ?? '') === '' ? (values.get('archive_command') ?? '') : '';
+  return { archive, restore: values.get('restore_command') ?? '' };
+}
+
+async function archiveFolder(work: ManagedContext, folder: string, signal: AbortSignal): Promise<void> {
+  const { archive, restore } = await commandsOf(work, signal);
   const failures: string[] = [];
   for (const name of await readyIn(folder)) {
     const limit = withTimeout(signal, fileMs);
     try {
-      await runArchiveCommand(work, command, folder, name, limit).catch(async (error: unknown) => {
+      await runArchiveCommand(work, archive, folder, name, limit).catch(async (error: unknown) => {
         // Many commands refuse a file that they have stored already, as after a crash.
-        const stored = await archiveOf(work, values.get('restore_command') ?? '', limit).get(name);
+        const stored = await archiveOf(work, restore, limit).get(name);
         if (stored?.equals(await readFile(join(folder, name))) !== true) throw error;
       });
       await serverShell(work, markDone, [folder, name]);
