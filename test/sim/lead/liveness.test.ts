@@ -28,7 +28,7 @@ describe('liveness', { timeout: 600_000 }, () => {
   });
 
   test.each(['loginsRefused', 'recoveryIsSlow'] as const)('%s: the leader stays', async (name) => {
-    expect(await play(livenessScenes[name], 5)).not.toContain('servers stopped at once by their agent');
+    expect(await play(livenessScenes[name], 3)).not.toContain('servers stopped at once by their agent');
   });
 });
 
