@@ -59,7 +59,7 @@ export function brokenBecause(view: View): Reason | null {
   }
   if (downMs(view) < Math.max(timeoutMs, settleMs) || isBeingStopped(view)) return null;
   if (idleSinceMs !== null && checkedAtMs - idleSinceMs >= standstillMs) return { code: 'start_timeout' };
-  const isUnreadable = view.reported.has('data_directory_unreadable') || view.local.trouble !== 'not_running';
+  const isUnreadable = view.reported.has('data_directory_unreadable') || view.local.trouble === 'timeout';
   return cannotCommit(view) && view.local.disk === null && isUnreadable ? { code: 'down_too_long' } : null;
 }
 
@@ -70,7 +70,7 @@ function planForcedFailover(view: View): readonly Intent[] {
   if (fault !== null && fault.kind !== 'closed') return [giveUp(why)];
   if (isBeingStopped(view)) return [];
   if (lockedOutMs(view) >= settleMs) return [act({ kind: 'stop_server', mode: 'fast', why: { code: 'switchover' } })];
-  const isHandedOver = view.memory.lead.handover !== null && view.local.health.probe?.processes === 'none';
+  const isHandedOver = view.memory.lead.handover !== null && !view.failures.has('stop_server');
   return downMs(view) >= settleMs && !isHandedOver ? [giveUp(why)] : [];
 }
 

@@ -3,6 +3,7 @@ import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { FailoverRequest } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { answeringServer, isLockedOut } from '../../view/health.ts';
 import { leasedTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { configOf, freshLook, isPaused, sessionId } from '../../view/select.ts';
@@ -109,9 +110,10 @@ export function planFinalPosition(view: View): readonly Intent[] {
 function verdictOn(view: View): SwitchoverAnswer {
   const { keys } = view.consul;
   const [term, look] = [leasedTerm(view), freshLook(view.local)];
-  if (keys?.failover == null || term === null || look === null) return { kind: 'none' };
+  if (keys?.failover == null || term === null) return { kind: 'none' };
+  if (look === null && !isLockedOut(view.local)) return { kind: 'none' };
   const { handover, request: seen } = view.memory.lead;
-  const isPromoting = look.role === 'standby' && standbyClusterOf(view) === null;
+  const isPromoting = answeringServer(view.local)?.role === 'standby' && standbyClusterOf(view) === null;
   if (handover?.term === term || isPromoting) return { kind: 'none' };
   const { nowMs, nowWallMs } = view;
   const seenForMs = nowMs - (seen?.sinceMs ?? nowMs);
@@ -119,6 +121,9 @@ function verdictOn(view: View): SwitchoverAnswer {
   if (standing.kind === 'waiting') return { kind: 'none' };
   if (standing.kind !== 'due') return { kind: 'clear', why: standing.why };
   const { request } = standing;
+  const waitedMs = request.scheduledAt === null ? seenForMs : nowWallMs - dueWallMs(request);
+  const ifBlocked = waitedMs >= expiresAfterMs ? 'clear' : 'wait';
+  if (look === null) return { kind: ifBlocked, why: { code: 'locked_out' } };
   const occasion = { ...occasionOf(request, configOf(view)), isDue: true };
   const found = addresseesOf(keys, request).map((name) => ({ name, why: unreadyBecause(keys, look, name, occasion) }));
   const ready = found.filter(({ why }) => why === null).map(({ name }) => name);
@@ -131,8 +136,7 @@ function verdictOn(view: View): SwitchoverAnswer {
           found.flatMap((one) => one.why ?? []),
         ));
   if (why === null) return byRollCall(view, keys, look, ready);
-  const waitedMs = request.scheduledAt === null ? seenForMs : nowWallMs - dueWallMs(request);
-  return { kind: waitedMs >= expiresAfterMs ? 'clear' : 'wait', why };
+  return { kind: ifBlocked, why };
 }
 
 function byRollCall(view: View, keys: ClusterKeys, look: ServerLook, ready: readonly string[]): SwitchoverAnswer {

@@ -104,6 +104,12 @@ describe('a server that refuses its agent', () => {
     expect(resumes({ terms: aKey([aTerm(), aTerm({ term: term + 1, leader: 'beta' })]) }, end)).toBe(false);
   });
 
+  test('lets a switchover expire, so that it does not happen long after the request', () => {
+    const asked = leader({ failover: aRequest() });
+    expect(plan(after(asked, 5, refused)).holds).toContainEqual({ subject: 'switchover', why: { code: 'locked_out' } });
+    expect(plan(after(asked, 62, refused)).actions.map(({ kind }) => kind)).toContain('clear_failover');
+  });
+
   test('is fenced beside another leader only if it is a primary', () => {
     const restarted = managed('beta', { lead: { mayWriteSinceMs: 0 } });
     expect(steps(after(restarted, 1, failed('refused', { accepts: true }, 'standby')))).toEqual([]);
