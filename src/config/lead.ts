@@ -191,7 +191,7 @@ const leadFields = object(
       { allowed: 'one of prefer, require, off' },
     ),
     primary_start_timeout: setting(
-      'seconds that a crashed primary may take to come back before another takes over',
+      'seconds that a crashed or hung primary may take to come back before another takes over; a recovery that makes progress may take longer',
       time,
       {
         fallback: defaults.primaryStartTimeout,

@@ -39,9 +39,9 @@ export class LeadSlots implements SlotWorld {
     this.members = world.members.map(memberOf);
     this.#primary = this.members[0]!.server;
     const isOpen = (server: PgServer): boolean => {
- const host = world.cluster.hosts.get(server.name);
- return host?.isWritable === true && host.defect === null;
-};
+      const host = world.cluster.hosts.get(server.name);
+      return host?.isWritable === true && host.defect === null;
+    };
     this.isUsed = isUsed;
     this.#clients = isUsed ? new Workload(world.time, random, world.cluster, () => this.#primary, began, isOpen) : null;
     this.workload = this.#clients ?? { consumers: new Map(), follow: () => undefined };
