@@ -1,0 +1,133 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { Consumer } from '../demo/consumer.ts';
+import { Sandbox } from '../sandbox/processes.ts';
+import { run } from '../sandbox/run.ts';
+import { StageBook } from '../support/adoption/stage-book.ts';
+import { primaryByRest } from '../support/managed-cluster.ts';
+import { editFile } from '../support/member-file.ts';
+import { gitUrlOfWorkingCopy, npmInstall } from '../support/npm-install.ts';
+import { readyMembers } from '../support/patroni/beside.ts';
+import { MixedCluster } from '../support/patroni/mixed.ts';
+import { passingInstances } from '../support/services.ts';
+
+const waiting = { timeout: 120_000, interval: 500 };
+/** The consumer of `orders` reads all the time. That of `audit` first connects after the failover. */
+const slots = ['orders', 'audit'] as const;
+
+let files: Sandbox;
+let mixed: MixedCluster;
+let archive: string;
+let archiveCommand: string;
+let installed: { readonly global: string; readonly local: string };
+
+beforeAll(async () => {
+  files = await Sandbox.open();
+  const url = await gitUrlOfWorkingCopy(await files.makeFolder('repository'));
+  const install = async (place: 'global' | 'local'): Promise<string> =>
+    npmInstall(url, await files.makeFolder(place), place);
+  const [global, local] = await Promise.all([install('global'), install('local')]);
+  installed = { global, local };
+  archive = await files.makeFolder('archive', 'server');
+  archiveCommand = `cp %p ${archive}/%f`;
+  mixed = await MixedCluster.open({
+    ...{ ttl: 30, loop_wait: 1, retry_timeout: 10 },
+    synchronous_mode: true,
+    postgresql: {
+      use_pg_rewind: true,
+      parameters: { wal_level: 'logical', archive_mode: 'on', archive_command: archiveCommand },
+    },
+  });
+  return () => mixed.close();
+}, 900_000);
+afterEach(async ({ task }) => {
+  if (task.result?.state === 'fail') console.error(await mixed.describe());
+});
+afterAll(() => files.close());
+
+function slotkeeper(...words: readonly string[]): Promise<string> {
+  return run(installed.global, [...words, '--config', mixed.cluster.member('alpha').agent.configFile]);
+}
+
+function startConsumer(slot: string): Consumer {
+  const consumer = new Consumer({ slot, publication: 'orders', findPrimary: () => primaryByRest(mixed.cluster) });
+  consumer.start();
+  onTestFinished(() => consumer.stop());
+  return consumer;
+}
+
+/** Declares the slots, and waits until Patroni has copied them to every standby. */
+async function createSlotsUnderPatroni(): Promise<void> {
+  await mixed.cluster.member('alpha').server.query('create publication orders for table orders');
+  const declaration = '{type: logical, database: postgres, plugin: pgoutput}';
+  await slotkeeper('edit-config', '--force', ...slots.flatMap((slot) => ['--set', `slots.${slot}=${declaration}`]));
+  const query = 'select 1 from pg_replication_slots where confirmed_flush_lsn is not null';
+  for (const { server } of mixed.cluster.members.values())
+    await expect.poll(() => server.query(query), waiting).toHaveLength(slots.length);
+  await mixed.untilWhole();
+  await mixed.untilSynchronous();
+}
+
+/** The leader commits synchronously, archives its WAL, and is found under both of Patroni's tags. */
+async function expectInService(leader: string): Promise<void> {
+  const { server, consul } = mixed.cluster.member(leader);
+  await expect
+    .poll(() => server.query(`select 1 from pg_stat_replication where sync_state = 'sync'`), waiting)
+    .toHaveLength(1);
+  expect(await server.query('show archive_command')).toEqual([{ archive_command: archiveCommand }]);
+  const [switched] = await server.query<{ file: string }>('select pg_walfile_name(pg_switch_wal()) as file');
+  await expect.poll(() => existsSync(join(archive, switched!.file)), waiting).toBe(true);
+  for (const tag of ['primary', 'master'])
+    await expect.poll(() => passingInstances(consul, 'test', tag), waiting).toEqual([`test/${leader}`]);
+}
+
+test('slotkeeper, installed from a git URL, takes over from Patroni and keeps the slots through a failover', async () => {
+  const members = [...mixed.cluster.members.values()];
+  const alpha = mixed.cluster.member('alpha');
+  for (const member of members) await editFile(member, (file) => delete file.ha);
+  await mixed.startAll(['patroni', 'patroni', 'patroni']);
+  await mixed.beginTraffic();
+  await createSlotsUnderPatroni();
+  const lastBeforeSlot = Math.max(...mixed.writer.acknowledged.keys());
+  let leader = 'alpha';
+  const book = new StageBook({
+    writer: mixed.writer,
+    consumer: startConsumer('orders'),
+    servers: members.map(({ server }) => server),
+    rows: () => mixed.rowsOn(leader),
+    lastBeforeSlot,
+  });
+  onTestFinished(() => book.close());
+
+  const takeover = await book.stage('takeover', async () => {
+    await slotkeeper('pause', '--wait');
+    for (const member of members) {
+      await mixed.managerOf(member.name).stop();
+      await editFile(member, (file) => (file.ha = 'manage'));
+      await member.agent.start(member === alpha ? installed.local : installed.global);
+    }
+    await slotkeeper('resume', '--wait');
+    expect(await mixed.untilWhole()).toBe('alpha');
+    await expectInService('alpha');
+    for (const slot of slots) await expect.poll(() => readyMembers(alpha, slot), waiting).toEqual(['beta', 'gamma']);
+  });
+  expect(takeover).toMatchObject({ lost: [], missing: [], restarts: { alpha: 0 } });
+  expect(await alpha.server.logTail(10_000)).not.toMatch(/parameter "archive_command"/);
+
+  const failover = await book.stage('failover', async () => {
+    await mixed.untilSynchronous();
+    await alpha.agent.kill();
+    await alpha.server.kill();
+    leader = await mixed.untilWhole('beta', 'gamma');
+    await mixed.untilMoreRows(100);
+    await expectInService(leader);
+  });
+  expect(failover).toMatchObject({ lost: [], missing: [] });
+
+  const written = [...mixed.writer.acknowledged.keys()].filter((row) => row > lastBeforeSlot);
+  const late = startConsumer('audit');
+  const missing = ({ rows }: Consumer): readonly number[] => written.filter((row) => !rows.has(row));
+  await expect.poll(() => missing(late), waiting).toEqual([]);
+  expect(mixed.overlaps()).toEqual([]);
+}, 600_000);
