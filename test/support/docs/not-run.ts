@@ -23,6 +23,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/leading.md': 'nothing leads: test/integration/cli/operator.test.ts',
   'docs/restarts.md': 'nothing leads: test/cluster/restart.test.ts',
   'docs/security.md': 'there are no certificates: test/cluster/rotation.test.ts',
+  'docs/data-directory.md': 'nothing leads: test/cluster/former-primary.test.ts',
   'docs/development.md': 'for a clone of this repository',
 };
 
