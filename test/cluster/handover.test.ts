@@ -109,11 +109,13 @@ describe.each(await completePostgres())('a planned handover, PostgreSQL $version
     expect(await untilWhole(cluster())).toBe(candidate.name);
   });
 
-  test('by an agent that stops right after a restart waits for a standby to reconnect', async () => {
+  test('by an agent that stops right after a restart waits for a standby to reconnect, but not for the archive', async () => {
     const restarted = await fetch(`${leader.agent.restUrl}/restart`, { method: 'POST', body: '{}' });
     expect(restarted.status).toBe(200);
     await leader.server.query('create table after_restart as select 1 as id');
-    await outageMs(() => leader.agent.process().stop(timeoutMs));
+    await writeFile(flag(leader, 'archive-hangs'), '');
+    expect(await outageMs(() => leader.agent.process().stop(timeoutMs))).toBeLessThan(20_000);
+    await rm(flag(leader, 'archive-hangs'));
     const next = cluster().member(await untilWhole(cluster(), [candidate.name, third.name]));
     expect(await next.server.query('table after_restart')).toEqual([{ id: 1 }]);
     await leader.agent.start();

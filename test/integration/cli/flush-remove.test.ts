@@ -23,7 +23,7 @@ describe('what takes back and removes', () => {
   const flushed = (words: readonly string[], terminal = some.terminal()) =>
     flush({ ...some.access(null), members: [scope, ...words], role: 'any', force: true }, terminal);
 
-  it('flush switchover: takes back a scheduled one only', async () => {
+  it('flush switchover: cancels a scheduled or a waiting request', async () => {
     await some.cluster(scope, ['alpha', 'beta']);
     await some.set(`${scope}/failover`, '{"leader":"alpha","scheduled_at":"2100-01-01T00:00:00+00:00"}');
     const told = some.terminal();
@@ -31,8 +31,13 @@ describe('what takes back and removes', () => {
     expect(await some.stored(`${scope}/failover`)).toBeNull();
     await some.set(`${scope}/failover`, '{"leader":"alpha"}');
     expect(await flushed(['switchover'], told)).toBe(exitCodes.ok);
-    expect(told.said).toEqual(['Success: scheduled switchover deleted', 'No pending scheduled switchover']);
-    expect(await some.stored(`${scope}/failover`)).toBe('{"leader":"alpha"}');
+    expect(await some.stored(`${scope}/failover`)).toBeNull();
+    expect(await flushed(['switchover'], told)).toBe(exitCodes.ok);
+    expect(told.said).toEqual([
+      'Success: scheduled switchover deleted',
+      'Success: pending switchover deleted',
+      'No pending scheduled switchover',
+    ]);
   });
 
   it('flush restart: asks the members that have one scheduled', async () => {
