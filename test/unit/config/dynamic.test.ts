@@ -30,6 +30,7 @@ describe('the cluster configuration', () => {
           standbySlotsGraceSeconds: 10,
           moveIdleSlots: false,
           recreateLost: false,
+          removalGraceSeconds: 3_600,
         },
         lead: defaultConfig.lead,
         patroni: null,
