@@ -1,9 +1,11 @@
+import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { access, lstat, readFile, stat } from 'node:fs/promises';
 import { tmpdir, userInfo } from 'node:os';
 import { basename, dirname, isAbsolute, join } from 'node:path';
-import { isMissing, isRootsPath, makeDirectory, replaceFile, syncDirectory } from './durable-file.ts';
+import { promisify } from 'node:util';
+import { isMissing, isRootsPath, replaceFile, syncDirectory } from './durable-file.ts';
 import { privateOwnership, type ServerUser } from './server-user.ts';
 
 /**
@@ -76,9 +78,12 @@ async function providePrivate(folder: string, user: ServerUser): Promise<boolean
   const owner = privateOwnership(user);
   const parent = await stat(dirname(folder)).catch(() => null);
   if (basename(folder) === inHome && parent?.uid !== owner.uid) return false;
-  await makeDirectory(folder, owner)
-    .then(() => syncDirectory(dirname(folder)))
-    .catch(() => undefined);
+  // Created by its owner: between a mkdir and a chown, a concurrent caller would reject it and choose another place.
+  const account = user === null ? {} : { uid: user.uid, gid: user.gid };
+  if (!(await exists(folder)))
+    await promisify(execFile)('mkdir', ['-m', '700', '--', folder], { ...account, cwd: '/' })
+      .then(() => syncDirectory(dirname(folder)))
+      .catch(() => undefined);
   return (await isPrivate(folder, user)) && mayWriteIn(folder, user);
 }
 

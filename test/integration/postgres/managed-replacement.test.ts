@@ -56,6 +56,7 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
       await runAsServer('/bin/mkdir', ['-p', 'mnt/data/lost+found/#12'], home);
       await reinit(member);
       expect(await readdir(parent)).toEqual(['data']);
+      expect(await readdir(join(home, '.slotkeeper'))).toContainEqual(expect.stringMatching(/pgpass$/));
       expect(await readdir(join(member.dataDir, 'lost+found'))).toEqual(['#12']);
       await member.server.stop('immediate', never);
     } finally {
