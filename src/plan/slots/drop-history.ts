@@ -5,7 +5,7 @@ import type { Gap } from '../../domain/slot.ts';
 import { findSlot, isTransient, isUnconfirmed, logicalSlots } from '../../view/select.ts';
 import { dropOfPublished, lastDropOf } from '../../view/slots/drop-records.ts';
 import { incarnationOf } from '../../view/slots/retirement.ts';
-import type { View } from '../../view/view.ts';
+import type { Memory, View } from '../../view/view.ts';
 import { dueDrops, isSamePlan } from './primary-drops.ts';
 import { wantedLost } from './status.ts';
 
@@ -66,17 +66,17 @@ export function vanishedSlots(view: View, look: ServerLook): readonly SlotDrop[]
 }
 
 /** The missing gap records of slots that exist again after a recorded drop. Their consumers skip everything in between. */
-export function gapsAfterDrops(view: View, look: ServerLook): readonly Gap[] {
+export function gapsAfterDrops(memory: Memory, look: ServerLook): readonly Gap[] {
   if (look.role !== 'primary') return [];
   const open = new Map<string, SlotDrop>();
-  for (const { drops = [], gaps } of view.memory.lastSlotHistory) {
+  for (const { drops = [], gaps } of memory.lastSlotHistory) {
     for (const drop of drops) if (drop.type === 'logical') open.set(drop.slot, drop);
     for (const gap of gaps) if (gap.to !== null && gap.from === open.get(gap.slot)?.from) open.delete(gap.slot);
   }
   return logicalSlots(look).flatMap((slot) => {
     const from = open.get(slot.name)?.from ?? null;
     if (from === null || slot.confirmedFlushLsn === null || isTransient(slot)) return [];
-    const to = incarnationOf(view.memory, slot);
+    const to = incarnationOf(memory, slot);
     if (to <= from || to === open.get(slot.name)?.incarnation) return [];
     return [{ slot: slot.name, from, to, why: 'it was dropped, and later recreated under the same name' }];
   });

@@ -26,7 +26,7 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
     ...(promotion === null ? [] : gapsOfPromotion(view, look, promotion)),
     ...lostGaps(view, look),
     ...remadeGaps(view.memory, look),
-    ...gapsAfterDrops(view, look),
+    ...gapsAfterDrops(view.memory, look),
     ...skippedGaps(view, look),
   ];
   const fresh = unique(gaps).filter((gap) => !isRecorded(view.memory, gap));
