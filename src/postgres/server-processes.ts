@@ -40,7 +40,7 @@ const serverProgram = /^(postgres|postmaster)$/;
 /** Options with which `postgres` only prints or checks something. */
 const inquiry = / (-C|--check|--describe-config|-V|--version)( |$)/;
 /** Children that write no data. The logger always outlives the postmaster. */
-const harmlessChild = /: (logger|stats collector|archiver( +(archiving|last was|failed on) .*)?)$/;
+export const harmlessChild = /: (logger|stats collector|archiver( +(archiving|last was|failed on) .*)?)$/;
 
 /**
  * Finds the server by its remembered identity, by `postmaster.pid`, or by its working directory. The lock file is only a

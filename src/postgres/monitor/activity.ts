@@ -5,6 +5,7 @@ import {
   type ProcessUsage,
   usageOf,
 } from '../../process/process-table.ts';
+import { harmlessChild } from '../server-processes.ts';
 
 /** The processes of a server at one moment, by process id. */
 export type ActivitySample = ReadonlyMap<number, ProcessSample>;
@@ -31,6 +32,8 @@ export function sampleActivity(postmaster: ProcessIdentity): ActivitySample {
   };
   for (const child of childrenOf(postmaster)) {
     const title = commandLineOf(child.pid);
+    // On a stuck server the logger is busy with failed connections, and the archiver with retries.
+    if (harmlessChild.test(title)) continue;
     add(child, /: startup\b/.test(title) ? 'recovery' : title.endsWith(' waiting') ? 'waiter' : 'other');
   }
   if (sample.size === 0) add(postmaster, 'other');

@@ -5,11 +5,12 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect } from '../../../src/postgres/client.ts';
 import type { ServerMonitor } from '../../../src/postgres/monitor-port.ts';
+import { sampleActivity } from '../../../src/postgres/monitor/activity.ts';
 import { createMonitor } from '../../../src/postgres/monitor/monitor.ts';
 import { findServer } from '../../../src/postgres/server-processes.ts';
 import type { Address, Credentials } from '../../../src/postgres/settings.ts';
 import { serverError } from '../../../src/postgres/trouble.ts';
-import { signal } from '../../../src/process/process-table.ts';
+import { childrenOf, commandLineOf, signal } from '../../../src/process/process-table.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
 import { completePostgres } from '../../support/majors.ts';
@@ -28,7 +29,7 @@ describe.each(await completePostgres())('a server observed without a login, Post
   beforeAll(async () => {
     sandbox = await Sandbox.open();
     member = await managedMember(sandbox, postgres, 'primary');
-    await member.server.bootstrap(member.plan(), allowed, never);
+    await member.server.bootstrap(member.plan(undefined, { logging_collector: 'on' }), allowed, never);
     await member.query(`create role expired login password 'x' valid until '2000-01-01'`);
     await member.query(`create role limited login password 'x' connection limit 0`);
   });
@@ -60,6 +61,14 @@ describe.each(await completePostgres())('a server observed without a login, Post
   test('it is serving although its socket file was deleted', async () => {
     await rm(join(member.home, `.s.PGSQL.${member.port}`));
     expect(await afterFailedLogin({}, { host: member.home })).toMatchObject({ trouble: 'other', probe: serving });
+  });
+
+  test('logging failed connections is not progress', async () => {
+    const { postmaster } = await findServer(member.dataDir);
+    const loggers = childrenOf(postmaster!).filter(({ pid }) => commandLineOf(pid).endsWith('logger'));
+    const sample = sampleActivity(postmaster!);
+    expect(sample.size).toBeGreaterThan(0);
+    expect(loggers.map(({ pid }) => sample.has(pid))).toEqual([false]);
   });
 
   test('a missing pg_wal is a fault of the storage', async () => {
