@@ -28,7 +28,7 @@ export async function fetchPostgres(major: number, progress: Progress): Promise<
   return join(folder, 'native', 'bin');
 }
 
-function wantsNewest(): boolean {
+export function wantsNewest(): boolean {
   return (process.env['SLOTKEEPER_NEWEST'] ?? '') !== '';
 }
 

@@ -7,8 +7,9 @@ import { dirname, join } from 'node:path';
 import process from 'node:process';
 import { cacheFolder } from './cache.ts';
 import { BinaryNotFound, type Attempt, type ConsulBinary, type PostgresBinaries, type Progress } from './binaries.ts';
+import { fetchPostgresFromConda } from './fetch-conda.ts';
 import { fetchConsulFromDebian, fetchConsulFromSystemSources, fetchConsulRelease } from './fetch-consul.ts';
-import { fetchPostgres } from './fetch-postgres.ts';
+import { fetchPostgres, wantsNewest } from './fetch-postgres.ts';
 import { consulRelease, debianConsul } from './releases.ts';
 import { run } from './run.ts';
 import { canReach, resolveCommand, serverUser } from './server-user.ts';
@@ -118,6 +119,8 @@ function postgresPlaces(major: number | undefined, progress: Progress): Place[] 
     ...ofAny,
     { place: 'PATH', look: postgresOnPath },
     ...usual.map(([parent, match, bin]) => ({ place: parent, look: () => newestBelow(parent, match, bin, major) })),
+    // A cached conda-forge build may not be the newest minor release.
+    ...(wantsNewest() ? [] : [{ place: 'conda-forge', look: () => fetchPostgresFromConda(major ?? majorToFetch, progress) }]),
     { place: 'npm', look: () => fetchPostgres(major ?? majorToFetch, progress) },
   ];
 }

@@ -1,0 +1,29 @@
+import { chmod, mkdtemp, realpath, rm, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Progress } from './binaries.ts';
+import { cached, cacheFolder } from './cache.ts';
+import { run } from './run.ts';
+import { resolveCommand } from './server-user.ts';
+
+/** Installs a complete PostgreSQL from conda-forge into the cache, and resolves to the directory of its programs. */
+export async function fetchPostgresFromConda(major: number, progress: Progress): Promise<string> {
+  const name = `postgres-conda-${major}`;
+  const folder = await cached(name, async (draft) => {
+    const micromamba = resolveCommand('micromamba');
+    if (micromamba === undefined) throw new Error('micromamba is not on PATH');
+    progress(`fetching PostgreSQL ${major} from conda-forge`);
+    // The installation path is written into the programs, so it cannot be renamed with the draft.
+    const home = await mkdtemp(join(cacheFolder(), `${name}.`));
+    const prefix = join(home, 'env');
+    try {
+      await chmod(home, 0o755);
+      const options = ['--yes', '--quiet', '--override-channels', '--channel', 'conda-forge', '--prefix', prefix];
+      await run(micromamba, ['create', ...options, `postgresql=${major}`], { timeoutMs: 600_000 });
+      await symlink(join(prefix, 'bin'), join(draft, 'bin'));
+    } catch (error) {
+      await rm(home, { recursive: true, force: true });
+      throw error;
+    }
+  });
+  return realpath(join(folder, 'bin'));
+}
