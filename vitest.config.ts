@@ -4,7 +4,7 @@ import { defineConfig } from 'vitest/config';
 import { isQuick } from './test/support/extent.ts';
 
 const cores = availableParallelism();
-/** The rest of the servers and clusters, and the mutants of the simulators: `test:all`, `test:versions`, or where the environment asks for them. */
+/** The rest of the servers and clusters: `test:all`, `test:versions`, or where the environment asks for them. */
 const withLongOnes = (process.env['SLOTKEEPER_TEST_LONG'] ?? '') !== '';
 /** What tells that Consul and PostgreSQL work on this machine; the rest is about what goes wrong elsewhere. */
 const serverTests = isQuick
@@ -78,9 +78,8 @@ export default defineConfig({
           name: 'sim',
           include: ['test/sim/**/*.test.ts'],
           exclude: [
-            // A simulator that finds what it should is a question for those who change it, and so is a forecast.
-            ...(withLongOnes ? [] : ['test/sim/**/*mutants.test.ts', 'test/sim/lead/scenes.test.ts']),
-            ...(isQuick ? ['test/sim/lead/lead-seeds.test.ts'] : []),
+            ...(withLongOnes ? [] : ['test/sim/lead/scenes.test.ts']),
+            ...(isQuick ? ['test/sim/mutants.test.ts', 'test/sim/lead/{lead-seeds,liveness,no-harm}.test.ts'] : []),
           ],
           testTimeout: 120_000,
           maxWorkers: cores,

@@ -15,7 +15,10 @@ try {
   for (const major of majors) {
     const postgres = await findPostgres(major, say);
     say(`PostgreSQL ${postgres.version}: ${postgres.binDir} (${postgres.source})`);
-    if (postgres.source === 'npm') say('this is a third-party build without pg_basebackup and pg_rewind; install PostgreSQL or micromamba for a complete one');
+    if (postgres.source === 'npm')
+      say(
+        'this is a third-party build without pg_basebackup and pg_rewind; install PostgreSQL or micromamba for a complete one',
+      );
   }
 } catch (error) {
   if (!(error instanceof BinaryNotFound)) throw error;

@@ -120,7 +120,9 @@ function postgresPlaces(major: number | undefined, progress: Progress): Place[] 
     { place: 'PATH', look: postgresOnPath },
     ...usual.map(([parent, match, bin]) => ({ place: parent, look: () => newestBelow(parent, match, bin, major) })),
     // A cached conda-forge build may not be the newest minor release.
-    ...(wantsNewest() ? [] : [{ place: 'conda-forge', look: () => fetchPostgresFromConda(major ?? majorToFetch, progress) }]),
+    ...(wantsNewest()
+      ? []
+      : [{ place: 'conda-forge', look: () => fetchPostgresFromConda(major ?? majorToFetch, progress) }]),
     { place: 'npm', look: () => fetchPostgres(major ?? majorToFetch, progress) },
   ];
 }

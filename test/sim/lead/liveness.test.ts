@@ -1,8 +1,6 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { MutantPool } from '../mutant-pool.ts';
+import { describe, expect, test } from 'vitest';
 import { defects } from './host.ts';
 import type { LeadScene } from './lead-scenes.ts';
-import { livenessMutants } from './liveness-mutants.ts';
 import { livenessScenes } from './liveness-scenes.ts';
 import { explainLead, runLeadSeed } from './run-lead-seed.ts';
 
@@ -29,18 +27,5 @@ describe('liveness', { timeout: 600_000 }, () => {
 
   test.each(['loginsRefused', 'recoveryIsSlow'] as const)('%s: the leader stays', async (name) => {
     expect(await play(livenessScenes[name], 3)).not.toContain('servers stopped at once by their agent');
-  });
-});
-
-describe('mutants', { timeout: 600_000 }, () => {
-  let pool: MutantPool;
-  beforeAll(async () => {
-    pool = await MutantPool.start();
-  }, 600_000);
-  afterAll(() => pool.end());
-
-  test.each(livenessMutants)('$name', async ({ name, finds }) => {
-    const { rule, message } = await pool.find({ name, first: 1, seeds: 16 });
-    expect(finds, message).toContain(rule);
   });
 });
