@@ -1,3 +1,4 @@
+import { titled } from '../base/titled.ts';
 import { configIn, isPausedIn } from '../cluster/config.ts';
 import { heldBackBecause, impossibleBecause, isPromotionOpen, withReason } from '../cluster/handover-refusal.ts';
 import type { AccessOptions } from '../config/cluster-access.ts';
@@ -119,8 +120,4 @@ async function untilDone(
   );
   for (const line of listLines(summarize(access.scope, keys, []), terminal)) terminal.out(line);
   return exitCodes.ok;
-}
-
-function titled(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -1,3 +1,4 @@
+import { titled } from '../base/titled.ts';
 import { formatAddress } from '../config/address.ts';
 import { verdictWords } from '../domain/check.ts';
 import type { VerdictKind } from '../domain/slot.ts';
@@ -77,10 +78,7 @@ function cellsOf(member: MemberSummary, withPort: boolean): readonly Cell[] {
   return [
     member.label ?? member.name,
     host === null ? '' : withPort && port !== null ? formatAddress({ host, port }) : host,
-    member.role
-      .split('_')
-      .map((word) => word.charAt(0).toUpperCase() + word.slice(1))
-      .join(' '),
+    member.role.split('_').map(titled).join(' '),
     member.state,
     member.timeline ?? '',
     lagCell(member),

@@ -1,3 +1,4 @@
+import { titled } from '../../base/titled.ts';
 import { parseAddress, type HostPort } from '../../config/address.ts';
 import type { Ha } from '../../domain/config.ts';
 import { mistakeIn } from '../../config/check-setting.ts';
@@ -109,10 +110,6 @@ export async function answersFor(
       ...(consul.token !== null && consul.tokenFile === null ? [noToken] : []),
     ],
   };
-}
-
-function titled(words: string): string {
-  return words.charAt(0).toUpperCase() + words.slice(1);
 }
 
 function addressFrom(text: string, port: number): HostPort {

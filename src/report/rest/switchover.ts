@@ -1,3 +1,4 @@
+import { titled } from '../../base/titled.ts';
 import { describeError } from '../../base/errors.ts';
 import {
   type HandoverKind,
@@ -147,8 +148,4 @@ function resultOf(
   const { failover } = keys;
   const isVoid = failover === null || (failover.value?.leader === null && failover.value.candidate === null);
   return isVoid ? sentence(503, withReason(`${titled(asked.action)} failed`, asked.heldBack)) : null;
-}
-
-function titled(action: HandoverKind): string {
-  return action.charAt(0).toUpperCase() + action.slice(1);
 }
