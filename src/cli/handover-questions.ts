@@ -1,4 +1,5 @@
-import { isPausedIn } from '../cluster/config.ts';
+import { candidatesFor, isTaggedOut } from '../cluster/candidates.ts';
+import { configIn, isPausedIn } from '../cluster/config.ts';
 import { currentStatus } from '../cluster/members.ts';
 import { leaderName, otherSiteOf, type ClusterKeys, type Member } from '../domain/cluster.ts';
 import { formatLsn, maxLsn } from '../domain/lsn.ts';
@@ -32,7 +33,9 @@ export async function askForHandover(
     const answer = (await ask(question)).trim();
     return answer === '' ? null : answer;
   };
-  const names = candidatesIn(keys).join(', ');
+  // The table shows unready slots, and the leader waits for them.
+  const ready = candidatesFor(keys, { kind: action, config: configIn(keys), acceptsUnreadySlots: true });
+  const names = ready.length === 0 ? 'none is ready' : ready.join(', ');
   if (action === 'failover') return { leader, site, scheduled, candidate: await answerTo(`Candidate (${names}): `) };
   const isPaused = isPausedIn(keys);
   return {
@@ -44,12 +47,14 @@ export async function askForHandover(
   };
 }
 
-/** The members that may take over. */
-function candidatesIn(keys: ClusterKeys, site: string | null = null): readonly string[] {
+/** The members whose tags allow them to take over, whether or not they are ready. */
+function candidatesIn(keys: ClusterKeys, site: string | null): readonly string[] {
   const leader = leaderName(keys);
   const isCandidate = (name: string): boolean => {
     const member = keys.members.get(name)?.value ?? null;
-    return name !== leader && member?.tags.nofailover !== true && (site === null || member?.site === site);
+    return (
+      name !== leader && (member === null || !isTaggedOut(member.tags)) && (site === null || member?.site === site)
+    );
   };
   return [...keys.members.keys()].filter(isCandidate).sort();
 }

@@ -12,7 +12,11 @@ import type { RemoteReport } from '../../../src/domain/remote-slots.ts';
 import { key, keys, member, plain } from './some-cluster.ts';
 
 const away = member({ tags: { ...noTags, nofailover: true } });
-const cluster: ClusterKeys = { ...keys, members: new Map([...keys.members, ['pg4', key(away)]]) };
+const members = new Map([...keys.members, ['pg4', key(away)]]);
+const cluster: ClusterKeys = {
+  ...keys,
+  members: new Map([...members].map(([name, one]) => [name, { ...one, session: name }])),
+};
 const running: ClusterKeys = { ...cluster, config: null };
 const nothing = { leader: null, candidate: null, site: null, scheduled: null };
 
@@ -48,7 +52,7 @@ describe('before a switchover', () => {
     const { questions, said } = await asked('switchover', nothing, running, '', ' pg2 ', 'now');
     expect(questions).toEqual([
       'Leader [pg1]: ',
-      'Candidate (pg2, pg3) [the best one]: ',
+      'Candidate (pg2) [the best one]: ',
       'When, e.g. 2030-01-02T03:04 [now]: ',
     ]);
     expect(said).toEqual({ leader: null, candidate: 'pg2', site: null, scheduled: 'now' });
@@ -56,7 +60,7 @@ describe('before a switchover', () => {
 
   it('asks for no time in a pause, and for nothing when the candidate is named', async () => {
     const { questions } = await asked('switchover', { ...nothing, leader: 'pg1' }, cluster);
-    expect(questions).toEqual(['Candidate (pg2, pg3): ']);
+    expect(questions).toEqual(['Candidate (pg2): ']);
     expect((await asked('switchover', { ...nothing, candidate: 'pg2' }, running)).questions).toEqual([]);
   });
 
@@ -64,6 +68,12 @@ describe('before a switchover', () => {
     expect((await asked('switchover', { ...nothing, site: 'dc2' }, running)).questions).toEqual([]);
     const there = { ...running, members: new Map([...running.members, ['pg5', key(member({ site: 'dc2' }))]]) };
     expect(candidateTable(there, 'dc2').rows.map(([name]) => name)).toEqual(['pg5']);
+  });
+
+  it('offers an asynchronous standby only for a failover', async () => {
+    const synchronous = { ...cluster, config: key<never>(null), sync: key({ leader: 'pg1', standbys: [] }) };
+    expect((await asked('switchover', nothing, synchronous)).questions[1]).toContain('(none is ready)');
+    expect((await asked('failover', nothing, synchronous)).questions).toEqual(['Candidate (pg2): ']);
   });
 
   it('failover: asks for the candidate only', async () => {
