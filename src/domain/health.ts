@@ -23,6 +23,13 @@ export interface Probe {
   readonly identity: ServerIdentity | null;
   /** A managed standby that refuses the agent has replayed at least this far; absent = unknown. */
   readonly recoveredLsn?: Lsn;
+  /** The segment in which a primary's WAL ends; absent = unknown. */
+  readonly walSegment?: WalSegment;
+}
+
+export interface WalSegment {
+  readonly start: Lsn;
+  readonly end: Lsn;
 }
 
 /** A defect that an established connection does not show. */

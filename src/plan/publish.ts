@@ -23,6 +23,7 @@ import { answeringState, managedRole, managedState } from './lead/member-state.t
 import { ownBid, ownCandidacy } from './lead/race.ts';
 import { handoverWaits } from './lead/switchover.ts';
 import { isTakenByAnother, mayPublish, severalPrimaries } from './leadership.ts';
+import { lockedOutStatus } from './slots/locked-out-status.ts';
 import { isStatusEvidence, wantedSlotHistory } from './slots/slot-history.ts';
 import type { StatusChange } from './slots/status.ts';
 import { hasMoved, physicalReports, statusChange, wantedStatus } from './slots/status.ts';
@@ -190,6 +191,9 @@ export function planPublications(view: View): readonly Intent[] {
   const several = severalPrimaries(view);
   if (several !== null) return [hold('status', several)];
   const session = sessionId(view.session);
+  const advanced = lockedOutStatus(view);
+  if (session !== null && advanced !== null)
+    return [act({ kind: 'publish_status', session, status: advanced, legacyOptime: hasOldMember(view.consul) })];
   if (session === null || !mayPublish(view)) return [hold('status', { code: 'not_primary' })];
   // The former leader's `status` must stay: it alone says how far the WAL must be moved on.
   const closed = closedBecause(view);

@@ -60,7 +60,7 @@ export async function forgetKeptWal(directory: DataDirectory): Promise<void> {
  * The position in the header of the file's first page (`xlp_pageaddr`). It does not match the name once the file has
  * been recycled and written over.
  */
-async function startIn(path: string): Promise<Lsn> {
+export async function startIn(path: string): Promise<Lsn> {
   const file = await open(path, 'r');
   try {
     const { buffer } = await file.read(Buffer.alloc(16), 0, 16, 0);

@@ -97,6 +97,16 @@ describe('ha: manage, servers that refuse their agents', { timeout: 4 * timeoutM
     expect(await postmasters()).toEqual(before);
   });
 
+  test('the leader publishes the WAL segment that its server has reached', async () => {
+    const segment = async (): Promise<bigint> => (await cluster().read()).status!.value!.optime >> 24n;
+    const before = await segment();
+    // The checkpoints recycle or add files, which must not count as written.
+    for (const sql of ['select pg_switch_wal()', 'checkpoint', 'select pg_switch_wal()', 'checkpoint'])
+      await asClient(alpha(), sql);
+    await eventually(async () => (await segment()) >= before + 2n, { what: 'the new position', timeoutMs });
+    expect(await segment()).toBe(before + 2n);
+  });
+
   test('the leader resumes after its server was stopped, and the cluster configuration lets the agents in again', async () => {
     const members = [alpha(), beta()];
     await alpha().agent.stop();

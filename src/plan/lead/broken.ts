@@ -1,5 +1,6 @@
 import { candidatesFor, whyNot } from '../../cluster/candidates.ts';
 import { standingOf } from '../../cluster/handover.ts';
+import { mayLackCommits, synchronyIn } from '../../cluster/sync.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { answeringServer, confirmedFault, lockedOutMs } from '../../view/health.ts';
 import { leasedTerm, mayWrite } from '../../view/lead/lease.ts';
@@ -38,8 +39,15 @@ export function abdicatesBecause(view: View): Reason | null {
 }
 
 /** Whether another member would win an election now. */
-export function hasSuccessor({ consul: { keys } }: View): boolean {
-  return keys !== null && candidatesFor(keys, { kind: 'election' }).length > 0;
+export function hasSuccessor({ consul: { keys }, config }: View): boolean {
+  if (keys === null) return false;
+  // Neither an observing agent nor a Patroni reports that it would not lead.
+  const isListed = synchronyIn(keys, config).kind === 'listed';
+  return candidatesFor(keys, { kind: 'election' }).some(
+    (name) =>
+      keys.members.get(name)?.value?.extras?.observes !== true &&
+      (!isListed || mayLackCommits(keys, config, name) === null),
+  );
 }
 
 /** Backends that have outlived their postmaster can still commit, and PostgreSQL does not start beside them. */

@@ -12,6 +12,7 @@ import { sqlstate } from '../sqlstate.ts';
 import { serverError } from '../trouble.ts';
 import { readIdentity } from './identity.ts';
 import { ping, type PingAnswer } from './ping.ts';
+import { currentWalSegment } from './wal-segment.ts';
 
 type Access = Pick<LocalServerSettings, 'address' | 'credentials'>;
 
@@ -38,7 +39,8 @@ export async function probeServer(
   const identity = control === null ? null : { ...control, startedAtWallMs: lock?.startedAtWallMs ?? 0 };
   // A server that is starting or stopping can also answer that it has too many connections.
   const accepts = answer === 'accepting' && lock?.status !== 'starting' && lock?.status !== 'stopping';
-  const probe = { processes, accepts, identity };
+  const walSegment = accepts && identity?.role === 'primary' ? await ifReadable(currentWalSegment(dataDir)) : null;
+  const probe = { processes, accepts, identity, ...(walSegment === null ? {} : { walSegment }) };
   return { trouble: troubleOf(failure, probe, lock), probe };
 }
 

@@ -23,7 +23,7 @@ const mebibyte = 1024n * 1024n;
 /** How much WAL a leader may write at the beginning of a burst, before it notices the higher rate. */
 const leastAheadBytes = 32n * mebibyte;
 /** Skipped WAL files must be written completely. At 100 MB/s, a whole lease's worth would keep a new primary closed for seconds. */
-const mostAheadBytes = 512n * mebibyte;
+export const mostAheadBytes = 512n * mebibyte;
 /** A position further ahead than this comes from other data, for example from before a restore. */
 export const mostPassedBytes = 2_048n * mebibyte;
 /** After this many failed attempts, the server opens without it. */

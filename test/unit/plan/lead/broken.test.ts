@@ -13,11 +13,13 @@ import {
   leadConfig,
   managed,
   managedKeys,
+  memberKeyOf,
   membersKey,
   term,
   vacantKeys,
 } from '../../../support/lead.ts';
-import { aKey, systemIdentifier } from '../../../support/turns.ts';
+import { actionsOf } from '../../../support/situations.ts';
+import { aKey, aMember, systemIdentifier } from '../../../support/turns.ts';
 
 type News = (view: View) => LocalNews;
 
@@ -81,6 +83,18 @@ describe('a server that refuses its agent', () => {
     });
   });
 
+  test('publishes how far its WAL has grown, and leaves the slots as they are', () => {
+    const published = (start: bigint, keys: Partial<ClusterKeys> = {}) => {
+      const walSegment = { start, end: start + 0x100_0000n };
+      return actionsOf(after(leader(keys), 3, failed('refused', { accepts: true, walSegment })), 'publish_status');
+    };
+    const before = managedKeys().status!.value!;
+    const status = { ...before, optime: 0x900_0000n, extras: { ...before.extras!, ceiling: 0x2a00_0000n } };
+    expect(published(0n)).toEqual([]);
+    expect(published(0x900_0000n)).toMatchObject([{ status }]);
+    expect(published(0x900_0000n, { status: aKey(status) })).toEqual([]);
+  });
+
   test('gets the whole primary_start_timeout when it crashes later', () => {
     const disk: News = ({ nowMs }) => ({ kind: 'disk', startedAtMs: nowMs, disk: aDisk() });
     expect(steps(after(after(leader(), 60, refused), 1, gone, disk))).toEqual(['start_server']);
@@ -135,6 +149,17 @@ describe('a broken leader', () => {
   test.each(cases)('is kept despite %s without a successor, or during a pause', (_name, _seconds, news) => {
     expect(steps(after(leader({ members: membersKey('alpha') }), 60, ...news))).toEqual([]);
     expect(steps(after({ ...leader(), config: { ...config, pause: true } }, 60, ...news))).toEqual([]);
+  });
+
+  test('is not stopped for an observing agent, or for a Patroni that is not synchronous', () => {
+    const beside = (beta: Parameters<typeof memberKeyOf>[1], standbys: string[]): readonly string[] => {
+      const members = new Map([...membersKey('alpha'), ['beta', memberKeyOf('beta', beta)]]);
+      const view = leader({ members, sync: aKey({ leader: 'alpha', standbys }) });
+      return steps(after({ ...view, config: leadConfig({ synchronousMode: true }) }, 5, faulty('storage_failed')));
+    };
+    expect(beside({ extras: null }, ['beta'])).toEqual(['immediate']);
+    expect.soft(beside({ extras: null }, [])).toEqual([]);
+    expect(beside({ extras: { ...aMember('beta').extras!, observes: true } }, ['beta'])).toEqual([]);
   });
 
   test('is not one that is slow', () => {

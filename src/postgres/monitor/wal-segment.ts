@@ -1,0 +1,20 @@
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { WalSegment } from '../../domain/health.ts';
+import { startIn } from '../copy-kept-wal.ts';
+import { dataDirectory, walFilesIn, walFileStart } from '../data-directory.ts';
+
+/**
+ * The last segment that the server has written to; null = there is none. Files for later segments are zeroed or recycled, so
+ * their headers do not match their names. Throws on I/O errors.
+ */
+export async function currentWalSegment(root: string): Promise<WalSegment | null> {
+  const { wal } = dataDirectory(root);
+  let size: number | undefined;
+  for (const name of (await walFilesIn(wal)).toReversed()) {
+    size ??= (await stat(join(wal, name))).size;
+    const start = walFileStart(name, size);
+    if ((await startIn(join(wal, name))) === start) return { start, end: start + BigInt(size) };
+  }
+  return null;
+}
