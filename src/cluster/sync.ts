@@ -56,7 +56,10 @@ export function mayBeReliedOn(keys: Keys, name: string): boolean {
 
 /** Why electing this member could lose a synchronous commit; null = it could not. */
 export function mayLackCommits(keys: ClusterKeys | null, config: DynamicConfig | null, name: string): Reason | null {
-  const synchrony = synchronyIn(keys, config);
+  // In synchronous mode every leader writes the key. If the list of terms is gone as well, Consul has lost everything.
+  const isDeleted =
+    config?.lead.synchronousMode === true && keys?.sync === null && keys.terms?.value?.[0] !== undefined;
+  const synchrony: Synchrony = isDeleted ? { kind: 'unknown' } : synchronyIn(keys, config);
   switch (synchrony.kind) {
     case 'off':
       return null;

@@ -289,6 +289,8 @@ export interface LeadMemory {
   readonly offered: { readonly timeline: number; readonly atMs: number } | null;
   /** The term in which the server was stopped to hand over the leadership. */
   readonly handover: { readonly term: number } | null;
+  /** The same term, until a leader has settled in after it. Until then this member may lead again, even during a pause. */
+  readonly unfinishedHandover: number | null;
   /** When a checkpoint before a hand-over last ended, well or not. */
   readonly checkpointedAtMs: number | null;
   /**

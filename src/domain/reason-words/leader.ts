@@ -95,7 +95,7 @@ export const leaderReasons = {
   quorum_commit: ({ leader }: { readonly leader: string | null }) =>
     `${leader ?? '?'} led with quorum commit: this member may lack what was acknowledged`,
   not_synchronous: () => 'it is not synchronous',
-  sync_unreadable: () => 'the key sync cannot be read, so it may lack acknowledged commits',
+  sync_unreadable: () => 'the key sync is missing or invalid, so it may lack acknowledged commits',
   watchdog_required: ({ message }: Message) => message,
   shutdown_missed: ({ leader }: Leader) => `it lacks the last WAL of ${leader}, which can lead again`,
   superseded_wal: ({ timeline, end }: { readonly timeline: number; readonly end: Lsn }) =>

@@ -171,7 +171,7 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     toDo: 'If none is left: `slotkeeper failover --candidate <member>`, which may lose commits.',
   },
   sync_unreadable: {
-    means: 'The key `sync` is invalid, so it is unknown which standby has every commit.',
+    means: 'The key `sync` is missing or invalid, so it is unknown which standby has every commit.',
     byItself: 'A leader rewrites the key. The last leader can still be elected.',
     toDo: 'If the last leader is lost, run `slotkeeper failover --candidate` with the most advanced standby.',
   },

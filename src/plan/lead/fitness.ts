@@ -81,6 +81,7 @@ function unguarded({ reported }: View): Reason | null {
 function paused(view: View): Reason | null {
   const isNamed =
     requestedCandidate(view) === view.self.name ||
+    view.memory.lead.unfinishedHandover !== null ||
     (dueRequest(view)?.leader === view.self.name && view.memory.lead.deposed?.why === 'released');
   return isPaused(view) && !isNamed ? { code: 'paused' } : null;
 }

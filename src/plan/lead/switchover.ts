@@ -99,7 +99,9 @@ export function planFinalPosition(view: View): readonly Intent[] {
   const status = view.consul.keys?.status?.value ?? null;
   if (term === null || session === null || view.memory.lead.handover?.term !== term) return [];
   if (disk?.kind !== 'cluster' || status === null || status.extras?.term !== term) return [];
-  const { checkpointLsn } = disk.control;
+  const { checkpointLsn, state } = disk.control;
+  // After an immediate shutdown, the WAL continues beyond the last checkpoint.
+  if (state !== 'shut down') return [];
   if (status.optime >= checkpointLsn || view.failures.has('publish_status')) return [];
   // No consumer has read beyond the end of the WAL, so the next leader need not move its own WAL on.
   const extras = { ...status.extras, ceiling: status.extras.ceiling === null ? null : checkpointLsn };

@@ -1,5 +1,7 @@
 import { dueWallMs, requestIn, rollCallIn } from '../../cluster/handover.ts';
+import { primariesIn } from '../../cluster/members.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
+import { leaderName } from '../../domain/cluster.ts';
 import type { FailoverRequest } from '../../domain/lead.ts';
 import { freshLook, holdsLeader } from '../select.ts';
 import type { View } from '../view.ts';
@@ -57,4 +59,12 @@ export function replacedSyncAfter(view: View): ReplacedSync | null {
   if (synchrony.kind !== 'listed' || synchrony.leader === view.self.name) return view.memory.lead.replacedSync;
   const { leader, standbys } = synchrony;
   return { term, startedAtWallMs: look.startedAtWallMs, state: { leader, standbys } };
+}
+
+/** A handover is over when another primary runs, or when a new leader has no request left to complete. */
+export function unfinishedHandoverAfter({ consul: { keys }, memory, self }: View): number | null {
+  const term = memory.lead.unfinishedHandover;
+  if (term === null || keys === null) return term;
+  const isSettled = leaderName(keys) !== null && keys.leader?.modifyIndex !== term && requestIn(keys) === null;
+  return isSettled || primariesIn(keys).some((name) => name !== self.name) ? null : term;
 }

@@ -11,7 +11,7 @@ import { freshLook, isPaused, sessionId } from '../select.ts';
 import type { ConfiguredMemory, LeadMemory, View, Memory } from '../view.ts';
 import { type DataMemory, newData } from './data-memory.ts';
 import { failsafeAfterOutcome, failsafeAfterStart, noFailsafe, withoutIdleAgreement } from './failsafe.ts';
-import { replacedSyncAfter, requestAfter } from './handover.ts';
+import { replacedSyncAfter, requestAfter, unfinishedHandoverAfter } from './handover.ts';
 import { heldTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs, mayWrite, usualLeaseMs } from './lease.ts';
 import { memberSlotsAfter } from './member-slots.ts';
 import { memberStreamsAfter } from './member-streams.ts';
@@ -40,6 +40,7 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     replacedSync: null,
     offered: null,
     handover: null,
+    unfinishedHandover: null,
     checkpointedAtMs: null,
     syncAttempted: null,
     synchronous: null,
@@ -61,7 +62,7 @@ export function leadAfterStart(view: View, action: Action): LeadMemory {
     return { ...lead, gaveUp: { term, why: action.why } };
   if (action.kind === 'acquire_leader') return { ...lead, offered: offerOf(view) };
   const isHandingOver = action.kind === 'stop_server' && action.why.code === 'switchover';
-  if (isHandingOver && term !== null) return { ...lead, handover: { term } };
+  if (isHandingOver && term !== null) return { ...lead, handover: { term }, unfinishedHandover: term };
   if (action.kind === 'publish_sync')
     return { ...lead, syncAttempted: withAttempt(lead.syncAttempted, action), replacedSync: replacedSyncAfter(view) };
   if (action.kind === 'follow') return { ...lead, followed: { upstream: action.plan.upstream, atMs: view.nowMs } };
@@ -246,6 +247,7 @@ export function rememberLead(before: View, view: View): View {
     downSinceMs: servingServer(view.local) !== null ? null : (view.memory.lead.downSinceMs ?? view.nowMs),
     streamless: streamlessAfter(view),
     request: requestAfter(view),
+    unfinishedHandover: unfinishedHandoverAfter(view),
     syncAttempted: syncAttemptedAfter(view),
     synchronous: freshLook(view.local) === null ? null : view.memory.lead.synchronous,
     memberSlots: memberSlotsAfter(view),

@@ -6,6 +6,7 @@ import { ownBid } from '../../../../src/plan/lead/race.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
+  aDisk,
   aRequest,
   aTerm,
   bidding,
@@ -159,6 +160,12 @@ describe('the election', () => {
     },
   );
 
+  test('admits only the last leader if sync alone was deleted', () => {
+    const config = leadConfig({ synchronousMode: true });
+    expect(ownBid(standby('beta', { sync: null }, { config }))?.unfitCode).toBe('sync_unreadable');
+    expect(ownBid(standby('alpha', { sync: null }, { config }))?.unfit).toBeNull();
+  });
+
   test('waits for a former leader whose member key is unreadable', () => {
     const members = new Map([
       ...membersKey('beta'),
@@ -191,4 +198,48 @@ test('a failed promotion restores the key sync, unless the server was restarted'
     ]);
   expect(actionsOf(afterFailure(look.startedAtWallMs), 'publish_sync')).toMatchObject([{ sync: state, index: 101 }]);
   expect(kindsOf(afterFailure(nowWallMs))).not.toContain('publish_sync');
+});
+
+describe('after the primary was stopped for a handover', () => {
+  const stop = { kind: 'stop_server', mode: 'fast', why: { code: 'switchover' } } as const;
+  const stopped = (view: View): View => after(view, [{ kind: 'started', action: stop }, done(stop, null)]);
+
+  test.each([
+    ['shut down', [0x6000n]],
+    ['in production', []],
+  ] as const)('only a shutdown checkpoint lowers the ceiling: %s', (state, ceilings) => {
+    const view = after(stopped(leader({})), [
+      { kind: 'server_trouble', trouble: 'not_running', why: 'down', copyInterrupted: false },
+      { kind: 'disk', startedAtMs: nowMs + 550, disk: aDisk({ state, checkpointLsn: 0x6000n }) },
+    ]);
+    expect(actionsOf(view, 'publish_status').map(({ status }) => status.extras?.ceiling)).toEqual(ceilings);
+  });
+
+  const config = leadConfig({}, { pause: true });
+  const vacant = (failover: ClusterKeys['failover']): ClusterKeys =>
+    vacantKeys({ failover, ...withBeta(bidding('beta', { unfit: 'its promotion failed' })) });
+  /** The former leader as a standby, after it has read these keys during a pause. */
+  function former(...reads: readonly ClusterKeys[]): View {
+    const view = after(
+      stopped(leader({ config: aKey(config) }, { config })),
+      reads.map((keys, at) => ({ kind: 'keys', keys: { ...keys, config: aKey(config), index: index + 1 + at } })),
+    );
+    const look = { ...aStandbyLook(), receiver: null };
+    return after(
+      view,
+      [50, 150].map((ms) => ({ kind: 'look', startedAtMs: view.nowMs + ms, look })),
+    );
+  }
+
+  test.each([
+    ['a flushed request', null],
+    ['a failed manual failover', aRequest({ leader: null })],
+  ])('it leads again during a pause, after %s', (_title, failover) => {
+    expect(acquires(former(vacant(failover)))).toBe(true);
+  });
+
+  test('it does not replace its successor during a pause', () => {
+    const led = managedKeys({ leader: aKey('beta', { modifyIndex: 151, session: sessionOf('beta') }) });
+    expect(ownBid(former(led, vacant(null)))?.unfitCode).toBe('paused');
+  });
 });

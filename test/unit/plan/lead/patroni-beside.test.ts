@@ -70,7 +70,11 @@ describe('a cluster that is changed over from Patroni host by host', () => {
 
   test('no lease stops the server of a Patroni that was killed: while it sends WAL nobody takes its place', () => {
     const fed = (synchronousMode: boolean): View =>
-      beta({}, 60_000, { look: {}, lead: { lastLeader: byPatroni }, config: leadConfig({ synchronousMode }) });
+      beta({ sync: synchronousMode ? aKey({ leader: 'alpha', standbys: ['beta'] }) : null }, 60_000, {
+        look: {},
+        lead: { lastLeader: byPatroni },
+        config: leadConfig({ synchronousMode }),
+      });
     expect(holdOf(fed(false), 'leader key')).toBe(
       'it still receives WAL from alpha, whose Patroni is gone: start that Patroni, or stop the server',
     );

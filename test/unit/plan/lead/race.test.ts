@@ -295,7 +295,12 @@ describe('a request that names the next leader', () => {
     const { receiver } = managed('beta').local.look!;
     const streaming = pausedAgo(600_000, { look: { receiver } });
     expect(holdOf(streaming, 'leader key')).toBe('it still receives WAL from alpha');
-    const synchronous = { ...streaming, config: leadConfig({ synchronousMode: true }) };
+    const keys = { ...streaming.consul.keys!, sync: aKey({ leader: 'alpha', standbys: ['beta'] }) };
+    const synchronous = {
+      ...streaming,
+      consul: { ...streaming.consul, keys },
+      config: leadConfig({ synchronousMode: true }),
+    };
     expect(acquires(synchronous)).toBe(true);
   });
 
