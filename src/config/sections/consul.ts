@@ -1,3 +1,4 @@
+import type { ConsulEndpoint } from '../../domain/consul-endpoint.ts';
 import { parseAddress, type HostPort } from '../address.ts';
 import {
   bool,
@@ -17,32 +18,8 @@ import {
 } from '../field.ts';
 
 /** How Consul is reached and what is registered there; the section `consul`. Certificates and keys are paths. */
-export interface ConsulConfig {
-  readonly host: string;
-  readonly port: number;
-  readonly scheme: 'http' | 'https';
-  /** At most one of `token` and `tokenFile` is given; the file is read again when it changes. */
-  readonly token: string | null;
-  readonly tokenFile: string | null;
-  readonly dc: string | null;
+export interface ConsulConfig extends ConsulEndpoint {
   readonly consistency: 'default' | 'consistent' | 'stale';
-  /** Whether Consul's certificate is verified. */
-  readonly verify: boolean;
-  readonly cacert: string | null;
-  /** Client certificate and its key; both or none. */
-  readonly cert: string | null;
-  readonly key: string | null;
-  /** A Unix socket, used instead of `host` and `port`. */
-  readonly socketPath?: string | undefined;
-  /** A directory of authorities, used if there is no `cacert`. */
-  readonly capath?: string | undefined;
-  /** The name expected in Consul's certificate, instead of `host`. */
-  readonly tlsServerName?: string | undefined;
-  /** `user:password` for a proxy in front of Consul. */
-  readonly httpAuth?: string | undefined;
-  /** For Consul Enterprise. */
-  readonly enterpriseNamespace?: string | undefined;
-  readonly partition?: string | undefined;
   /** Node checks that the session is bound to. */
   readonly checks: readonly string[];
   readonly registerService: boolean;

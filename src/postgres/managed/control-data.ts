@@ -1,9 +1,11 @@
 import { open } from 'node:fs/promises';
+import { endianness } from 'node:os';
 import { join } from 'node:path';
 import type { ClusterState, ControlData } from '../../domain/disk.ts';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import type { DataDirectory } from '../data-directory.ts';
 
+/** In the order of `DBState` in `pg_control.h`. */
 const states: readonly ClusterState[] = [
   'starting up',
   'shut down',
@@ -51,13 +53,19 @@ export async function systemIdentifierIn(directory: DataDirectory): Promise<stri
   try {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(8), 0, 8, 0);
     if (bytesRead < 8) throw new Error(`${directory.root}: pg_control is too short`);
-    return String(endianness === 'LE' ? buffer.readBigUInt64LE() : buffer.readBigUInt64BE());
+    return String(endianness() === 'LE' ? buffer.readBigUInt64LE() : buffer.readBigUInt64BE());
   } finally {
     await file.close();
   }
 }
 
-const endianness = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1 ? 'LE' : 'BE';
+/** The state follows the system identifier and two version numbers in every version of `pg_control`. */
+const stateOffset = 16;
+
+/** The state in the bytes of a control file; null = an unknown one. */
+export function clusterStateIn(control: Buffer): ClusterState | null {
+  return states[endianness() === 'LE' ? control.readInt32LE(stateOffset) : control.readInt32BE(stateOffset)] ?? null;
+}
 
 function wholeNumber(value: string): number | undefined {
   return /^\d+$/.test(value) ? Number(value) : undefined;

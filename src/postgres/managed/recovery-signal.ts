@@ -1,8 +1,8 @@
 import { readFile, rm } from 'node:fs/promises';
-import { endianness } from 'node:os';
 import { join } from 'node:path';
 import { type DataDirectory, ownershipOf } from '../data-directory.ts';
 import { isMissing, replaceFile, syncDirectory } from '../durable-file.ts';
+import { clusterStateIn } from './control-data.ts';
 
 /** From this version on a signal file makes a standby, and the settings of `recovery.conf` are ordinary settings. */
 export const signalFilesSince = 12;
@@ -74,16 +74,11 @@ async function signalText(root: string, name: string): Promise<string | null> {
   }
 }
 
-/** Of `DBState` in PostgreSQL's `pg_control.h`: shut down in recovery, in archive recovery. */
-const statesOfStandbys: readonly number[] = [2, 5];
-/** After the system identifier and two versions, in every version of the file. */
-const stateOffset = 16;
-
 /** Whether the server was last in recovery, by the control file. Somebody may have started a primary's marked data as a standby. */
 export async function hasBeenStandby(root: string): Promise<boolean> {
   const control = await readFile(join(root, 'global', 'pg_control'));
-  const state = endianness() === 'LE' ? control.readInt32LE(stateOffset) : control.readInt32BE(stateOffset);
-  return statesOfStandbys.includes(state);
+  const state = clusterStateIn(control);
+  return state === 'shut down in recovery' || state === 'in archive recovery';
 }
 
 /** From the next start on it is a standby. Below 12, the `recovery.conf` of a standby stays as it is. */

@@ -5,11 +5,11 @@ import type { ServerIdentity } from '../../domain/health.ts';
 import type { Role } from '../../domain/server.ts';
 import { oldestMajor } from '../../domain/version.ts';
 import { dataDirectory } from '../data-directory.ts';
+import { clusterStateIn } from '../managed/control-data.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../managed/recovery-signal.ts';
 
 /** In `ControlFileData` (`pg_control.h`) of PostgreSQL 11 and later. */
-const offsets = { systemIdentifier: 0, state: 16, timeline: 48 } as const;
-const states = { inCrashRecovery: 4, inArchiveRecovery: 5, inProduction: 6 } as const;
+const offsets = { systemIdentifier: 0, timeline: 48 } as const;
 
 /** Reads the control file of a running server; null = its role is not settled, or its version is unsupported. Throws on I/O errors. */
 export async function readIdentity(root: string): Promise<Omit<ServerIdentity, 'startedAtWallMs'> | null> {
@@ -20,9 +20,9 @@ export async function readIdentity(root: string): Promise<Omit<ServerIdentity, '
   const bytes = await readFile(join(root, 'global', 'pg_control'));
   const control = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const isLittle = endianness() === 'LE';
-  const state = control.getInt32(offsets.state, isLittle);
-  const isStandby = state === states.inArchiveRecovery && isSignalled;
-  const isPrimary = (state === states.inProduction || state === states.inCrashRecovery) && !isSignalled;
+  const state = clusterStateIn(bytes);
+  const isStandby = state === 'in archive recovery' && isSignalled;
+  const isPrimary = (state === 'in production' || state === 'in crash recovery') && !isSignalled;
   if (!isStandby && !isPrimary) return null;
   const role: Role = isStandby ? 'standby' : 'primary';
   return {
