@@ -4,6 +4,8 @@ import type { Upstream } from '../../domain/lead.ts';
 import { parseUrl } from '../conninfo.ts';
 import { removeTree } from '../durable-file.ts';
 import { ServerError } from '../port.ts';
+import { unpinSettings } from '../restart/pinned-settings.ts';
+import { removeWorkingFiles } from '../restart/working-files.ts';
 import type { Address } from '../settings.ts';
 import { namesIn } from './inspect.ts';
 import { clearData, expectEmpty, giveUpAside, makeDataDirectory, withoutDirectory } from './empty-directory.ts';
@@ -88,7 +90,10 @@ async function copyByFirst(
 }
 
 /** Deletes the slotkeeper files that came with a copy, because they describe the other server. */
-export async function removeOwnFiles({ place }: ManagedContext): Promise<void> {
+export async function removeOwnFiles(work: ManagedContext): Promise<void> {
+  const { place } = work;
+  for (const purpose of ['fallback', 'copy'] as const) await unpinSettings(place.directory, purpose);
+  await removeWorkingFiles(work);
   for (const name of await namesIn(place.directory.root)) {
     if (!name.startsWith(ownPrefix) && name !== savedConfigName && name !== 'postmaster.opts') continue;
     await removeTree(join(place.directory.root, name));

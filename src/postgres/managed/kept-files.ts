@@ -3,6 +3,7 @@ import { lstat, open, realpath } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
 import { ownershipOf } from '../data-directory.ts';
 import { nullWhenMissing, replaceFile } from '../durable-file.ts';
+import { workingSuffix } from '../restart/working-files.ts';
 import { namedIn } from '../upgrade/authentication-file.ts';
 import { authenticationFiles, authenticationSettings } from './authentication.ts';
 import { withoutSettings } from './conf-text.ts';
@@ -54,6 +55,10 @@ export async function authenticationFilesIn(work: ManagedContext): Promise<reado
   if (base !== null && settingsIn(base, [...authenticationSettings, ...includes]).length > 0) {
     kept.set(baseName, { ...base, name: baseName });
     await keepReferences(base);
+  }
+  for (const name of [...kept.keys()].map((one) => one + workingSuffix)) {
+    const version = await readKept(work, name);
+    if (version !== null) kept.set(name, version);
   }
   return [...kept.values()];
 }

@@ -19,9 +19,8 @@ import {
 } from './working-settings.ts';
 
 /**
- * Calls `start`. If the server exits, tries at most three more times: with the last working settings, with the last valid
- * files, and with both. Resolves to the settings that were reverted. If nothing helps, the files are left as they were
- * and the first error is thrown.
+ * Calls `start`. If the server exits, tries the last working settings, the last valid files, and both. Resolves to the
+ * settings that were reverted. If nothing helps, the files are left as they were and the first error is thrown.
  */
 export async function startWithFallback(
   work: ManagedContext,
@@ -33,18 +32,28 @@ export async function startWithFallback(
   const failure = await exitOf(start);
   return work.alone(async () => {
     const working = await readWorkingSettings(work);
+    // A file that an earlier start has replaced is still not the operator's version.
+    const earlier = await onWorkingFiles(work, 'unresolved', working?.reverted?.files ?? []);
+    const note = async (reverted: WorkingSettings['reverted']): Promise<void> => {
+      // A full disk must not prevent the start.
+      if (working !== null) await writeWorkingSettings(work, { ...working, reverted }).catch(() => undefined);
+    };
     if (failure === null) {
-      await noteStart(work, working === null ? null : { ...working, reverted: null }, signal);
+      await note(
+        earlier.length === 0 ? null : { values: {}, files: [...earlier], error: working?.reverted?.error ?? '' },
+      );
+      await recordStart(work, signal);
       return new Map();
     }
     if (working === null || (await isStartForbidden(directory))) throw failure;
     const startsWith = async (reverted: PendingRestart, files: readonly string[]): Promise<boolean> => {
+      // Noted first, because the server may finish its start after the agent has stopped waiting.
+      const values = Object.fromEntries([...reverted].map(([name, { to }]) => [name, to]));
+      await note({ values, files: [...new Set([...earlier, ...files])], error: describeError(failure) });
       try {
         await pinSettings(directory, 'fallback', new Map([...reverted].map(([name, { from }]) => [name, from])));
         if ((await exitOf(start)) !== null) return false;
-        const values = Object.fromEntries([...reverted].map(([name, { to }]) => [name, to]));
-        const error = describeError(failure);
-        await noteStart(work, { ...working, reverted: { values, files: [...files], error } }, signal);
+        await recordStart(work, signal);
         return true;
       } finally {
         await unpinSettings(directory, 'fallback');
@@ -52,14 +61,28 @@ export async function startWithFallback(
     };
     const changed = await changedSettings(work, working, signal);
     if (changed.size > 0 && (await startsWith(changed, []))) return changed;
-    const files = await onWorkingFiles(work, 'restore', await onWorkingFiles(work, 'changed', working.files));
-    if (files.length === 0) throw failure;
-    if (await startsWith(new Map(), files)) return new Map();
-    const stillChanged = await changedSettings(work, working, signal);
-    if (stillChanged.size > 0 && (await startsWith(stillChanged, files))) return stillChanged;
-    await onWorkingFiles(work, 'undo', files);
+    for (const group of fileGroups(await onWorkingFiles(work, 'changed', working.files), working.values['hba_file'])) {
+      const files = await onWorkingFiles(work, 'restore', group);
+      if (await startsWith(new Map(), files)) return new Map();
+      if (files.length === 0) continue;
+      const stillChanged = await changedSettings(work, working, signal);
+      if (stillChanged.size > 0 && (await startsWith(stillChanged, files))) return stillChanged;
+      await onWorkingFiles(work, 'undo', files);
+    }
+    await note(working.reverted);
     throw failure;
   });
+}
+
+/**
+ * The sets of files to restore, in the order of the attempts. An older `pg_hba.conf` may admit more clients, so it is
+ * used only after the server has failed again with every other file restored.
+ */
+function fileGroups(changed: readonly string[], hba: string | undefined): readonly (readonly string[])[] {
+  if (changed.length === 0) return [];
+  if (hba === undefined || !changed.includes(hba)) return [changed];
+  const others = changed.filter((file) => file !== hba);
+  return [others, [hba], ...(others.length === 0 ? [] : [changed])];
 }
 
 /** The error of a server that exited during its start. A slow or aborted start is no evidence against the settings. */
@@ -73,9 +96,8 @@ async function exitOf(start: () => Promise<void>): Promise<ServerError | null> {
   }
 }
 
-async function noteStart(work: ManagedContext, note: WorkingSettings | null, signal: AbortSignal): Promise<void> {
+async function recordStart(work: ManagedContext, signal: AbortSignal): Promise<void> {
   try {
-    if (note !== null) await writeWorkingSettings(work, note);
     await recordWorkingSettings(work, 'started', signal);
   } catch {
     // The start has succeeded. A server that is still in recovery is recorded when it is next configured.

@@ -1,8 +1,9 @@
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { runProgram } from '../managed/program.ts';
+import { serverShell } from '../managed/server-shell.ts';
 
 /** Suffixes of the last valid version of a configuration file, and of a version with which the server did not start. */
-const workingSuffix = '.slotkeeper-working';
+export const workingSuffix = '.slotkeeper-working';
 export const rejectedSuffix = '.slotkeeper-rejected';
 
 const differs = '[ "$(cat "$file")" != "$(cat "$working" 2> /dev/null)" ]';
@@ -36,4 +37,10 @@ done`;
   const program = { file: '/bin/sh', args: ['-c', script, 'sh', ...files], user };
   const done = (await runProgram(program, settings.clock, new AbortController().signal)).split('\n');
   return files.filter((file) => done.includes(file));
+}
+
+/** Deletes the saved versions in the data directory. A directory that the server's user cannot read has none. */
+export async function removeWorkingFiles(work: ManagedContext): Promise<void> {
+  const script = 'find "$1/" -xdev -type f "(" -name "*$2" -o -name "*$3" ")" -exec rm -f {} + || true';
+  await serverShell(work, script, [work.place.directory.root, workingSuffix, rejectedSuffix]);
 }

@@ -2,10 +2,12 @@ import { appendFile, chown, readFile, rm, stat, writeFile } from 'node:fs/promis
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { ServerPlan } from '../../../src/domain/managed.ts';
+import { dataDirectory } from '../../../src/postgres/data-directory.ts';
 import { createLocalServer } from '../../../src/postgres/local-server.ts';
 import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
 import { probeServer } from '../../../src/postgres/monitor/probe.ts';
 import type { ServerError } from '../../../src/postgres/port.ts';
+import { pinSettings, unpinSettings } from '../../../src/postgres/restart/pinned-settings.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
@@ -134,6 +136,23 @@ describe('invalid settings on servers that speak German', { timeout: 120_000 }, 
       expect(await one.server.configure(primary(), never)).toEqual(new Map());
     });
 
+    test('reverts only the invalid file, and still reports it after another start', async () => {
+      const base = join(one.dataDir, 'postgresql.base.conf');
+      const original = await readFile(base, 'utf8');
+      const plan = { ...primary(), hba: ['host all dismissed all reject', ...(primary().hba ?? [])] };
+      await one.server.stop('fast', never);
+      await appendFile(base, 'this is no setting\n');
+      try {
+        await one.server.start(plan, 1, never);
+        expect.soft(await readFile(join(one.dataDir, 'pg_hba.conf'), 'utf8')).toContain('dismissed');
+        await one.server.stop('fast', never);
+        await one.server.start(plan, 1, never);
+        await expect(one.server.configure(plan, never)).rejects.toThrow(/postgresql.base.conf/);
+      } finally {
+        await writeFile(base, original);
+      }
+    });
+
     test('keeps TLS with its former key until a new key is valid', async () => {
       const authority = makeAuthority(one.home, 'test');
       const { cert, key } = authority.issue('one');
@@ -223,6 +242,18 @@ describe('invalid settings on servers that speak German', { timeout: 120_000 }, 
       await two.server.start(standby(tooLarge), null, never);
       expect(await show(two, 'shared_buffers')).toBe('16MB');
       expect(await show(two, 'in_hot_standby')).toBe('on');
+    });
+
+    test('inherits neither the last valid pg_hba.conf nor the pinned settings of its source', async () => {
+      await two.server.configure({ ...standby(), hba: ['host all guest all reject', ...(standby().hba ?? [])] }, never);
+      await two.server.stop('fast', never);
+      await two.server.removeData(never);
+      const source = dataDirectory(one.dataDir);
+      await pinSettings(source, 'fallback', new Map([['shared_buffers', '17MB']]));
+      await two.server.clone(upstreamOf(one), one.url, never).finally(() => unpinSettings(source, 'fallback'));
+      expect.soft(await readFile(join(two.dataDir, 'postgresql.auto.conf'), 'utf8')).not.toContain('17MB');
+      await two.server.start({ ...standby(), hba: ['host all all all trsut'] }, null, never);
+      expect(await readFile(join(two.dataDir, 'pg_hba.conf'), 'utf8')).toContain('guest');
     });
 
     test('stays a standby when standby.signal was deleted', async () => {
