@@ -27,6 +27,7 @@ import { detachLinks, forgetLayout, keepLayout, restoreLayout } from './kept-lay
 import { isTablespace } from './links.ts';
 import { rescueWal } from './pending-wal.ts';
 import { ownFiles } from './place.ts';
+import { apartFromMounts } from './rewind-target.ts';
 import { dropLostAndFound } from './staging.ts';
 import { configuredValues } from '../restart/configured-values.ts';
 
@@ -87,7 +88,6 @@ async function rewind(
   await rescueWal(work, hasStrayWal === true ? 'stray' : 'own', signal);
   await writePgpass(work);
   const args = [
-    `--target-pgdata=${place.directory.root}`,
     `--source-server=${conninfoOf(work, source, role, { dbname: database })}`,
     '--progress',
     ...(major < noSyncSince ? [] : ['--no-sync']),
@@ -119,9 +119,11 @@ async function runRewind(
   const line = ['-c', 'cd "$0" && exec "$@"', root, programFile(settings, 'pg_rewind'), ...args];
   await asUnfinished(place, user, 'rewind', async (pidFile) => {
     await detachLinks(work, layout);
-    const program = { file: '/bin/sh', args: line, user, like, environment: inEnglish, pidFile };
+    const program = { file: '/bin/sh', user, like, environment: inEnglish, pidFile };
     const before = await fingerprint(root);
-    await runProgram(program, settings.clock, signal).catch(async (error: unknown) => {
+    const run = (pgdata: string): Promise<string> =>
+      runProgram({ ...program, args: [...line, `--target-pgdata=${pgdata}`] }, settings.clock, signal);
+    await apartFromMounts(work, run).catch(async (error: unknown) => {
       if (!(error instanceof ProgramError)) throw error;
       const message = error.message.replace(program.file, 'pg_rewind');
       if (changesFiles.test(error.said) || (await fingerprint(root)) !== before)

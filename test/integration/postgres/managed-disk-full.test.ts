@@ -61,14 +61,14 @@ describe.runIf(mountIsAllowed).each(await completePostgres())('a full disk, Post
     expect(await readdir(disk)).not.toContain('data.failed-1');
   });
 
-  test('mount points for WAL and logs inside the data directory survive a bootstrap and a reinit', async () => {
+  test('mount points for WAL and logs inside the data directory survive a bootstrap, a reinit and a rewind', async () => {
     const member = await managedMember(sandbox, postgres, 'mounts');
     const mounts = ['pg_wal', 'log'].map((name) => join(member.dataDir, name));
     await makeOwned(member.dataDir);
     try {
       for (const path of mounts) {
         await mkdir(path);
-        await run('mount', ['-t', 'tmpfs', '-o', 'size=100m', 'slotkeeper-test', path]);
+        await run('mount', ['-t', 'tmpfs', '-o', 'size=300m', 'slotkeeper-test', path]);
         await makeOwned(path);
         await mkdir(join(path, 'lost+found'), { mode: 0o700 });
       }
@@ -79,6 +79,16 @@ describe.runIf(mountIsAllowed).each(await completePostgres())('a full disk, Post
       await member.server.clone(upstreamOf(primary), primary.url, never);
       await member.server.start(member.plan(primary), null, never);
       expect(await member.query('select pg_is_in_recovery() as standby')).toEqual([{ standby: true }]);
+
+      await writeFile(join(member.dataDir, 'log', 'own'), '');
+      await member.server.promote(2, 1, null, never);
+      await member.query('create table diverged ()');
+      await member.server.stop('fast', never);
+      await primary.query('checkpoint');
+      await member.server.rewind(upstreamOf(primary), primary.url, never);
+      expect(await readdir(join(member.dataDir, 'log'))).toContain('own');
+      await member.server.start(member.plan(primary), null, never);
+      expect(await member.query(`select to_regclass('diverged') as found`)).toEqual([{ found: null }]);
       for (const path of mounts) await run('mountpoint', [path]);
     } finally {
       await member.server.stop('immediate', never);
