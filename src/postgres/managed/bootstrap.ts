@@ -18,7 +18,7 @@ import { textOf, writeServerConf } from './server-conf.ts';
 import type { BootstrapMethod } from './settings.ts';
 import { startableAsStandby } from './standby-minimums.ts';
 import { forgetScope, writeTerm } from './term-file.ts';
-import { asUnfinished, endLeftProgram } from './unfinished.ts';
+import { asUnfinished, endLeftProgram, mark } from './unfinished.ts';
 import { writePrimary } from './upstream-conf.ts';
 import { replaceFile, writeSynced } from '../durable-file.ts';
 import { privateOwnership } from '../server-user.ts';
@@ -43,6 +43,8 @@ export async function bootstrapServer(
   await asUnfinished(place, user, 'bootstrap', async (pidFile) => {
     if (method.kind === 'initdb') await initialize(work, method, pidFile, signal);
     else await withoutDirectory(work, wasMissing, () => restore(work, method, pidFile, signal));
+    // The marker can now identify the data.
+    await mark(place, user, 'bootstrap');
     // A restored backup may contain the command line of another server.
     await rm(join(place.directory.root, 'postmaster.opts'), { force: true });
     const major = await majorOf(work);

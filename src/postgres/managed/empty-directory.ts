@@ -11,7 +11,7 @@ import type { ManagedContext } from './managed-context.ts';
 import { ownPrefix } from './place.ts';
 import { privateOwnership } from '../server-user.ts';
 import { stopImmediately } from './stop-server.ts';
-import { endLeftProgram, mark, unfinishedWork, unmark, holdsOnlyRemains } from './unfinished.ts';
+import { endLeftProgram, expectOnlyUnfinished, mark, unfinishedWork, unmark, holdsOnlyRemains } from './unfinished.ts';
 import { hasCode } from '../../base/errors.ts';
 import { mayWriteIn } from '../side-files.ts';
 import { contentsOf, fixedEntries, isDataFolder, isDataIn, mountsBelow } from './data-entries.ts';
@@ -59,6 +59,7 @@ export async function removeData(
     // Half-deleted data is useless, so it is marked as unfinished first. An existing mark is not written again, which a
     // full disk could prevent.
     if (unfinished === null) await mark(place, user, 'clone');
+    else await expectOnlyUnfinished(work);
     await clearData(work);
   }
   await unmark(place);

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { readFile, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
@@ -7,12 +8,16 @@ import { membersOf, startedAtWallMs } from '../../process/process-table.ts';
 import { sendSignal, untilGone } from '../../process/signals.ts';
 import { isMissing, renameDurably, syncDirectory, writeSynced, nullWhenMissing } from '../durable-file.ts';
 import { privateOwnership, type ServerUser } from '../server-user.ts';
+import { systemIdentifierIn } from './control-data.ts';
+import type { ManagedContext } from './managed-context.ts';
 import type { Place } from './place.ts';
 
 const marker = z.object({
   work: z.enum(['bootstrap', 'clone', 'rewind']),
   /** The `stampOf` what a failure has left. Absent while the work runs, and if the agent was killed. */
   left: z.number().nullable().optional(),
+  /** The `stampOf` the data when the marker was written. */
+  marked: z.number().nullable().optional(),
 });
 
 /**
@@ -32,6 +37,32 @@ export async function holdsOnlyRemains(place: Place): Promise<boolean> {
   const found = await readMarker(place);
   const stamp = await stampOf(place);
   return found !== null && found.work !== 'rewind' && (stamp === null || stamp === found.left);
+}
+
+/** The longest time between the marker of a bootstrap and initdb's control file. */
+const initdbSeconds = 60;
+
+/**
+ * Throws unless the data under a marker may be deleted. After the agent was killed, an operator may have put another
+ * cluster there.
+ */
+export async function expectOnlyUnfinished({ place, settings }: ManagedContext): Promise<void> {
+  const { directory, unfinished } = place;
+  const [found, stamp] = [await readMarker(place), await stampOf(place)];
+  if (found === null || stamp === null || stamp === found.left || stamp === found.marked) return;
+  const isCopying =
+    found.work === 'clone' || (found.work === 'bootstrap' && settings.bootstrap.method.kind !== 'initdb');
+  // A backup that was never started contains no transactions of its own.
+  if (isCopying && existsSync(join(directory.root, 'backup_label'))) return;
+  if ((await stat(join(directory.root, 'global', 'pg_control'))).size === 0) return;
+  // The upper half of a system identifier is the time of initdb in seconds.
+  const createdAt = Number(BigInt(await systemIdentifierIn(directory)) >> 32n);
+  const seconds = createdAt - Math.floor((await stat(unfinished)).mtimeMs / 1_000);
+  if (found.work === 'bootstrap' && seconds >= 0 && seconds <= initdbSeconds) return;
+  throw new Error(
+    `${directory.root} contains a cluster that may not come from the interrupted ${found.work}; ` +
+      `delete ${unfinished} if you have put it there, otherwise empty the directory`,
+  );
 }
 
 /** Tells one cluster in the directory from another; null = there is none that could be started. */
@@ -97,7 +128,8 @@ async function isGone({ directory }: Place): Promise<boolean> {
 export async function mark(place: Place, user: ServerUser, what: UnfinishedWork, left?: number | null): Promise<void> {
   // The draft always has the same name, so that one left by a crash is overwritten.
   const draft = `${place.unfinished}.tmp`;
-  await writeSynced(draft, `${JSON.stringify({ work: what, left })}\n`, privateOwnership(user));
+  const marked = await stampOf(place);
+  await writeSynced(draft, `${JSON.stringify({ work: what, left, marked })}\n`, privateOwnership(user));
   await renameDurably(draft, place.unfinished);
 }
 

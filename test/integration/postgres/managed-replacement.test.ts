@@ -109,6 +109,23 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
     expect((await member.server.inspect(never)).kind).toBe('cluster');
   });
 
+  test('under the marker of a killed agent, immovable data is deleted only if the work has made it', async () => {
+    const member = await managedMember(sandbox, postgres, 'killed');
+    const linkWal = 'rm -rf wal; mv data/pg_wal wal; ln -s ../wal data/pg_wal';
+    const marker = (work: string): string => `echo '{"work":"${work}"}' > data.slotkeeper-unfinished`;
+    await shell(member, `${marker('bootstrap')}; ${postgres.binDir}/initdb --no-sync data; ${linkWal}`);
+    await member.server.removeData(never);
+    await clone(member);
+    await shell(member, `${linkWal}; mv data/backup_label .`);
+    for (const work of ['bootstrap', 'rewind', 'clone']) {
+      await shell(member, marker(work));
+      await expect(member.server.removeData(never)).rejects.toThrow('data.slotkeeper-unfinished');
+    }
+    await shell(member, 'mv backup_label data');
+    await member.server.removeData(never);
+    expect(await member.server.inspect(never)).toEqual({ kind: 'empty' });
+  });
+
   test('a data directory that is a symbolic link stays one', async () => {
     const member = await managedMember(sandbox, postgres, 'linked');
     await shell(member, 'mkdir -m 750 real; ln -s real data');
