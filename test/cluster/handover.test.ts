@@ -1,4 +1,4 @@
-import { rm, writeFile } from 'node:fs/promises';
+import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { leaderName } from '../../src/domain/cluster.ts';
@@ -16,7 +16,7 @@ describe.each(await completePostgres())('a planned handover, PostgreSQL $version
     major,
     members: twoStandbys,
     agentConfig: { watchdog: { mode: 'off' } },
-    settings: { archive_mode: 'on', archive_command: 'while test -e ../archive-hangs; do sleep 1; done' },
+    settings: { archive_mode: 'on', archive_command: 'while test -e ../archive-hangs; do sleep 1; done; cp %p ../%f' },
   });
   let leader: SandboxMember;
   let candidate: SandboxMember;
@@ -102,11 +102,18 @@ describe.each(await completePostgres())('a planned handover, PostgreSQL $version
     expect(await untilWhole(cluster())).toBe(candidate.name);
   });
 
-  test('does not wait for a hanging archive_command', async () => {
+  test('does not wait for a hanging archive_command, and the WAL is archived later', async () => {
     await writeFile(flag(leader, 'archive-hangs'), '');
+    const owed: string[] = [];
+    while (owed.length < 2) {
+      await leader.server.query('insert into beats default values');
+      const rows = await leader.server.query<{ name: string }>('select pg_walfile_name(pg_switch_wal()) as name');
+      owed.push(...rows.map(({ name }) => name));
+    }
     expect(await switchOver()).toBeLessThan(20_000);
-    await rm(flag(leader, 'archive-hangs'));
     expect(await untilWhole(cluster())).toBe(candidate.name);
+    await rm(flag(leader, 'archive-hangs'));
+    await expect.poll(() => readdir(leader.server.home), { timeout: timeoutMs }).toEqual(expect.arrayContaining(owed));
   });
 
   test('by an agent that stops right after a restart waits for a standby to reconnect, but not for the archive', async () => {
