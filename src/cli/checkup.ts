@@ -12,6 +12,7 @@ import { accessOf, isOpenToAll } from '../report/rest/access.ts';
 import { describeGate } from '../report/explain.ts';
 import { entryOf } from '../report/runbook.ts';
 import { freshLook } from '../view/select.ts';
+import { mayRestartFor } from '../view/slots/method.ts';
 import type { View } from '../view/view.ts';
 
 /** One prerequisite: its state, what was found, and how to correct it. */
@@ -110,14 +111,17 @@ export function localFindings({ view, plan }: Turn): readonly Finding[] {
   const look = freshLook(view.local);
   const wrong = plan.problems.map((problem) => findingOf(member, problem));
   const codes = new Set(plan.problems.map(({ code }) => code));
+  const isUnchecked = look !== null && !look.privileges.checkFiles && mayRestartFor(view, look);
   const met = (look === null ? [] : prerequisites(look))
     .filter(({ unless }) => ![...codes].some((code) => unless.test(code)))
+    .filter(({ subject }) => !isUnchecked || subject !== 'privileges')
     .map(({ subject, found }): Finding => ({ member, subject, state: 'ok', found, fix: null }));
   return [
     ...agentFindings(view),
     ...sessionFindings(view),
     ...(look === null ? [unreachable(view)] : met),
     ...wrong,
+    ...(isUnchecked ? [fileCheckFinding(member, look.privileges.role)] : []),
     ...(look?.role === 'standby' && look.settings.conninfoHasPassword ? [passwordFinding(member)] : []),
     ...(look === null ? [] : [slotFinding(member, view.verdicts)]),
   ];
@@ -134,6 +138,17 @@ export function restFinding(member: string, restapi: RestConfig): Finding {
     found:
       'everybody who reaches its port may change the cluster configuration, which names commands that database hosts run',
     fix: 'set restapi.authentication, allowlist or verify_client in the configuration file, or let it listen on 127.0.0.1',
+  };
+}
+
+function fileCheckFinding(member: string, role: string): Finding {
+  return {
+    member,
+    subject: 'privileges',
+    state: 'warning',
+    found:
+      "the agent's database role may not check the configuration files: a standby that is restarted to copy a slot stays down if they contain an error",
+    fix: `on the primary, in the database that the agent connects to: \`GRANT SELECT ON pg_file_settings, pg_hba_file_rules TO ${role}; GRANT EXECUTE ON FUNCTION pg_show_all_file_settings(), pg_hba_file_rules() TO ${role};\``,
   };
 }
 

@@ -117,6 +117,8 @@ export interface Privileges {
   readonly logStandbySnapshot: boolean;
   /** May execute `pg_switch_wal()` and `pg_create_restore_point(text)`: needed on a new primary. */
   readonly switchWal: boolean;
+  /** May read `pg_file_settings` and `pg_hba_file_rules`: used before a standby is restarted for a slot. */
+  readonly checkFiles: boolean;
 }
 
 /** The answer to the short query between two looks at a primary. */

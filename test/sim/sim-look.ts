@@ -65,6 +65,7 @@ export function lookAt(server: PgServer, systemIdentifier: string, nowWallMs: nu
       readBinaryFile: true,
       monitor: true,
       switchWal: true,
+      checkFiles: true,
       logStandbySnapshot: majorOf(server.setup.versionNum) >= 16,
     },
     slots: [...server.slots.values()].map((slot) => rowOf(server, slot)),

@@ -139,6 +139,7 @@ export function aPrimaryLook(over: Partial<ServerLook> = {}): ServerLook {
       monitor: true,
       logStandbySnapshot: false,
       switchWal: true,
+      checkFiles: true,
     },
     slots: [aPhysicalSlot(), aLogicalSlot()],
     missingPlugins: [],

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { majorOf } from '../../domain/version.ts';
 import { type Statement, oneRow } from '../statement.ts';
+import { checkFilesPrivilege } from './running-settings.ts';
 
 const lsnText = z.string().regex(/^[0-9A-F]+\/[0-9A-F]+$/);
 const xidText = z.string().regex(/^\d+$/);
@@ -79,6 +80,7 @@ const lookRow = z.object({
     readBinaryFile: z.boolean(),
     monitor: z.boolean(),
     logStandbySnapshot: z.boolean(),
+    checkFiles: z.boolean(),
     switchWal: z.boolean(),
     role: z.string(),
   }),
@@ -268,6 +270,7 @@ SELECT (pg_catalog.json_build_object(
       'readBinaryFile', pg_catalog.has_function_privilege('pg_catalog.pg_read_binary_file(text)', 'EXECUTE'),
       'monitor', pg_catalog.pg_has_role('pg_monitor', 'USAGE'),
       'logStandbySnapshot', ${since(16, major, snapshotPrivilege, 'false')},
+      'checkFiles', ${checkFilesPrivilege},
       'switchWal', pg_catalog.has_function_privilege('pg_catalog.pg_switch_wal()', 'EXECUTE')
         AND pg_catalog.has_function_privilege('pg_catalog.pg_create_restore_point(text)', 'EXECUTE'))
     FROM pg_catalog.pg_roles a

@@ -69,15 +69,16 @@ FROM pg_catalog.pg_hba_file_rules`,
   };
 }
 
+export const checkFilesPrivilege = `pg_catalog.has_table_privilege('pg_catalog.pg_file_settings', 'SELECT')
+  AND pg_catalog.has_table_privilege('pg_catalog.pg_hba_file_rules', 'SELECT')
+  AND pg_catalog.has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'EXECUTE')
+  AND pg_catalog.has_function_privilege('pg_catalog.pg_hba_file_rules()', 'EXECUTE')`;
+
 /** Whether this role may run `fileEntries` and `hbaObstacle`. */
 export function mayCheckFiles(): Statement<boolean> {
   return {
     verb: 'check the privileges on the configuration views',
-    text: `
-SELECT pg_catalog.has_table_privilege('pg_catalog.pg_file_settings', 'SELECT')
-  AND pg_catalog.has_table_privilege('pg_catalog.pg_hba_file_rules', 'SELECT')
-  AND pg_catalog.has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'EXECUTE')
-  AND pg_catalog.has_function_privilege('pg_catalog.pg_hba_file_rules()', 'EXECUTE') AS may`,
+    text: `SELECT ${checkFilesPrivilege} AS may`,
     values: [],
     read: (rows) => oneRow(z.object({ may: z.boolean() }))(rows).may,
   };

@@ -113,6 +113,7 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
         monitor: true,
         logStandbySnapshot: postgres.major >= 16,
         switchWal: true,
+        checkFiles: true,
       },
       replication: [{ applicationName: 'two', state: 'streaming', slotName: 'two', clientAddress: '127.0.0.1' }],
     });
@@ -265,6 +266,7 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
       monitor: false,
       logStandbySnapshot: false,
       switchWal: false,
+      checkFiles: false,
     });
     expect(look.slots.length).toBeGreaterThan(0);
     await standby.untilReplayed(primary);
@@ -287,6 +289,7 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
       monitor: true,
       logStandbySnapshot: logs,
       switchWal: false,
+      checkFiles: false,
     });
     expect(look.replication[0]).toMatchObject({ applicationName: 'two', state: 'streaming' });
   });

@@ -47,6 +47,7 @@ const row: LookRow = {
     monitor: true,
     logStandbySnapshot: true,
     switchWal: true,
+    checkFiles: true,
   },
   slots: [],
   replication: [],
