@@ -15,7 +15,9 @@ export async function watchVitals(
 ): Promise<void> {
   if (monitor === undefined) return;
   let wasHealthy = true;
-  for (await pause(clock, everyMs, stop); !stop.aborted; await pause(clock, everyMs, stop)) {
+  for (;;) {
+    await pause(clock, everyMs, stop);
+    if (stop.aborted) return;
     // A check that fails, for example for lack of file descriptors, is no evidence of a fault.
     const vitals = await monitor
       .vitals({ testsStorage: managed !== null, isSilent: isSilent() })
