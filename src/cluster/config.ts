@@ -77,15 +77,16 @@ export interface LastGood {
 }
 
 /**
- * The last good configuration after a read of the keys. A misspelled key leaves the intended one at its last good value. Any other
+ * The last good configuration after a read of the keys. A misspelled or misplaced key leaves the intended one at its last good value. Any other
  * error leaves everything but an explicit `pause` unchanged, and so does deleting the key.
  */
 export function lastGoodAfter(before: LastGood, keys: ClusterKeys | null, decode: ConfigDecoder | null): LastGood {
   if (keys?.config == null || isEmptied(before, keys)) return before;
-  if (keys.config.value !== null) return { config: keys.config.value, configText: keys.configText };
-  if (before.configText === null) return before;
-  const corrected = decode?.(keys.configText ?? '', before.configText);
+  const { value, problem } = keys.config;
+  const corrected =
+    problem === null || before.configText === null ? null : decode?.(keys.configText ?? '', before.configText);
   if (corrected?.config != null) return { config: corrected.config, configText: corrected.text ?? keys.configText };
+  if (value !== null) return { config: value, configText: keys.configText };
   const pause = pauseIn(keys.configText);
   if (pause === null || before.config === null || pause === before.config.pause) return before;
   const configText = JSON.stringify({ ...parseConfigDocument(before.configText), pause });

@@ -26,6 +26,7 @@ import {
 } from './field.ts';
 import { catalogName, failoverSlots } from './failover-slots.ts';
 import { leadSettings } from './lead.ts';
+import { misplacedFinding, misplacedKeys, withMisplacedValues } from './misplaced-keys.ts';
 import { reportUnknownKeys, withLastGoodValues } from './misspelled-keys.ts';
 import { reservedSlotName } from './names.ts';
 import { pathText, problemsOf, type Wording } from './problems.ts';
@@ -69,6 +70,8 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
             : leadSettings(document, { ...place, report: (finding) => advice.push(finding) }),
         );
   checkKeys(document, place, reader);
+  const misplaced = misplacedKeys(document, settingPaths(reader), ['slots', ...olderSlotKeys]);
+  for (const key of misplaced) place.report(misplacedFinding(key));
   const warnings = problemsOf(advice, wording).map((problem): Problem => ({
     ...problem,
     severity: 'warning',
@@ -76,8 +79,11 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
   }));
   const problems = [...problemsOf(findings, wording), ...warnings];
   const isMisspelled = findings.some(({ kind }) => kind === 'unknown_key');
-  if (isMisspelled && lastGood !== undefined) {
-    const corrected = JSON.stringify(withLastGoodValues(document, JSON.parse(lastGood), findings));
+  if ((isMisspelled || misplaced.length > 0) && lastGood !== undefined) {
+    const earlier: unknown = JSON.parse(lastGood);
+    const corrected = JSON.stringify(
+      withMisplacedValues(withLastGoodValues(document, earlier, findings), earlier, misplaced),
+    );
     return { config: decodeDynamicConfig(corrected, reader).config, problems, text: corrected };
   }
   if (config === wrong || isMisspelled) return { config: null, problems };
@@ -98,13 +104,25 @@ const olderSlotKeys: readonly string[] = ['permanent_replication_slots', 'perman
 const patroniKeys: readonly string[] = ['max_timelines_history', 'primary_race_backoff'];
 const slotKeys: readonly string[] = ['type', 'database', 'plugin', 'failover', 'cluster_type'];
 
+/** The settings that this reader uses, at the top level and in its sections. */
+function settingPaths(reader: Reader): readonly (readonly string[])[] {
+  const shape = { ...clusterSettings.shape, ...(reader === 'manage' ? leadSettings.about?.shape : {}) };
+  const namesIn = (fields: About['shape']): readonly string[] =>
+    Object.keys(fields ?? {}).map((key) => key.replace('.<name>', ''));
+  const inSection = (section: string): readonly string[][] =>
+    namesIn(shape[section]?.about?.shape).map((key) => [section, key]);
+  return [...namesIn(shape).map((key) => [key]), ...inSection('postgresql'), ...inSection('failover_slots')];
+}
+
 /** Checks the top-level keys and those of declared slots. Other sections check their own. */
 function checkKeys(document: Readonly<Record<string, unknown>>, place: Place, reader: Reader): void {
-  const common = [
-    ...Object.keys(clusterSettings.shape ?? {}).map((key) => key.replace('.<name>', '')),
+  const topLevel = (of: Reader): readonly string[] => [
+    ...settingPaths(of)
+      .filter((path) => path.length === 1)
+      .flat(),
     ...olderSlotKeys,
   ];
-  const all = [...common, ...Object.keys(leadSettings.about?.shape ?? {})];
+  const [common, all] = [topLevel(null), topLevel('manage')];
   if (reader === 'manage') reportUnknownKeys(document, place, all);
   else reportUnknownKeys(document, place, [...all, ...patroniKeys], common);
   const checkSlots = (slots: unknown, at: Place): void => {

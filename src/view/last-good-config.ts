@@ -14,6 +14,7 @@ export function withLastGoodConfig(view: View, decode: ConfigDecoder | null): Vi
 
 /** The same after the copy in the data directory was read. A good configuration from Consul takes precedence. */
 export function withSavedConfig(view: View, saved: LastGood, decode: ConfigDecoder | null): View {
-  const isNeeded = view.config === null || isEmptied(saved, view.consul.keys);
+  const isNeeded =
+    view.config === null || view.consul.keys?.config?.problem != null || isEmptied(saved, view.consul.keys);
   return isNeeded && saved.config !== null ? withLastGoodConfig({ ...view, ...saved }, decode) : view;
 }

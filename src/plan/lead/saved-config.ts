@@ -12,7 +12,7 @@ import { isInitializing } from './upstream.ts';
 export function planSavedConfig(view: View): readonly Intent[] {
   const { keys } = view.consul;
   const { savedConfig } = view.memory.lead.data;
-  const text = keys?.config?.value == null || isEmptied(view, keys) ? view.configText : keys.configText;
+  const text = view.configText ?? (keys?.config?.value == null ? null : keys.configText);
   if (freshLook(view.local) === null || refusalOf(view) !== null || view.running.has('server')) return [];
   return text === null || savedConfig === null || savedConfig.text === text ? [] : [act({ kind: 'save_config', text })];
 }

@@ -132,3 +132,21 @@ test('an emptied configuration is restored, but the last setting can be removed'
   }
   expect(configOf(put(put(running(), { synchronous_mode: true }), {}))?.lead.synchronousMode).toBe(false);
 });
+
+test.each([
+  ['synchronous_mode', { slots: good.slots, postgresql: { ...good.postgresql, synchronous_mode: true } }],
+  ['postgresql.parameters', { ...good, postgresql: null, parameters: good.postgresql.parameters }],
+  ['slots', { bootstrap: { dcs: good } }],
+])('%s keeps its last good value when it is at the wrong level', (meant, document) => {
+  for (const view of [put(running(), document), saved(put(started(), document), text)]) {
+    expect(configOf(view)).toEqual(decode(text).config);
+    expect(problemOf(view, 'config_invalid')?.what).toContain(`did you mean ${meant}?`);
+    expect(decode(actionsOf(view, 'save_config')[0]!.text).config).toEqual(decode(text).config);
+  }
+});
+
+test('a slot may have the name of a setting', () => {
+  expect(
+    decode(JSON.stringify({ slots: { pause: orders }, failover_slots: { slots: { ttl: orders } } })).problems,
+  ).toEqual([]);
+});

@@ -1,0 +1,52 @@
+import { patchConfigDocument, type ConfigDocument } from '../domain/config-document.ts';
+import { isAbsent, isMap, ownValue, type Finding } from './field.ts';
+
+type Path = readonly string[];
+
+/** A setting that is missing from its place and appears at another level, as after an error in indentation. */
+export interface MisplacedKey {
+  readonly found: Path;
+  readonly meant: Path;
+}
+
+/** `known`: the paths of the settings. `opaque`: the keys below which users choose the names. */
+export function misplacedKeys(
+  document: ConfigDocument,
+  known: readonly Path[],
+  opaque: readonly string[],
+): readonly MisplacedKey[] {
+  const missing = known.filter((path) => isAbsent(valueAt(document, path)));
+  const proper = new Set(known.map((path) => JSON.stringify(path)));
+  const search = (section: unknown, at: Path): readonly MisplacedKey[] =>
+    Object.entries(isMap(section) ? section : {}).flatMap(([key, value]) => {
+      const found = [...at, key];
+      const meant = proper.has(JSON.stringify(found)) ? undefined : missing.find((path) => path.at(-1) === key);
+      if (meant !== undefined) return [{ found, meant }];
+      return opaque.includes(key) ? [] : search(value, found);
+    });
+  return search(document, []);
+}
+
+/** Only a warning: Patroni ignores such keys, and working configurations have them. */
+export function misplacedFinding({ found, meant }: MisplacedKey): Finding {
+  const name = meant.join('.');
+  const allowed = `${name}, which keeps its last good value meanwhile`;
+  return { kind: 'unused', path: found, found: null, note: `did you mean ${name}?`, allowed };
+}
+
+/** The document with the values that the intended settings have in `lastGood`. */
+export function withMisplacedValues(
+  document: ConfigDocument,
+  lastGood: unknown,
+  keys: readonly MisplacedKey[],
+): ConfigDocument {
+  return keys.reduce((result, { meant }) => {
+    const value = valueAt(lastGood, meant);
+    const patch = meant.reduceRight<unknown>((inner, key) => ({ [key]: inner }), value);
+    return isAbsent(value) || !isMap(patch) ? result : patchConfigDocument(result, patch);
+  }, document);
+}
+
+function valueAt(document: unknown, path: Path): unknown {
+  return path.reduce((section, key) => (isMap(section) ? ownValue(section, key) : undefined), document);
+}
