@@ -2,6 +2,7 @@ import { filter, map } from 'rxjs';
 import { createExecutors } from '../../../src/act/executors.ts';
 import { askOthers } from '../../../src/act/failsafe.ts';
 import { sleeplessClock } from '../../../src/base/clock.ts';
+import { mayLackCommits } from '../../../src/cluster/sync.ts';
 import type { ConsulPort, TxnOperation } from '../../../src/consul/port.ts';
 import type { ActionKind, ActionOf } from '../../../src/domain/action.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
@@ -164,7 +165,7 @@ export const leadMutants: readonly LeadMutant[] = [
     scene: 'synchronousOnesGone',
     finds: ['lost write'],
     breaks: () => {
-      replace(lacksBecause, (real) => (view, look) => real(withKeys(view, { sync: null }), look));
+      replace(mayLackCommits, () => () => null);
     },
   },
   {
