@@ -85,7 +85,7 @@ function mergedAutoConf(copied: KeptFile | null, own: KeptFile): string {
   return [(withoutSettings(text, replaced) ?? text).trimEnd(), ...settings.map(({ line }) => line), ''].join('\n');
 }
 
-function textIn({ base64 }: KeptFile): string {
+export function textIn({ base64 }: KeptFile): string {
   return Buffer.from(base64, 'base64').toString();
 }
 
@@ -96,7 +96,7 @@ function settingsIn(file: KeptFile, names: readonly string[]): readonly Record<'
 }
 
 /** Null = it is missing, or behind a link. */
-async function readKept({ place }: ManagedContext, name: string): Promise<KeptFile | null> {
+export async function readKept({ place }: ManagedContext, name: string): Promise<KeptFile | null> {
   const path = join(await realpath(place.directory.root), name);
   if ((await realpath(path).catch(nullWhenMissing)) !== path) return null;
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);

@@ -3,10 +3,11 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { nullWhenMissing, replaceFile } from '../durable-file.ts';
 import { privateOwnership } from '../server-user.ts';
-import { authenticationFilesIn, restoreFiles } from './kept-files.ts';
+import { authenticationFilesIn, readKept, restoreFiles, textIn } from './kept-files.ts';
 import { isTablespace, leadsToData, linksIn } from './links.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { majorOnDisk } from './recovery-signal.ts';
+import { savedConfigName } from './saved-config.ts';
 import { serverShell } from './server-shell.ts';
 import { moveContents } from './staging.ts';
 
@@ -25,7 +26,9 @@ export type KeptLayout = Readonly<z.infer<typeof schema>>;
 export async function layoutOnDisk(work: ManagedContext): Promise<KeptLayout> {
   const { directory } = work.place;
   const { mode, gid } = await stat(directory.root);
-  const [links, files] = [await linksIn(directory.root), await authenticationFilesIn(work)];
+  const links = await linksIn(directory.root);
+  const config = await readKept(work, savedConfigName);
+  const files = [...(await authenticationFilesIn(work)), ...(config === null ? [] : [config])];
   return { major: await majorOnDisk(directory), mode: mode & 0o7777, gid, links, files };
 }
 
@@ -44,6 +47,14 @@ export async function keptLayout({ place }: ManagedContext): Promise<KeptLayout 
     // The parser's message could quote a private key.
     throw new Error(`${place.keptLayout} is damaged; delete it to copy the data without the former layout`);
   }
+}
+
+/** This member's saved cluster configuration while its data is being replaced; null = none is kept. */
+export async function keptConfig(work: ManagedContext): Promise<string | null> {
+  // The copy that needs a damaged layout reports it. It must not keep intact data from starting.
+  const layout = await keptLayout(work).catch(() => null);
+  const file = layout?.files.find((one) => one.name === savedConfigName);
+  return file === undefined ? null : textIn(file);
 }
 
 export async function forgetLayout({ place }: ManagedContext): Promise<void> {

@@ -18,6 +18,7 @@ import { remoteReader } from './read-remote-slots.ts';
 import { rewindData } from './rewind.ts';
 import { restartServer } from './restart.ts';
 import { checkpointLocally, promoteServer, startServer, stopServer } from './run-server.ts';
+import { keptConfig } from './kept-layout.ts';
 import { readSavedConfig, writeSavedConfig } from './saved-config.ts';
 import { serverUserOf } from '../server-user.ts';
 import { configOptions } from './server-conf.ts';
@@ -87,7 +88,7 @@ export function createManagedServer(
         ...((await hasPendingWal(work).catch(() => true)) ? { hasPendingWal: true as const } : {}),
         ...(await readLastTerm(place.directory, settings.member)),
         ledUnder: await readScope(place.directory),
-        configText: await readSavedConfig(place.directory),
+        configText: (await keptConfig(work)) ?? (await readSavedConfig(place.directory)),
       })),
     saveConfig: (text) => doing('save the cluster configuration', () => writeSavedConfig(place.directory, text)),
     bootstrap: (plan, mayOpen, signal) =>

@@ -6,8 +6,8 @@ import { ServerError } from '../port.ts';
 
 /**
  * The last known cluster configuration, in case Consul loses it. The file and its format are Patroni's, so that a
- * cluster that comes from Patroni keeps its configuration. The file is copied with the data: if that came from another
- * cluster, so did the configuration.
+ * cluster that comes from Patroni keeps its configuration. A rewind or a fresh copy keeps this member's own file,
+ * because the source may belong to another cluster.
  */
 export const savedConfigName = 'patroni.dynamic.json';
 

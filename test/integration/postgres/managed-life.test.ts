@@ -103,7 +103,9 @@ describe.each(await completePostgres())('a managed server, PostgreSQL $version',
       control: { state: 'in production', isRewindable: true, timeline: 1 },
       switches: [],
     });
+    await two.server.saveConfig('{"ttl":45}', never);
     await one.server.rewind(upstreamOf(two), two.url, never);
+    expect.soft((await one.server.recall(never)).configText).toBe('{"ttl":30}');
     expect(await one.server.inspect(never)).toMatchObject({ kind: 'cluster', isStandby: true, term: null });
     await one.server.start(one.plan(two), null, never);
     await has(one, [1, 2, 3]);
@@ -263,7 +265,9 @@ describe.each(await completePostgres())('a managed server, PostgreSQL $version',
       await two.server.removeData(never);
       expect(await two.server.inspect(never)).toEqual({ kind: 'empty' });
       expect((await stat(join(two.home, `data.failed-${kept}`))).isDirectory()).toBe(true);
+      expect.soft((await two.server.recall(never)).configText).toBe('{"ttl":45}');
       await two.server.clone(upstreamOf(one), one.url, never);
+      expect.soft((await two.server.recall(never)).configText).toBe('{"ttl":45}');
       await two.server.start(two.plan(one), null, never);
     }
     await expect(stat(join(two.home, 'data.failed-1'))).rejects.toThrow(/ENOENT/);
