@@ -81,19 +81,24 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .option('pg-version', { type: 'string', requiresArg: true, describe: 'Only where it is older, e.g. 15.3' })
           .option('pending', { type: 'boolean', default: false, describe: 'Only where a restart is pending' })
           .option('rolling', { type: 'boolean', default: false, describe: 'Switch over before the leader restarts' })
+          .option('unready-slots', {
+            type: 'boolean',
+            default: false,
+            describe: 'With --rolling: switch over even if slots are not ready',
+          })
           .option('timeout', { type: 'string', requiresArg: true, describe: 'Give up after this time, e.g. 60s' })
           .example('$0 restart --pending', 'After settings were changed that need it')
           .example('$0 restart --rolling', 'The standbys one at a time, then a switchover')
           .example('$0 restart node2 --force', 'Without asking'),
       run(async (args) => {
         const { restart } = await import('./restart.ts');
-        const { role, any, pending, rolling, force } = args;
+        const { role, any, pending, rolling, unreadySlots, force } = args;
         const conditions = {
           scheduled: args.scheduled ?? null,
           pgVersion: args.pgVersion ?? null,
           timeout: args.timeout ?? null,
         };
-        return restart({ ...namedOf(args), role, any, pending, rolling, force, ...conditions }, terminal);
+        return restart({ ...namedOf(args), role, any, pending, rolling, unreadySlots, force, ...conditions }, terminal);
       }),
     )
     .command(

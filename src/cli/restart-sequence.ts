@@ -16,6 +16,8 @@ import { unlessInterrupted, waitForKeys } from './waiting.ts';
 export interface RestartSequence {
   readonly reading: ClusterReading;
   readonly terminal: Terminal;
+  /** `--unready-slots`. */
+  readonly acceptsUnreadySlots: boolean;
   /** The limit for each wait. */
   readonly waitMs: number;
   /** Both print their result. */
@@ -57,7 +59,7 @@ async function restartStep(sequence: RestartSequence, name: string): Promise<voi
 
 async function switchoverStep(sequence: RestartSequence, name: string): Promise<void> {
   await untilQuiet(sequence);
-  const before = await until(sequence, noSuccessorBecause);
+  const before = await until(sequence, (keys) => noSuccessorBecause(sequence, keys));
   const startedAt = async (): Promise<string> =>
     (await statusOf(sequence, memberIn(before, name))).postmaster_start_time;
   const formerStart = await startedAt();
@@ -104,8 +106,8 @@ async function untilLimitsReplayed(sequence: RestartSequence, leader: ChosenMemb
   );
 }
 
-function noSuccessorBecause(keys: ClusterKeys): string | null {
-  const occasion = { kind: 'switchover', config: configIn(keys) } as const;
+function noSuccessorBecause({ acceptsUnreadySlots }: RestartSequence, keys: ClusterKeys): string | null {
+  const occasion = { kind: 'switchover', config: configIn(keys), acceptsUnreadySlots } as const;
   if (candidatesFor(keys, occasion).length > 0) return null;
   const others = [...keys.members.keys()].filter((name) => name !== leaderName(keys));
   return [

@@ -25,6 +25,8 @@ export interface RestartOptions extends NamedMembers {
   readonly pending: boolean;
   /** Switch over before the leader is restarted. */
   readonly rolling?: boolean;
+  /** That switchover does not wait for slots that are not ready. */
+  readonly unreadySlots?: boolean;
   /** Seconds, or a time with a unit. */
   readonly timeout: string | null;
   readonly force: boolean;
@@ -37,7 +39,7 @@ const readySeconds = 120;
 
 /** `slotkeeper restart`: restarts PostgreSQL on members, one after the other, or at a later time. */
 export function restart(options: RestartOptions, terminal: Terminal): Promise<ExitCode> {
-  const { pgVersion, timeout, pending, force, rolling = false } = options;
+  const { pgVersion, timeout, pending, force, rolling = false, unreadySlots = false } = options;
   const schedule = scheduledTime(options.scheduled);
   if (pgVersion !== null && versionNumberOf(pgVersion) === null)
     throw new UsageError(`--pg-version takes a version such as 15.3, not "${pgVersion}"`);
@@ -45,6 +47,7 @@ export function restart(options: RestartOptions, terminal: Terminal): Promise<Ex
     throw new UsageError(`--timeout takes a positive time such as 60s, not "${timeout}"`);
   if (rolling && (schedule !== null || options.any))
     throw new UsageError('--rolling cannot be combined with --scheduled or --any');
+  if (unreadySlots && !rolling) throw new UsageError('--unready-slots requires --rolling');
   const body = {
     ...(pending ? { restart_pending: true } : {}),
     ...(pgVersion === null ? {} : { postgres_version: pgVersion }),
@@ -55,6 +58,7 @@ export function restart(options: RestartOptions, terminal: Terminal): Promise<Ex
     // A member answers when its server is up again, or when it has not come up in time. One that hangs never does.
     const doneMs = restartLimitMs(readSeconds(timeout) ?? timesIn(reading.keys).startWait) + replyMs;
     const all = chooseMembers(reading.keys, names, options.role);
+    warnOfRejectedSettings(all, terminal);
     // Which restarts will be pending at a later time is not known now.
     const chosen = pending && schedule === null ? all.filter(({ member }) => member.pendingRestart) : all;
     const members = options.any ? chosen.slice(0, 1) : chosen;
@@ -101,7 +105,7 @@ export function restart(options: RestartOptions, terminal: Terminal): Promise<Ex
       scope: reading.access.scope,
       candidate: null,
       site: null,
-      unreadySlots: false,
+      unreadySlots,
       wait: true,
       force: true,
     };
@@ -109,6 +113,7 @@ export function restart(options: RestartOptions, terminal: Terminal): Promise<Ex
       {
         reading,
         terminal,
+        acceptsUnreadySlots: unreadySlots,
         waitMs: (readSeconds(timeout) ?? readySeconds) * 1_000,
         restart: (member) => ask([member]),
         switchOver: (from) => handOver('switchover', { ...options, ...handover, leader: from }, terminal),
@@ -117,6 +122,15 @@ export function restart(options: RestartOptions, terminal: Terminal): Promise<Ex
     );
     return result === exitCodes.ok ? ofNewer : result;
   });
+}
+
+function warnOfRejectedSettings(members: readonly ChosenMember[], terminal: Terminal): void {
+  const failed = members.filter(({ member }) => member.extras?.problems.includes('configuration_failed') === true);
+  if (failed.length === 0) return;
+  terminal.err(
+    `Warning: configuration_failed is reported by ${failed.map(({ name }) => name).join(', ')}: ` +
+      'a restart does not apply rejected settings. Run slotkeeper status for details.',
+  );
 }
 
 /** A member whose version is unknown decides for itself. */
