@@ -186,6 +186,7 @@ export interface EventKinds {
   /** The last good configuration stays in force. */
   config_refused: { index: number; why: string };
   config_removed: { isEcho: boolean };
+  synchronous_mode_off: { isEcho: boolean };
   config_written: { method: string; client: string | null };
   /** The agent's file was read again; what is wrong with it is told as a problem. */
   file_read_again: { isTaken: boolean };

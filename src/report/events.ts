@@ -25,6 +25,7 @@ export function eventsBetween(previous: Turn | null, next: Turn): AgentEvent[] {
     ...consulEvents(before, next.view),
     ...sessionEvents(before, next.view.session),
     ...configEvents(before, next.view),
+    ...synchronousModeEvents(before, next.view),
     ...leaderEvents(before, next.view),
     ...clusterEvents(before?.consul.keys ?? null, next.view),
     ...serverEvents(before, next.view),
@@ -126,6 +127,12 @@ function configEvents(before: View | null, next: View): AgentEvent[] {
   return value === null
     ? [{ kind: 'config_refused', index, why: problem ?? 'it cannot be read' }]
     : [{ kind: 'config_accepted', index, adjusted: problem, isFirst: was === null, isEcho }];
+}
+
+/** Compares the values in force, because omitting the setting also switches it off. */
+function synchronousModeEvents(before: View | null, next: View): AgentEvent[] {
+  const isSwitchedOff = before?.config?.lead.synchronousMode === true && next.config?.lead.synchronousMode === false;
+  return isSwitchedOff ? [{ kind: 'synchronous_mode_off', isEcho: isToldByLeader(next) }] : [];
 }
 
 function clusterEvents(before: ClusterKeys | null, view: View): AgentEvent[] {

@@ -1,3 +1,4 @@
+import { leaderName } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
 import { withoutNumbers } from '../domain/reason.ts';
 import type { Turn } from '../plan/plan.ts';
@@ -49,6 +50,7 @@ export function problemEvents(
   { view, plan }: Turn,
 ): { readonly told: ToldProblems; readonly events: readonly AgentEvent[] } {
   const { nowMs } = view;
+  const isLeader = view.consul.keys !== null && leaderName(view.consul.keys) === view.self.name;
   const events: AgentEvent[] = [];
   const told = new Map<string, ToldProblem>();
   // It is reported separately that Consul does not answer.
@@ -62,7 +64,8 @@ export function problemEvents(
     const isTold =
       was?.isTold === true ||
       (nowMs - sinceMs >= (patience.get(problem.code) ?? settledMs) && !mayBeSilence(view, problem, sinceMs));
-    const isNews = was === undefined || isTold !== was.isTold;
+    // A new leader reports what it had left to its predecessor.
+    const isNews = was === undefined || isTold !== was.isTold || (isLeader && isTold && !was.isOurs);
     if (isNews) events.push({ kind: 'problem_appeared', problem, ageMs: nowMs - sinceMs, isEcho });
     const isOurs = was?.isOurs === true || (isNews && isTold && !isEcho);
     told.set(key, { problem, sinceMs, isTold, isOurs, goneSinceMs: null });

@@ -172,6 +172,11 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
     debug(`The cluster configuration is wrong, and the last good one stays in force: ${why}`),
   config_removed: ({ isEcho }) =>
     unless(isEcho, warn('The cluster configuration was removed from Consul: the last good one stays in force')),
+  synchronous_mode_off: ({ isEcho }) =>
+    unless(
+      isEcho,
+      warn('A change of the cluster configuration has switched synchronous_mode off: a failover may lose commits'),
+    ),
   config_written: ({ method, client }) =>
     info(`The cluster configuration was written over REST, by ${method}${by(client)}`),
   file_read_again: ({ isTaken }) =>

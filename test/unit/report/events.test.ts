@@ -25,6 +25,19 @@ test('nothing new, nothing said', () => {
   expect(eventsBetween(turn(), turn())).toEqual([]);
 });
 
+test('switching synchronous_mode off is reported by the leader', () => {
+  const withMode = (member: string, synchronousMode: boolean): Turn =>
+    aTurn(member, {
+      view: { config: { ...defaultConfig, lead: { ...defaultConfig.lead, synchronousMode } } },
+      plan: quiet,
+    });
+  for (const member of ['alpha', 'beta']) {
+    const [on, off] = [withMode(member, true), withMode(member, false)];
+    expect(eventsBetween(on, off)).toEqual([{ kind: 'synchronous_mode_off', isEcho: member === 'beta' }]);
+    expect(eventsBetween(off, on)).toEqual([]);
+  }
+});
+
 test('the first turn of a healthy agent tells who it is', () => {
   expect(kindsOf(eventsBetween(null, turn()))).toEqual([
     'consul_reachable',

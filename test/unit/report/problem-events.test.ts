@@ -70,6 +70,18 @@ describe('a problem', () => {
     expect(saidWith(3_000)).toEqual(['0 debug', '11 error']);
   });
 
+  test('that was left to the leader is logged once by a member that becomes the leader', () => {
+    const plan = { problems: [problem('ttl is not a number', 'config_invalid')] };
+    let told: ToldProblems = new Map();
+    // In these turns alpha holds the leader key.
+    const levels = ['beta', 'beta', 'alpha', 'alpha'].map((member, at) => {
+      const next = problemEvents(told, aTurn(member, { view: { nowMs: nowMs + at * 10_000 }, plan }));
+      told = next.told;
+      return next.events.map((event) => wordsOf(event, member).level);
+    });
+    expect(levels).toEqual([['debug'], ['debug'], ['error'], []]);
+  });
+
   test('of what Consul allows is told by the leader alone', () => {
     const clamped = problem('the session has 20 s', 'session_ttl');
     expect(

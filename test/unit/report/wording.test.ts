@@ -225,6 +225,11 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
     'info',
     'The cluster configuration was changed, and is in force, but for this: ttl is 1; used instead: 20',
   ],
+  synchronous_mode_off: [
+    { isEcho: false },
+    'warn',
+    'A change of the cluster configuration has switched synchronous_mode off: a failover may lose commits',
+  ],
   config_refused: [
     { index: 3, why: 'it is no JSON' },
     'debug',
