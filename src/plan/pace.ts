@@ -1,6 +1,6 @@
 import { currentStatus } from '../cluster/members.ts';
 import type { Action } from '../domain/action.ts';
-import { leaderName } from '../domain/cluster.ts';
+import { hasPatroni, leaderName } from '../domain/cluster.ts';
 import { maxLsn } from '../domain/lsn.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import { leasedTerm } from '../view/lead/lease.ts';
@@ -96,10 +96,18 @@ function whileWriting(view: View, movedMs: number): ReturnType<typeof nextLook> 
   };
 }
 
+/**
+ * A Patroni asks each standby for its position as soon as the leader is gone. If the answer came from an old look, it would
+ * promote itself with less WAL than this standby has.
+ */
+function competesWithPatroni({ self, local, consul: { keys } }: View): boolean {
+  return self.ha === 'manage' && local.look?.role === 'standby' && keys !== null && hasPatroni(keys);
+}
+
 /** A standby acts on what it reads from Consul. It looks often only until its own actions are done. */
 function standbyMs(view: View): number {
   const { keys } = view.consul;
-  if (keys !== null && leaderName(keys) === null) return leaderlessMs;
+  if ((keys !== null && leaderName(keys) === null) || competesWithPatroni(view)) return leaderlessMs;
   const { missing, copies, native } = view.memory;
   const begunAtMs = [...copies.values()].map(({ lastAtMs }) => lastAtMs);
   if (missing.names !== '') begunAtMs.push(missing.sinceMs);
@@ -134,6 +142,7 @@ const waitingRestMs = 1_000;
  */
 export function standsForMs(view: View, actions: readonly Action[], holds: readonly Hold[]): number {
   if (actions.length > 0 || !isSettled(view) || (holdsLeader(view) && !isLeaderSettled(view))) return 0;
+  if (competesWithPatroni(view)) return 0;
   const isWaiting = holds.some(({ why }) => why.code !== 'leader_key_held') || view.verdicts.some(isUnready);
   return Math.min(isWaiting ? waitingRestMs : longestRestMs, untilRemoteReadMs(view));
 }

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { lookAgain, standsForMs } from '../../../src/plan/pace.ts';
 import type { View } from '../../../src/view/view.ts';
 import { unknownSlot } from '../../../src/view/slots/slot-memory.ts';
-import { leadConfig } from '../../support/lead.ts';
+import { leadConfig, managed, managedKeys } from '../../support/lead.ts';
 import { after, failed, withKeys, withLook, withSettings } from '../../support/situations.ts';
-import { aKey, aStandbyLook, aStatus, aView, because, nowMs, someKeys } from '../../support/turns.ts';
+import { aKey, aMember, aStandbyLook, aStatus, aView, because, nowMs, someKeys } from '../../support/turns.ts';
 
 test('what waits for time is planned again within a second', () => {
   const atRest = aView('beta');
@@ -89,4 +89,13 @@ test('a primary whose commits wait for a standby is looked at often: one that is
   const config = leadConfig({ synchronousMode: true });
   const alone = { ...aView('alpha', { config }), memory: writing.memory };
   expect(lookAgain(alone, 0)).toMatchObject({ afterMs: 250, glance: null });
+});
+
+test('a standby keeps its position current while a Patroni may ask for it', () => {
+  const patroni = aKey(aMember('gamma', { extras: null }), { session: 'of-patroni' });
+  const view = managed('beta', {
+    keys: managedKeys({ members: new Map(managedKeys().members).set('gamma', patroni) }),
+  });
+  expect(standsForMs(view, [], [])).toBe(0);
+  expect(lookAgain(view, 0).atLatestMs).toBe(50);
 });
