@@ -2,7 +2,7 @@ import { candidatesFor, whyNot } from '../../cluster/candidates.ts';
 import { standingOf } from '../../cluster/handover.ts';
 import { mayLackCommits, synchronyIn } from '../../cluster/sync.ts';
 import type { Reason } from '../../domain/reason.ts';
-import { answeringServer, confirmedFault, lockedOutMs } from '../../view/health.ts';
+import { answeringServer, confirmedFault, lockedOutMs, servingServer } from '../../view/health.ts';
 import { leasedTerm, mayWrite } from '../../view/lead/lease.ts';
 import { startTimeoutSecondsOf } from '../../view/lead/requests.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
@@ -114,6 +114,6 @@ function isBeingStopped({ running }: View): boolean {
   return kind === 'stop_server' || kind === 'restart_server';
 }
 
-function downMs({ nowMs, memory }: View): number {
-  return nowMs - (memory.lead.downSinceMs ?? nowMs);
+function downMs({ nowMs, local, memory }: View): number {
+  return servingServer(local) !== null ? 0 : nowMs - (memory.lead.downSinceMs ?? nowMs);
 }
