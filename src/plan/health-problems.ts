@@ -1,6 +1,7 @@
 import type { Problem } from '../domain/problem.ts';
 import { confirmedFault, lockedOutAfterMs, lockedOutMs } from '../view/health.ts';
 import type { View } from '../view/view.ts';
+import { lockedOutSyncProblems } from './lead/locked-out-sync.ts';
 
 /** Reports a broken server, and a working one that the agent cannot query. */
 export function healthProblems(view: View): readonly Problem[] {
@@ -21,5 +22,6 @@ export function healthProblems(view: View): readonly Problem[] {
       what: `PostgreSQL accepts connections, but the agent cannot query it, so slots are not maintained here: ${contact.why}`,
       fix: "correct pg_hba, the role, or postgresql.authentication in the agent's file, then run `slotkeeper reload`",
     },
+    ...lockedOutSyncProblems(view),
   ];
 }

@@ -11,6 +11,7 @@ import { freshLook, sessionId } from '../../view/select.ts';
 import type { View, Memory } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act } from '../intent.ts';
+import { lockedOutSync } from './locked-out-sync.ts';
 
 /**
  * The key `sync` in synchronous mode lists who may lead besides the leader. A standby is listed only while it is known to have
@@ -46,7 +47,7 @@ function wantedSync(view: View, config: DynamicConfig): SyncState | null {
   }
   const alone: SyncState = { leader: view.self.name, standbys: [] };
   const look = freshLook(view.local);
-  if (look === null) return isOurs ? null : alone;
+  if (look === null) return isOurs ? lockedOutSync(view, config) : alone;
   if (look.role === 'standby' || !isOurs) return alone;
   const wanted = wantedStandbys(view, config, look);
   const isReady = (name: string): boolean => hasEveryCommit(view, look, name);

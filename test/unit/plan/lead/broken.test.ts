@@ -95,6 +95,38 @@ describe('a server that refuses its agent', () => {
     expect(published(0x900_0000n, { status: aKey(status) })).toEqual([]);
   });
 
+  describe('in synchronous mode', () => {
+    const waiting = (members: ClusterKeys['members'], synchronousModeStrict = false, standbys = ['beta']): View => {
+      const keys = managedKeys({ members, sync: aKey({ leader: 'alpha', standbys }) });
+      const synchronous = leadConfig({ synchronousMode: true, synchronousModeStrict });
+      return after(managed('alpha', { config: synchronous, keys }), 3, refused);
+    };
+    const betaIs = (state: string): ClusterKeys['members'] =>
+      new Map([...membersKey('alpha'), ['beta', memberKeyOf('beta', { state })]]);
+    const reported = (view: View): string | undefined =>
+      plan(view).problems.find(({ code }) => code === 'no_synchronous_standby')?.what;
+    const names = (view: View): unknown => actionsOf(view, 'configure_server')[0]?.plan.synchronousStandbyNames;
+
+    test('removes a standby that is gone from the key, and only then from the setting', () => {
+      for (const members of [membersKey('alpha'), betaIs('stopped')]) {
+        expect(actionsOf(waiting(members), 'publish_sync')).toMatchObject([{ sync: { standbys: [] } }]);
+        expect(names(waiting(members))).toContain('beta');
+      }
+      const alone = waiting(membersKey('alpha'), false, []);
+      expect(names(alone)).toBe('');
+      expect(reported(alone)).toContain('acknowledged without');
+    });
+
+    test('keeps it in strict mode or without evidence, and reports that commits wait', () => {
+      for (const view of [waiting(membersKey('alpha'), true), waiting(betaIs('unknown'))]) {
+        expect(actionsOf(view, 'publish_sync')).toEqual([]);
+        expect(reported(view)).toContain('commits may be waiting for beta');
+      }
+      expect(actionsOf(waiting(betaIs('running')), 'publish_sync')).toEqual([]);
+      expect(reported(waiting(betaIs('running')))).toBeUndefined();
+    });
+  });
+
   test('gets the whole primary_start_timeout when it crashes later', () => {
     const disk: News = ({ nowMs }) => ({ kind: 'disk', startedAtMs: nowMs, disk: aDisk() });
     expect(steps(after(after(leader(), 60, refused), 1, gone, disk))).toEqual(['start_server']);
