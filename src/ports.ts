@@ -171,6 +171,7 @@ export function managedServerSettings(config: AgentConfig): ManagedServerSetting
     scope,
     member: name,
     address,
+    connectAddress: postgresql.connectAddress,
     dataDir,
     configDir,
     binDir: control.kind === 'pg_ctl' ? control.binDir : null,

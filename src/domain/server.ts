@@ -136,6 +136,8 @@ export interface ServerLook {
   readonly versionNum: number;
   readonly role: Role;
   readonly timeline: number;
+  /** A standby's `timeline` comes from the control file, so its positions may belong to a later one. */
+  readonly timelineMayBeStale?: true;
   readonly startedAtWallMs: number;
   /** Changes with every start and reload; absent = unknown. */
   readonly configReadAtWallMs?: number;

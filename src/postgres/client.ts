@@ -14,8 +14,8 @@ export interface ConnectOptions {
   readonly connectTimeoutMs: number;
   /** The server ends a statement that takes longer. */
   readonly statementTimeoutMs: number;
-  /** A connection for replication commands; it takes statements without parameters only. */
-  readonly replication?: boolean;
+  /** A connection for replication commands; it takes statements without parameters only. `physical` logs in as a standby does. */
+  readonly replication?: boolean | 'physical';
   /** Keeps the defaults of the server, the database and the role, because a person's SQL runs in this session. */
   readonly forPerson?: boolean;
   /** Called when somebody else ends the connection, once. */
@@ -94,6 +94,7 @@ async function connectWith(
       ...(options.forPerson === true ? {} : { options: sessionOptions(options.statementTimeoutMs) }),
       // Not `true`: with `database`, the ordinary lines of pg_hba.conf apply, and no `replication` line is needed.
       ...(options.replication === true ? { replication: 'database' } : {}),
+      ...(options.replication === 'physical' ? { replication: 'true' } : {}),
     };
     const ssl = sslFor(credentials.ssl, secrets);
     const owner = await ownerForRoot(address);
@@ -161,7 +162,7 @@ function sslFor({ mode, rootCert }: SslSettings, { tls }: LoginSecrets): false |
 }
 
 async function open(
-  config: pg.ClientConfig,
+  config: pg.ClientConfig & { replication?: string },
   verb: string,
   signal: AbortSignal,
   onLost: (() => void) | undefined,
@@ -194,7 +195,8 @@ async function open(
   };
   try {
     await abortable(verb, client.connect(), signal, close);
-    await abortable(verb, client.query(withoutNewerTimeouts().text), signal, close);
+    // A physical replication connection accepts no SQL.
+    if (config.replication !== 'true') await abortable(verb, client.query(withoutNewerTimeouts().text), signal, close);
     isConnected = true;
   } catch (error) {
     void close();

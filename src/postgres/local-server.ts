@@ -61,7 +61,13 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     pool.run(address.database, statement, signal);
   const replicationConnection = (signal: AbortSignal, database?: string): Promise<Connection> =>
     open({ replication: true }, signal, database);
-  const timelineOfStandby = standbyTimeline({ replicationConnection, ask });
+  const withEitherRole = (signal: AbortSignal): Promise<Connection> =>
+    replicationConnection(signal).catch((error: unknown) => {
+      if (settings.replicationCredentials === null) throw error;
+      const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs, replication: true };
+      return connect(address, settings.credentials, options, signal);
+    });
+  const timelineOfStandby = standbyTimeline({ replicationConnection: withEitherRole, ask });
   const patient = (database: string, signal: AbortSignal): Promise<Connection> =>
     open({ statementTimeoutMs: timeouts.decodeMs }, signal, database);
   const missingAmong = watchPlugins(ask, clock);
@@ -121,7 +127,9 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       systemIdentifier = row.systemIdentifier;
       await fileCopy.sawServerRunning();
       keeper?.saw(row);
-      return serverLook(row, primaryTimeline(row) ?? (await timelineOfStandby(row, signal)), seen);
+      const timeline = primaryTimeline(row);
+      const found = timeline === null ? await timelineOfStandby(row, signal) : { timeline };
+      return { ...serverLook(row, found.timeline, seen), ...found };
     },
     glance: (signal) => looker.glance(signal),
     onLost: (heard) => {

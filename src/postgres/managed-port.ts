@@ -66,7 +66,7 @@ export interface ManagedServer {
    * of WAL before that.
    */
   passPositions(beyond: Lsn | null, signal: AbortSignal): Promise<Lsn>;
-  /** Runs a checkpoint on a running server, however long that takes. */
+  /** Runs a checkpoint on a running server, however long that takes. Then throws 28P01 if a configured password is rejected. */
   checkpoint(signal: AbortSignal): Promise<void>;
   /** Records the term in which a running primary may accept writes (L7). Takes only a moment. */
   recordTerm(term: number, signal: AbortSignal): Promise<void>;

@@ -264,7 +264,7 @@ function historyProblem(what: string): Problem {
     code: 'timeline_history_unreadable',
     severity: 'warning',
     what,
-    fix: "give the agent's role REPLICATION, and a line for `replication` in pg_hba.conf",
+    fix: 'check postgresql.authentication.replication.password, that the role has REPLICATION, and that pg_hba.conf admits it',
   };
 }
 

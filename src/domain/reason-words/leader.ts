@@ -98,6 +98,7 @@ export const leaderReasons = {
   sync_unreadable: () => 'the key sync is missing or invalid, so it may lack acknowledged commits',
   watchdog_required: ({ message }: Message) => message,
   shutdown_missed: ({ leader }: Leader) => `it lacks the last WAL of ${leader}, which can lead again`,
+  own_timeline_unknown: () => 'its timeline is unknown, because its agent cannot open a replication connection to it',
   superseded_wal: ({ timeline, end }: { readonly timeline: number; readonly end: Lsn }) =>
     `it has WAL on timeline ${timeline} after ${formatLsn(end)}, where a later leader left it`,
   starved: () => 'it receives nothing, and the leader has gone on writing',
@@ -134,6 +135,8 @@ export const leaderReasons = {
   candidate_observes: ({ member }: Member) => `${member} runs with ha: observe and never promotes its server`,
   candidate_unfit: ({ member, cause }: Member & { readonly cause: Cause }, say: Say) =>
     `${member} cannot lead: ${say(cause)}`,
+  password_rejected: ({ message }: Message) =>
+    `a configured password is rejected (${message}); correct postgresql.authentication on every member, then run \`slotkeeper reload\``,
   candidate_silent: ({ members }: Members) => `there is no sign of life from ${members.join(', ')}`,
   candidate_absent: ({ member }: Member) => `${member} is not there`,
   candidate_nofailover: ({ member }: Member) => `${member} is tagged nofailover`,

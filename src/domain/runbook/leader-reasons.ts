@@ -183,6 +183,11 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     means: 'The stream to this standby broke during a switchover. Promoting it could lose commits.',
     byItself: 'A member that has all WAL is elected, if necessary the former leader.',
   },
+  own_timeline_unknown: {
+    means:
+      'This standby does not stream, and the timeline in its control file may be outdated. It keeps running, but is not elected.',
+    toDo: 'Check the passwords in `postgresql.authentication`, `pg_hba` and `max_wal_senders`.',
+  },
   superseded_wal: {
     means: 'This member has WAL that a later leader did not build on. It does not lead with it.',
     byItself: noNeed,
@@ -265,6 +270,11 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
   candidate_unfit: {
     means: 'The candidate would not take over, so the primary keeps running.',
     toDo: 'Fix the cause that the message names, or name another member.',
+  },
+  password_rejected: {
+    means:
+      'PostgreSQL rejects the configured superuser or replication password. Agents or standbys could not reconnect after a shutdown, so the server keeps running.',
+    toDo: 'Correct `postgresql.authentication` on every member, run `slotkeeper reload`, then repeat the request.',
   },
   candidate_silent: {
     means: "The candidate's agent or server does not respond, so the primary keeps running.",

@@ -134,7 +134,7 @@ export function lacksBecause(view: View, look: ServerLook): Reason | null {
     return { code: 'lags', bytes: lag, allowed: maximumLagOnFailoverBytes };
   }
   const left = superseded(view.consul, look.timeline, position);
-  if (left !== null) return left;
+  if (left !== null) return look.timelineMayBeStale === true ? { code: 'own_timeline_unknown' } : left;
   const newest = newestTimeline(view.consul);
   if (checkTimeline && look.timeline < newest) return { code: 'old_timeline', timeline: look.timeline, newest };
   return mayLackCommits(view.consul.keys, view.config, view.self.name);

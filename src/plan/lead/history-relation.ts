@@ -119,6 +119,7 @@ const remoteUnknown: Reason = { code: 'remote_timeline_unknown' };
 
 /** The same for a running standby. */
 export function relationOfStandby(view: View, timeline: number, position: Lsn): HistoryRelation {
+  if (view.local.look?.timelineMayBeStale === true) return unknown({ code: 'own_timeline_unknown' });
   const remote = remoteLine(view);
   const line = standbyClusterOf(view) === null ? leaderTimelines(view.consul) : (remote ?? remoteUnknown);
   if (remote?.timeline === timeline && remote.beganHere !== null && remote.beganHere !== remote.from)
@@ -202,7 +203,8 @@ function endOfWal(local: LocalView, { control, isStandby, term }: Cluster): EndO
   const isStandbys = isStandby && (term === null || state.includes('recovery')) && state !== 'in crash recovery';
   if (!isStandbys) return { lsn: checkpointLsn + 1n, isOpen: state !== 'shut down' };
   const { look } = local;
-  const seen = look?.role === 'standby' && look.timeline === control.timeline ? (look.replayedLsn ?? 0n) : 0n;
+  const isComparable = look?.role === 'standby' && look.timelineMayBeStale !== true;
+  const seen = isComparable && look.timeline === control.timeline ? (look.replayedLsn ?? 0n) : 0n;
   const known = [seen, minRecoveryEndLsn ?? 0n, checkpointLsn + 1n];
   return { lsn: known.reduce((a, b) => (a > b ? a : b)), isOpen: false };
 }

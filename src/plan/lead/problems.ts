@@ -236,7 +236,7 @@ function streamProblems(view: View): readonly Problem[] {
   const sinceMs = Math.max(streamless?.sinceMs ?? -Infinity, followed?.atMs ?? -Infinity);
   if (why === null || view.nowMs - sinceMs < changeOverMs) return [];
   const { scope, name } = view.self;
-  const fix = `see the log of PostgreSQL; if the leader has removed the WAL that is needed: \`slotkeeper reinit ${scope} ${name}\``;
+  const fix = `see the log of PostgreSQL; if the login fails, correct postgresql.authentication.replication.password and run \`slotkeeper reload\`; if the leader has removed the WAL that is needed: \`slotkeeper reinit ${scope} ${name}\``;
   return [{ code: 'no_stream', severity: 'error', what: `this standby falls behind: ${sentenceOf(why)}`, fix }];
 }
 

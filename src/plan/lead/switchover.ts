@@ -22,6 +22,10 @@ const slowCheckpointMs = 3_000;
 /** How long a checkpoint before the hand-over counts as recent. */
 const checkpointedForMs = 10_000;
 
+/** How long a refusal is published before the request is dropped. */
+const refusalShownMs = 2_000;
+const invalidPassword = '28P01';
+
 /** What the leader does about the operator's request. */
 type SwitchoverAnswer =
   | { readonly kind: 'none' }
@@ -127,6 +131,8 @@ function verdictOn(view: View): SwitchoverAnswer {
   const ifBlocked = waitedMs >= expiresAfterMs ? 'clear' : 'wait';
   if (look === null) return { kind: ifBlocked, why: { code: 'locked_out' } };
   const occasion = { ...occasionOf(request, configOf(view)), isDue: true };
+  const refusal = occasion.kind === 'switchover' ? byPasswords(view) : null;
+  if (refusal !== null) return refusal;
   const found = addresseesOf(keys, request).map((name) => ({ name, why: unreadyBecause(keys, look, name, occasion) }));
   const ready = found.filter(({ why }) => why === null).map(({ name }) => name);
   const why =
@@ -139,6 +145,14 @@ function verdictOn(view: View): SwitchoverAnswer {
         ));
   if (why === null) return byRollCall(view, keys, look, ready);
   return { kind: ifBlocked, why };
+}
+
+/** The checkpoint for this request also tests the passwords; null = none was rejected. */
+function byPasswords({ failures, memory, nowMs }: View): SwitchoverAnswer | null {
+  const failure = failures.get('checkpoint');
+  if (failure?.sqlstate !== invalidPassword || failure.lastAtMs < (memory.lead.request?.sinceMs ?? nowMs)) return null;
+  const why: Reason = { code: 'password_rejected', message: failure.message };
+  return { kind: nowMs - failure.lastAtMs < refusalShownMs ? 'wait' : 'clear', why };
 }
 
 function byRollCall(view: View, keys: ClusterKeys, look: ServerLook, ready: readonly string[]): SwitchoverAnswer {

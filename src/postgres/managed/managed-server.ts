@@ -12,12 +12,13 @@ import { followUpstream } from './follow.ts';
 import { inspect } from './inspect.ts';
 import { type ManagedContext, oneAtATime } from './managed-context.ts';
 import { layoutOf } from './layout.ts';
+import { checkpointForHandover } from './password-check.ts';
 import { placeOf } from './place.ts';
 import { readLine } from './read-line.ts';
 import { remoteReader } from './read-remote-slots.ts';
 import { rewindData } from './rewind.ts';
 import { restartServer } from './restart.ts';
-import { checkpointLocally, promoteServer, startServer, stopServer } from './run-server.ts';
+import { promoteServer, startServer, stopServer } from './run-server.ts';
 import { keptConfig } from './kept-layout.ts';
 import { readSavedConfig, writeSavedConfig } from './saved-config.ts';
 import { serverUserOf } from '../server-user.ts';
@@ -133,7 +134,7 @@ export function createManagedServer(
       fenced('promote', signal, (work, limited) => promoteServer(work, term, newestTimeline, beyond, limited)),
     passPositions: (beyond, signal) =>
       fenced('open the server to writers', signal, (work, limited) => openForWrites(work, beyond, limited)),
-    checkpoint: (signal) => doing('write a checkpoint', (work) => checkpointLocally(work, signal)),
+    checkpoint: (signal) => doing('write a checkpoint', (work) => checkpointForHandover(work, signal)),
     recordTerm: (term) => doing('write the term down', () => writeTerm(place.directory, settings.member, term)),
     recordScope: (scope) => doing('write the scope down', () => writeScope(place.directory, scope)),
     follow: (plan, signal) => fenced('follow', signal, (work, limited) => followUpstream(work, plan, limited)),

@@ -1,4 +1,5 @@
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
+import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { foreignTimeline } from '../archive-timeline.ts';
 import { ServerError } from '../port.ts';
 import { revertedBecause } from '../restart/fallback.ts';
@@ -7,6 +8,7 @@ import { recoveryTarget } from '../sql/recovery-target.ts';
 import { controlData } from './inspect.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { connectLocally, majorOf } from './own-server.ts';
+import { rejectedPassword } from './password-check.ts';
 import { isStandbyOnDisk } from './recovery-signal.ts';
 import { checkpointLocally, startServer, stopServer } from './run-server.ts';
 
@@ -28,6 +30,11 @@ export async function restartServer(
     (await controlData(work, signal)).state === 'in archive recovery';
   const foreign = isStandby ? await foreignTimelineOf(work, signal) : null;
   if (foreign !== null) throw new ServerError(`restart: it is not stopped, since ${foreign}`, 'refused', null);
+  const rejected = await rejectedPassword(work, isStandby ? plan.upstream : null, signal);
+  if (rejected !== null) {
+    const why: Reason = { code: 'password_rejected', message: rejected.message };
+    throw new ServerError(`restart: it is not stopped, since ${sentenceOf(why)}`, 'refused', null);
+  }
   if (!isStandby) await checkpointLocally(work, signal).catch(() => undefined);
   await stopServer(work, signal, []);
   const pending = await startServer(work, plan, isStandby ? 'standby' : 'as_it_is', signal);

@@ -71,6 +71,8 @@ export interface ManagedServerSettings {
   readonly member: string;
   /** How the agent itself reaches the server. */
   readonly address: Address;
+  /** Where other members connect; absent = `address`. */
+  readonly connectAddress?: Pick<Address, 'host' | 'port'>;
   readonly dataDir: string;
   /** Where `postgresql.conf`, `pg_hba.conf` and `pg_ident.conf` are; null = in the data directory. */
   readonly configDir: string | null;

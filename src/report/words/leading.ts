@@ -132,7 +132,7 @@ export function endingWords(
     case 'promote':
       return info(`${member} is the primary now, promoted in ${took}`);
     case 'follow':
-      return info(`PostgreSQL streams from ${from} now`);
+      return info(`PostgreSQL is configured to stream from ${from}`);
     case 'rewind':
       return info(`The data is rewound, in ${took}`);
     case 'restart_server':

@@ -362,6 +362,16 @@ describe('watching the local server', () => {
     expect(kinds()).toContain('timeline_history');
   });
 
+  test('the advice for a rejected replication password names the setting', async () => {
+    const server = serverThat({
+      look: () => Promise.resolve({ ...standbyLook, role: 'primary', timeline: 2 }),
+      timelineHistory: () => Promise.reject(new ServerError('rejected', 'refused', '28P01')),
+    });
+    const { seen } = watch(server, new BehaviorSubject(1_000));
+    await pass(2_000);
+    expect(seen.find((one) => one.kind === 'problem')?.problem.fix).toContain('replication.password');
+  });
+
   test('a history that a dying server did not give says nothing of the rights of the role', async () => {
     const server = serverThat({
       look: () => Promise.resolve({ ...standbyLook, role: 'primary', timeline: 2 }),

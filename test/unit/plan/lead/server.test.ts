@@ -347,6 +347,8 @@ describe('a standby that runs', () => {
       managed('beta', { keys, look: { receiver: null }, lead: { streamless: { sinceMs: nowMs - agoMs, from: null } } });
     expect(serverOf(stuck(4_000))).toEqual([]);
     expect(serverOf(stuck(5_000))).toEqual(['stop_server']);
+    const { local, ...rest } = stuck(5_000);
+    expect(serverOf({ ...rest, local: { ...local, look: { ...local.look!, timelineMayBeStale: true } } })).toEqual([]);
   });
 });
 

@@ -70,6 +70,22 @@ describe('a switchover', () => {
     expect(kindsOf(asked({}, {}, { lead: { checkpointedAtMs: nowMs - 10_000 } }))).toContain('checkpoint');
   });
 
+  test('is refused if a password is rejected; a manual failover and a later request are not', () => {
+    const tried = (sqlstate: string, request: Parameters<typeof aRequest>[0] = {}): View => {
+      const fresh = asked(request, {}, { lead: { checkpointedAtMs: null } });
+      const look = { ...fresh.local.look!, currentLsn: 0x4f00n };
+      const failure = failed({ kind: 'checkpoint' }, { sqlstate, message: 'replicator' });
+      return after(fresh, [failure, { kind: 'look', startedAtMs: nowMs + 150, look }]);
+    };
+    const rejected = tried('28P01');
+    expect(waits(rejected)).toMatch(/password.*replicator/);
+    expect(actionsOf(later(rejected, 2_000), 'clear_failover')).toMatchObject([{ why: { code: 'password_rejected' } }]);
+    expect(kindsOf(tried('28000'))).toContain('stop_server');
+    expect(kindsOf(tried('28P01', { leader: null }))).toContain('stop_server');
+    const lead = { ...rejected.memory.lead, request: { index: 150, sinceMs: rejected.nowMs + 3_000 } };
+    expect(kindsOf(later({ ...rejected, memory: { ...rejected.memory, lead } }, 3_000))).toContain('checkpoint');
+  });
+
   test('in synchronous mode, a stop that takes longer than primary_stop_timeout goes on at once', () => {
     const limited = { primaryStopTimeout: 5, synchronousMode: true };
     const immediately = [{ mode: 'immediate', why: { code: 'stop_timeout' } }];
