@@ -21,3 +21,11 @@ export function planFollow(view: View, plan: ServerPlan): readonly Intent[] {
     return [hold('follow', { code: 'upstream_overruled', upstream: upstream.member })];
   return [act({ kind: 'follow', plan })];
 }
+
+/** A rewound standby accepts no connections before it has received more WAL. If the leader changes meanwhile, it must still follow. */
+export function planFollowAtStart({ local, memory, nowMs }: View, plan: ServerPlan): readonly Intent[] {
+  const { configured, data } = memory.lead;
+  if (local.trouble !== 'starting' || data.rewound === null || configured.plan === null) return [];
+  const isOutdated = plan.upstream !== null && !equal(configured.plan.upstream, plan.upstream);
+  return isOutdated && nowMs - configured.atMs >= againAfterMs ? [act({ kind: 'follow', plan })] : [];
+}

@@ -16,7 +16,7 @@ import { planOrphans } from './broken.ts';
 import { planConfiguration } from './configure.ts';
 import { isMendable } from './diverged.ts';
 import { furthest } from './fitness.ts';
-import { planFollow } from './follow.ts';
+import { planFollow, planFollowAtStart } from './follow.ts';
 import { conflictOfStandby, foundAtLeader, relationOfStandby } from './history-relation.ts';
 import { isInDoubt, isLongStreamless } from './remote-line.ts';
 import { unusedBootstrap, isUnusedBootstrap } from './unused-bootstrap.ts';
@@ -61,7 +61,7 @@ function stopBecause(view: View, look: ServerLook): Reason | null {
 /** A server that the agent cannot query. If it only refuses the agent, the new configuration may be the remedy. */
 export function tendSilent(view: View, plan: ServerPlan): readonly Intent[] {
   const server = answeringServer(view.local);
-  if (server === null) return planOrphans(view);
+  if (server === null) return [...planOrphans(view), ...planFollowAtStart(view, plan)];
   const isUnleased = server.role === 'primary' && leadingTerm(view) === null;
   if (isUnleased || refusalOf(view) !== null || equal(view.memory.lead.configured.plan, plan)) return [];
   return lockedOutMs(view) < lockedOutAfterMs ? [] : [act({ kind: 'configure_server', plan })];

@@ -13,7 +13,7 @@ import { isMendable, planDiverged, remedyFor } from './diverged.ts';
 import { conflictWithoutLeader, relationOnDisk } from './history-relation.ts';
 import { leaseWaits, termWaits } from './promote.ts';
 import { releaseBecause } from './release.ts';
-import { isMadeElsewhere, upstreamMissing } from './upstream.ts';
+import { isMadeElsewhere, remoteUpstream, upstreamMissing } from './upstream.ts';
 import { beingBootstrapped, unusedBootstrap, isUnusedBootstrap } from './unused-bootstrap.ts';
 import { awaitsRemoteLine, remoteLine } from './remote-line.ts';
 
@@ -38,9 +38,20 @@ export function startAlone(view: View, plan: ServerPlan): readonly Intent[] {
     // The server waits for a leader to compare its data with. As a leader it would undo what was written after it.
     const conflict = conflictWithoutLeader(view, disk);
     return conflict === null || isManualFailover(view)
-      ? [act({ kind: 'start_server', plan, term: null })]
+      ? [act({ kind: 'start_server', plan: withRemoteSource(view, disk, plan), term: null })]
       : [hold('server', { code: 'unproven_without_leader', cause: conflict })];
   });
+}
+
+/**
+ * Data that was rewound or copied from the remote primary needs WAL from there before it accepts connections and can be elected. The slot
+ * there is left to the leader.
+ */
+function withRemoteSource(view: View, disk: Cluster, plan: ServerPlan): ServerPlan {
+  const remote = remoteUpstream(view);
+  if (remote === null || !disk.isCopy || plan.upstream?.member === remote.member || view.self.tags.nostream)
+    return plan;
+  return { ...plan, upstream: { ...remote, slot: null } };
 }
 
 /** A stopped server while another member leads. */

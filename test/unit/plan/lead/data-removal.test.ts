@@ -104,6 +104,12 @@ describe('a former primary in a standby cluster without a leader', () => {
     expect(actionsOf(stopped(formerPrimary(), line), 'rewind')).toMatchObject([{ restoreCommand: 'fetch %f %p' }]);
   });
 
+  test('streams from the remote primary after its rewind, because it cannot open without that WAL', () => {
+    const rewound = { ...aDisk({ timeline: 1, checkpointLsn: 0x3000n }), isCopy: true, isStandby: true };
+    const [start] = actionsOf(stopped(rewound, line), 'start_server');
+    expect(start?.plan.upstream).toMatchObject({ host: 'far.test', slot: null });
+  });
+
   test('does not archive the WAL of an abandoned timeline', () => {
     expect(actionsOf(stopped(formerPrimary(3), line), 'rewind')).toMatchObject([{ hasStrayWal: true }]);
   });
@@ -116,4 +122,18 @@ describe('a former primary in a standby cluster without a leader', () => {
   test('copies the remote primary once its data is gone', () => {
     expect(kindsOf(stopped({ kind: 'empty' }, null))).toContain('clone');
   });
+});
+
+test('a rewound standby that cannot finish its start follows the present leader', () => {
+  const present = managed('beta').memory.lead.configured.plan!;
+  const starting = (upstream: typeof present.upstream): View =>
+    managed('beta', {
+      local: { ...down({ kind: 'empty' }), disk: null, trouble: 'starting' },
+      lead: {
+        data: { rewound: { count: 1, atMs: nowMs - 20_000 } },
+        configured: { plan: { ...present, upstream }, atMs: nowMs - 15_000 },
+      },
+    });
+  expect(actionsOf(starting(null), 'follow')).toMatchObject([{ plan: { upstream: { member: 'alpha' } } }]);
+  expect(kindsOf(starting(present.upstream))).not.toContain('follow');
 });
