@@ -175,7 +175,13 @@ export function wantedLost(view: View, look: ServerLook): ReadonlyMap<string, Lo
   const present = usableSlots(view, look);
   const isDeclared = (name: string): boolean => config === null || config.slots.get(name)?.type === 'logical';
   const isSameServer = isOfSameServer(view, look, before);
-  const had = before.extras?.logical.keys() ?? [...before.slots.keys()].filter(isDeclared);
+  // Patroni's status does not give the type of a slot, and includes the physical slots of its members.
+  const isPhysical = (name: string): boolean =>
+    findSlot(look, name)?.type === 'physical' ||
+    before.retainSlots.includes(name) ||
+    [view.self.name, ...(view.consul.keys?.members.keys() ?? [])].map(slotNameFromMemberName).includes(name);
+  const wasLogical = (name: string): boolean => (config === null ? !isPhysical(name) : isDeclared(name));
+  const had = before.extras?.logical.keys() ?? [...before.slots.keys()].filter(wasLogical);
   for (const name of had) {
     const from = before.slots.get(name);
     if (present.has(name) || from === undefined) continue;

@@ -2,13 +2,14 @@ import { describe, expect, test } from 'vitest';
 import { clusterConfigOf, isPausedIn } from '../../../src/cluster/config.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { plan } from '../../../src/plan/plan.ts';
+import { wantedLost } from '../../../src/plan/slots/status.ts';
 import { fold } from '../../../src/view/fold.ts';
 import { configOf, isPaused } from '../../../src/view/select.ts';
 import type { View } from '../../../src/view/view.ts';
 import { notesObservation } from '../../../src/watch/local-look.ts';
 import { managed, managedKeys } from '../../support/lead.ts';
 import { actionsOf, kindsOf, later } from '../../support/situations.ts';
-import { aKey } from '../../support/turns.ts';
+import { aKey, aStatus } from '../../support/turns.ts';
 
 const decode = (raw: string, lastGood?: string) => decodeDynamicConfig(raw, 'manage', lastGood);
 const orders = { type: 'logical', database: 'shop', plugin: 'pgoutput', failover: true };
@@ -149,4 +150,12 @@ test('a slot may have the name of a setting', () => {
   expect(
     decode(JSON.stringify({ slots: { pause: orders }, failover_slots: { slots: { ttl: orders } } })).problems,
   ).toEqual([]);
+});
+
+test("without a configuration, the members' slots in a Patroni's status are not reported as lost", () => {
+  const view = put(saved(started(), null), invalid);
+  const slots = new Map(['alpha', 'beta', 'absent_member', 'invoices'].map((name) => [name, 0x1000n]));
+  const lastStatus = aStatus({ slots, retainSlots: ['absent_member'], extras: null });
+  const lost = wantedLost({ ...view, memory: { ...view.memory, lastStatus } }, view.local.look!);
+  expect([...lost.keys()]).toEqual(['invoices']);
 });

@@ -105,7 +105,11 @@ describe('a former primary in a standby cluster without a leader', () => {
   });
 
   test('streams from the remote primary after its rewind, because it cannot open without that WAL', () => {
-    const rewound = { ...aDisk({ state: 'in archive recovery', checkpointLsn: 0x3000n }), isCopy: true, isStandby: true };
+    const rewound = {
+      ...aDisk({ state: 'in archive recovery', checkpointLsn: 0x3000n }),
+      isCopy: true,
+      isStandby: true,
+    };
     const [start] = actionsOf(stopped(rewound, line), 'start_server');
     expect(start?.plan.upstream).toMatchObject({ host: 'far.test', slot: null });
   });
