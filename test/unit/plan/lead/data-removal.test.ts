@@ -106,7 +106,7 @@ describe('a former primary in a standby cluster without a leader', () => {
 
   test('streams from the remote primary after its rewind, because it cannot open without that WAL', () => {
     const rewound = {
-      ...aDisk({ state: 'in archive recovery', checkpointLsn: 0x3000n }),
+      ...aDisk({ state: 'in archive recovery', timeline: 2 }),
       isCopy: true,
       isStandby: true,
     };
