@@ -14,7 +14,7 @@ export async function agentOf(commit: string): Promise<string> {
     await run('git', ['archive', '--output', archive, id], { cwd: root });
     await run('tar', ['-xf', archive, '-C', draft]);
     await rm(archive);
-    await run(process.execPath, ['scripts/bootstrap.js', 'build'], { cwd: draft });
+    await run(process.execPath, ['scripts/bootstrap.js', 'build'], { cwd: draft, timeoutMs: 540_000 });
   });
   return join(folder, 'dist', 'bin.js');
 }
