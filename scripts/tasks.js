@@ -73,7 +73,7 @@ const tasks = {
 
   /**
    * Without arguments a tour of everything that tells within ten minutes that it works here; on a build server, which sets CI,
-   * what can be had in twenty, checks included. Arguments go to vitest.
+   * what can be had in thirty, checks included. Arguments go to vitest.
    */
   async test(args) {
     await installDependencies();

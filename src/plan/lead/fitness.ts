@@ -77,7 +77,7 @@ function unguarded({ reported }: View): Reason | null {
   return problem === undefined ? null : { code: 'watchdog_required', message: problem.what };
 }
 
-/** During a pause only the candidate may lead, or the leader that stopped for it in vain. */
+/** During a pause only the candidate may lead, or the former leader if that handover failed. */
 function paused(view: View): Reason | null {
   const isNamed =
     requestedCandidate(view) === view.self.name ||
