@@ -20,29 +20,29 @@ const clusterWorkers = Math.max(1, Math.min(4, Math.floor(cores / 2)));
 /** Suites of their own: `npm run test:<name>` sets SLOTKEEPER_TEST_<NAME>. They run one after the other. */
 const suites = [
   /** Faults of every kind in every phase take hours. */
-  { name: 'faults', include: ['test/cluster/faults/*.test.ts'], testTimeout: 600_000, hookTimeout: 300_000 },
+  { name: 'faults', include: ['test/suites/faults/*.test.ts'], testTimeout: 600_000, hookTimeout: 300_000 },
   /** What happened to people, each as it was reported. */
-  { name: 'cases', include: ['test/cases/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
+  { name: 'cases', include: ['test/suites/cases/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
   /** Clusters that Patroni and slotkeeper lead together, as in a change-over. */
-  { name: 'patroni', include: ['test/patroni/*.test.ts'], testTimeout: 600_000, hookTimeout: 60_000 },
+  { name: 'patroni', include: ['test/suites/patroni/*.test.ts'], testTimeout: 600_000, hookTimeout: 60_000 },
   /** What docs/consumers.md recommends, through failovers. */
-  { name: 'consumers', include: ['test/consumers/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
+  { name: 'consumers', include: ['test/suites/consumers/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
   /** From what people have to slotkeeper and back, under load. */
-  { name: 'adoption', include: ['test/adoption/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
+  { name: 'adoption', include: ['test/suites/adoption/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
   /** Slots through pgBackRest and Barman. */
-  { name: 'backups', include: ['test/backups/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
+  { name: 'backups', include: ['test/suites/backups/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
   /** Agents of an older version beside those of this one. */
-  { name: 'upgrade', include: ['test/upgrade/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
+  { name: 'upgrade', include: ['test/suites/upgrade/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
   /** What each event costs a consumer. */
-  { name: 'events', include: ['test/events/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
+  { name: 'events', include: ['test/suites/events/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
   /** From one major version of PostgreSQL to another, with every slot. */
-  { name: 'majors', include: ['test/majors/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
+  { name: 'majors', include: ['test/suites/majors/*.test.ts'], testTimeout: 300_000, hookTimeout: 180_000 },
   /** The page for people, in a real browser. */
-  { name: 'page', include: ['test/page/*.test.ts'], testTimeout: 120_000, hookTimeout: 180_000 },
+  { name: 'page', include: ['test/suites/page/*.test.ts'], testTimeout: 120_000, hookTimeout: 180_000 },
   /** What people install, in fresh roots of the distributions. */
-  { name: 'packages', include: ['test/packages/*.test.ts'], testTimeout: 600_000, hookTimeout: 600_000 },
+  { name: 'packages', include: ['test/suites/packages/*.test.ts'], testTimeout: 600_000, hookTimeout: 600_000 },
   /** Every command of the documents, on hosts as people have them. */
-  { name: 'docs', include: ['test/docs/*.test.ts'], testTimeout: 600_000, hookTimeout: 1_200_000 },
+  { name: 'docs', include: ['test/suites/docs/*.test.ts'], testTimeout: 600_000, hookTimeout: 1_200_000 },
 ]
   .map((suite, index) => ({
     extends: true as const,

@@ -3,7 +3,7 @@ import { combined, type Credential } from './credentials/credential.ts';
 import { rotating } from './credentials/rotating.ts';
 import type { LifelineProcess } from './lifeline/lifeline.ts';
 import type { RealPorts } from './ports.ts';
-import { keepServerCertificate } from './postgres/server-certificate.ts';
+import { keepServerCertificate } from './postgres/connection/server-certificate.ts';
 import { restTls } from './report/rest/tls.ts';
 
 export interface CredentialUsers {

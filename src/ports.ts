@@ -13,7 +13,7 @@ import { holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts'
 import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
 import { machineMs } from './lifeline/message.ts';
 import { createLocalServer } from './postgres/local-server.ts';
-import { keepLogin } from './postgres/login.ts';
+import { keepLogin } from './postgres/connection/login.ts';
 import { createManagedServer } from './postgres/managed/managed-server.ts';
 import { refuseOtherServer } from './postgres/managed/own-server.ts';
 import { createPeers } from './peer/client.ts';

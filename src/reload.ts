@@ -5,7 +5,7 @@ import type { AgentConfig, LoadedConfig } from './config/agent.ts';
 import { adopt } from './config/reload.ts';
 import { loadOnce } from './credentials/rotating.ts';
 import type { Problem } from './domain/problem.ts';
-import { roleTls } from './postgres/login.ts';
+import { roleTls } from './postgres/connection/login.ts';
 import { loadTls } from './report/rest/tls.ts';
 
 /** The file that an agent was started with. */

@@ -1,9 +1,9 @@
 import { besidePatroni } from '../config/beside-patroni.ts';
-import { besideWhoLeads } from './beside-patroni.ts';
+import { besideWhoLeads } from './doctor/beside-patroni.ts';
 import { loadAgentConfig, type AgentConfig, type LoadedConfig } from '../config/agent.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { ConfigurationError, mistakes } from './failure.ts';
-import type { Terminal } from './terminal.ts';
+import type { Terminal } from './terminal/terminal.ts';
 import { programVersion } from './version.ts';
 
 /** Which agent's file a command reads, and what the command line overrides in it. */

@@ -6,9 +6,9 @@ import { scopeKeys, type ScopeKeys } from '../consul/keys.ts';
 import type { KvEntry } from '../consul/port.ts';
 import { isLed, type ClusterKeys } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
-import { defaultConfigFile } from './default-file.ts';
+import { defaultConfigFile } from './arguments/default-file.ts';
 import { ConfigurationError, mistakes } from './failure.ts';
-import type { Terminal } from './terminal.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 /** Short, because a person is waiting. */
 const requestTimeoutMs = 10_000;

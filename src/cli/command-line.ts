@@ -1,15 +1,15 @@
 import yargs, { type Argv } from 'yargs';
 import type { AgentFileOptions } from './agent.ts';
 import { withConsumerCommands } from './consumer-commands.ts';
-import { configFileArgument } from './default-file.ts';
-import { jsonOption } from './display-options.ts';
+import { configFileArgument } from './arguments/default-file.ts';
+import { jsonOption } from './arguments/display-options.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { UsageError } from './failure.ts';
 import { withLookCommands } from './look-commands.ts';
 import { withOperatorCommands } from './operator-commands.ts';
-import { fromPatronictl } from './patronictl-words.ts';
+import { fromPatronictl } from './arguments/patronictl-words.ts';
 import { withSetupCommand } from './setup-command.ts';
-import type { Terminal } from './terminal.ts';
+import type { Terminal } from './terminal/terminal.ts';
 import { programVersion } from './version.ts';
 
 /**
@@ -44,7 +44,7 @@ export async function runCommandLine(
       'Look once, and tell what the agent would do now and why not more; changes nothing',
       (y) => jsonOption(configArgument(y)).example('$0 plan', 'Before the first start of an agent'),
       run(async ({ config, ha, json }) =>
-        (await import('./plan.ts')).plan({ ...fileOptions(config, ha), json }, terminal),
+        (await import('./status/plan.ts')).plan({ ...fileOptions(config, ha), json }, terminal),
       ),
     )
     .command(
@@ -52,14 +52,14 @@ export async function runCommandLine(
       'Check every prerequisite of every member, and tell what mends what is missing',
       (y) => jsonOption(configArgument(y)).example('$0 doctor', 'Ends with 1 when there are errors'),
       run(async ({ config, ha, json }) =>
-        (await import('./doctor.ts')).doctor({ ...fileOptions(config, ha), json }, terminal),
+        (await import('./doctor/doctor.ts')).doctor({ ...fileOptions(config, ha), json }, terminal),
       ),
     )
     .command(
       'ready [config]',
       "For Patroni's pre_promote: ends with 1 while another standby would lose fewer slots",
       (y) => configArgument(y).example('pre_promote: slotkeeper ready', "In Patroni's section postgresql"),
-      run(async ({ config, ha }) => (await import('./ready.ts')).ready(fileOptions(config, ha), terminal)),
+      run(async ({ config, ha }) => (await import('./slots/ready.ts')).ready(fileOptions(config, ha), terminal)),
     )
     .command(
       'explain [code]',
@@ -71,7 +71,7 @@ export async function runCommandLine(
           .example('$0 explain gate_waits', 'What do I do about it?')
           .example('$0 explain', 'Why does a stopped server stay down?'),
       run(async ({ code = null, json, markdown }) =>
-        (await import('./explain.ts')).explain({ code, json, markdown }, terminal),
+        (await import('./reference/explain.ts')).explain({ code, json, markdown }, terminal),
       ),
     )
     .command(
@@ -83,7 +83,7 @@ export async function runCommandLine(
           .option('markdown', { type: 'boolean', default: false, describe: 'As tables for a document' })
           .example('$0 settings standby', 'Which settings are about standbys?'),
       run(async ({ name, json, markdown }) =>
-        (await import('./settings.ts')).settings({ name, json, markdown }, terminal),
+        (await import('./reference/settings.ts')).settings({ name, json, markdown }, terminal),
       ),
     )
     .command(
@@ -93,7 +93,7 @@ export async function runCommandLine(
         y
           .positional('document', { choices: ['alerts', 'dashboard'] as const, describe: 'A file to use as it is' })
           .example('$0 metrics alerts > /etc/prometheus/slotkeeper.yml', 'For rule_files'),
-      run(async ({ document = null }) => (await import('./metrics.ts')).showMetrics(document, terminal)),
+      run(async ({ document = null }) => (await import('./status/metrics.ts')).showMetrics(document, terminal)),
     )
     .command(
       'demo',

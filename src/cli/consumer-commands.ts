@@ -1,9 +1,9 @@
 import type { Argv } from 'yargs';
-import { accessOf, accessOptions, clusterArgument, placeOptions } from './access-arguments.ts';
-import { everySecondsOf, formats, watchOptions } from './display-options.ts';
-import { roleWords, type RoleWord } from './members.ts';
+import { accessOf, accessOptions, clusterArgument, placeOptions } from './arguments/access-arguments.ts';
+import { everySecondsOf, formats, watchOptions } from './arguments/display-options.ts';
+import { roleWords, type RoleWord } from './members/members.ts';
 import type { Run } from './operator-commands.ts';
-import type { Terminal } from './terminal.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 /** The commands that lead to the cluster's servers. Each is loaded only when it is called. */
 export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Terminal): Argv<T> {
@@ -35,7 +35,7 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .example("$0 subscriptions 'host=dwh user=postgres'", 'All databases of that server')
           .example('$0 subscriptions dwh --redirect', 'dwh is in ~/.pg_service.conf'),
       run(async (args) => {
-        const { subscriptions } = await import('./subscriptions.ts');
+        const { subscriptions } = await import('./clients/subscriptions.ts');
         const { subscribers, redirect, force, json } = args;
         return subscriptions({ ...accessOf(args), subscribers, redirect, to: args.to ?? null, force, json }, terminal);
       }),
@@ -55,7 +55,7 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .example('$0 connect --listen 127.0.0.1:6432', 'Then: psql -h 127.0.0.1 -p 6432')
           .example('$0 connect --consul 10.0.0.1:8500 --scope shop --listen [::1]:6432', 'Without a file'),
       run(async (args) => {
-        const { connect } = await import('./connect.ts');
+        const { connect } = await import('./clients/connect.ts');
         const { listen, replica, wait } = args;
         return connect({ ...accessOf(args), listen, replica, waitSeconds: wait }, terminal);
       }),
@@ -67,7 +67,7 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
         serverOptions(accessOptions(y))
           .example('$0 dsn', 'host=10.0.0.1 port=5432')
           .example('psql "$($0 dsn -r replica) dbname=shop"', 'On a standby'),
-      run(async (args) => (await import('./dsn.ts')).dsn({ ...accessOf(args), ...serverOf(args) }, terminal)),
+      run(async (args) => (await import('./clients/dsn.ts')).dsn({ ...accessOf(args), ...serverOf(args) }, terminal)),
     )
     .command(
       'query [cluster]',
@@ -89,7 +89,7 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .example('$0 query -c "select 1"', 'Passwords: PGPASSWORD, PGPASSFILE, or they are asked for')
           .example('$0 query shop -r replica -d shop -f report.sql', 'On a standby of the cluster shop'),
       run(async (args) => {
-        const { query } = await import('./query.ts');
+        const { query } = await import('./clients/query.ts');
         const { password, format, delimiter } = args;
         const sql = { command: args.command ?? null, file: args.file ?? null };
         const login = { username: args.username ?? null, dbname: args.dbname ?? null, password };

@@ -2,7 +2,7 @@ import { describeError, Interrupted } from '../base/errors.ts';
 import { ConsulError } from '../consul/port.ts';
 import type { Problem } from '../domain/problem.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
-import type { Terminal } from './terminal.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 /** The command line asks for something that cannot be. */
 export class UsageError extends Error {

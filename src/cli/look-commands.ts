@@ -1,8 +1,8 @@
 import type { Argv } from 'yargs';
-import { accessOf, accessOptions, placeOptions } from './access-arguments.ts';
-import { everySecondsOf, formatOption, jsonOption, watchOptions } from './display-options.ts';
+import { accessOf, accessOptions, placeOptions } from './arguments/access-arguments.ts';
+import { everySecondsOf, formatOption, jsonOption, watchOptions } from './arguments/display-options.ts';
 import type { Run } from './operator-commands.ts';
-import type { Terminal } from './terminal.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 /** The commands that only look. Each is loaded only when it is called. */
 export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Terminal): Argv<T> {
@@ -16,8 +16,8 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
           .example('$0 status', 'Is everything as it should be?')
           .example('$0 status --check', 'Ends with 0 OK, 1 WARNING, 2 CRITICAL or 3 UNKNOWN'),
       run(async (args) => {
-        if (args.check) return (await import('./status-check.ts')).statusCheck(accessOf(args), terminal);
-        return (await import('./status.ts')).status({ ...accessOf(args), json: args.json }, terminal);
+        if (args.check) return (await import('./status/status-check.ts')).statusCheck(accessOf(args), terminal);
+        return (await import('./status/status.ts')).status({ ...accessOf(args), json: args.json }, terminal);
       }),
     )
     .command(
@@ -32,7 +32,7 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
           .example('$0 list -c /etc/patroni/patroni.yml', 'The cluster of that file')
           .example('$0 list --consul 10.0.0.1:8500 shop', 'Without a file'),
       run(async (args) => {
-        const { list } = await import('./list.ts');
+        const { list } = await import('./status/list.ts');
         const { json, format, extended: isExtended, timestamp: withTime } = args;
         const shown = { json, format, isExtended, withTime, everySeconds: everySecondsOf(args) };
         return list({ ...shown, clusters: clustersOf(args), isTree: false }, terminal);
@@ -43,7 +43,7 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
       'Show the members of the cluster, each below the one that it streams from',
       (y) => watchOptions(clustersOptions(y)).example('$0 topology', 'Cascades are indented'),
       run(async (args) => {
-        const { list } = await import('./list.ts');
+        const { list } = await import('./status/list.ts');
         const shown = { json: false, format: 'pretty', isExtended: false, withTime: false } as const;
         return list(
           { ...shown, clusters: clustersOf(args), isTree: true, everySeconds: everySecondsOf(args) },
@@ -60,7 +60,7 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
           .example('$0 slots', 'Would a consumer lose anything if this member were promoted?')
           .example('$0 slots --history', 'With the gaps, where a slot was lost'),
       run(async (args) => {
-        const { slots } = await import('./slots.ts');
+        const { slots } = await import('./slots/slots.ts');
         const { json, format, history } = args;
         return slots({ ...accessOf(args), json, format, history, everySeconds: everySecondsOf(args) }, terminal);
       }),
@@ -70,7 +70,7 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
       'Show the failovers of the cluster: the end of each timeline',
       (y) => jsonOption(formatOption(accessOptions(y))).example('$0 history', 'LSN in bytes, as in patronictl'),
       run(async (args) => {
-        const { history } = await import('./history.ts');
+        const { history } = await import('./status/history.ts');
         return history({ ...accessOf(args), json: args.json, format: args.format }, terminal);
       }),
     )
@@ -91,7 +91,7 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
           })
           .example('pg_archivecleanup /archive "$($0 backup-info --keep-from %r)"', 'Keeps what slots need'),
       run(async (args) => {
-        const { backupInfo } = await import('./backup-info.ts');
+        const { backupInfo } = await import('./backup/backup-info.ts');
         const asked = { keepFrom: args.keepFrom ?? null, restoreCommand: args.restoreCommand ?? null };
         return backupInfo({ ...accessOf(args), json: args.json, ...asked }, terminal);
       }),
@@ -101,7 +101,7 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
       'Show the cluster configuration, and what is wrong with it',
       (y) => jsonOption(accessOptions(y)).example('$0 show-config --json > config.json', 'As it is in Consul'),
       run(async (args) => {
-        const { showConfig } = await import('./show-config.ts');
+        const { showConfig } = await import('./config/show-config.ts');
         return showConfig({ ...accessOf(args), json: args.json }, terminal);
       }),
     );

@@ -1,10 +1,10 @@
 import type { Argv } from 'yargs';
-import { accessOf, accessOptions, placeOptions } from './access-arguments.ts';
-import { configFileArgument } from './default-file.ts';
+import { accessOf, accessOptions, placeOptions } from './arguments/access-arguments.ts';
+import { configFileArgument } from './arguments/default-file.ts';
 import type { ExitCode } from './exit-code.ts';
 import { UsageError } from './failure.ts';
-import { roleWords } from './members.ts';
-import type { Terminal } from './terminal.ts';
+import { roleWords } from './members/members.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 /** Turns a command into what yargs calls. */
 export type Run = <Args>(command: (args: Args) => Promise<ExitCode>) => (args: Args) => Promise<void>;
@@ -23,7 +23,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .example('$0 switchover --candidate node2', 'Asks, and waits until node2 leads')
           .example('$0 switchover --force --scheduled 2030-01-02T03:04+00:00', 'To the best candidate at that time'),
       run(async (args) => {
-        const { switchover } = await import('./switchover.ts');
+        const { switchover } = await import('./handover/switchover.ts');
         return switchover(
           {
             ...handoverOf(args),
@@ -38,7 +38,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
       'Let a candidate take over, also where nobody leads or cluster management is paused',
       (y) =>
         handoverOptions(accessOptions(y)).example('$0 failover --candidate node2', 'node2 need not be synchronous'),
-      run(async (args) => (await import('./failover.ts')).failover(handoverOf(args), terminal)),
+      run(async (args) => (await import('./handover/failover.ts')).failover(handoverOf(args), terminal)),
     )
     .command(
       'promote-cluster [cluster]',
@@ -46,7 +46,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
       (y) =>
         accessOptions(y).option('force', forceOption).example('$0 promote-cluster', 'After the other site is lost'),
       run(async (args) => {
-        const { promoteCluster } = await import('./cluster-role.ts');
+        const { promoteCluster } = await import('./sites/cluster-role.ts');
         return promoteCluster({ ...accessOf(args), force: args.force }, terminal);
       }),
     )
@@ -63,7 +63,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .option('force', forceOption)
           .example('$0 demote-cluster --host 10.1.0.1 --port 5432', 'Before the other cluster is promoted'),
       run(async (args) => {
-        const { demoteCluster } = await import('./cluster-role.ts');
+        const { demoteCluster } = await import('./sites/cluster-role.ts');
         const standbyCluster = {
           ...{ host: args.host ?? null, port: args.port ?? null, restore_command: args.restoreCommand ?? null },
           ...{ primary_slot_name: args.primarySlotName ?? null, follow_slots: args.followSlots || null },
@@ -91,7 +91,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .example('$0 restart --rolling', 'The standbys one at a time, then a switchover')
           .example('$0 restart node2 --force', 'Without asking'),
       run(async (args) => {
-        const { restart } = await import('./restart.ts');
+        const { restart } = await import('./restart/restart.ts');
         const { role, any, pending, rolling, unreadySlots, force } = args;
         const conditions = {
           scheduled: args.scheduled ?? null,
@@ -106,7 +106,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
       'Let members read their configuration again',
       (y) => memberOptions(accessOptions(y)).example('$0 reload node2', 'Its file and PostgreSQL’s'),
       run(async (args) => {
-        const { reload } = await import('./reload.ts');
+        const { reload } = await import('./maintenance/reload.ts');
         const { role, force } = args;
         return reload({ ...namedOf(args), role, force }, terminal);
       }),
@@ -125,7 +125,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           })
           .example('$0 reinit node2 --wait', 'After its data was found to be broken'),
       run(async (args) => {
-        const { reinit } = await import('./reinit.ts');
+        const { reinit } = await import('./maintenance/reinit.ts');
         const { fromLeader, wait, force } = args;
         return reinit({ ...namedOf(args), fromLeader, wait, force }, terminal);
       }),
@@ -134,13 +134,17 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
       'pause [cluster]',
       'Leave servers as they are: no promotion, no restart, nothing dropped',
       (y) => waitOption(accessOptions(y)).example('$0 pause --wait', 'Before something is done to the servers by hand'),
-      run(async (args) => (await import('./pause.ts')).pause({ ...accessOf(args), wait: args.wait }, terminal)),
+      run(async (args) =>
+        (await import('./maintenance/pause.ts')).pause({ ...accessOf(args), wait: args.wait }, terminal),
+      ),
     )
     .command(
       'resume [cluster]',
       'End the pause',
       (y) => waitOption(accessOptions(y)).example('$0 resume', 'Whatever was held back is done now'),
-      run(async (args) => (await import('./pause.ts')).resume({ ...accessOf(args), wait: args.wait }, terminal)),
+      run(async (args) =>
+        (await import('./maintenance/pause.ts')).resume({ ...accessOf(args), wait: args.wait }, terminal),
+      ),
     )
     .command(
       'flush <what..>',
@@ -156,7 +160,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .example('$0 flush switchover', "Of this host's cluster")
           .example('$0 flush shop node2 restart', 'Of a member of the cluster shop'),
       run(async (args) => {
-        const { flush } = await import('./flush.ts');
+        const { flush } = await import('./maintenance/flush.ts');
         const { what: members, role, force } = args;
         return flush({ ...accessOf(args), members, role, force }, terminal);
       }),
@@ -170,8 +174,9 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .example('$0 upgrade --undo', 'Back to the old data'),
       run(async (args) => {
         const { config: configFile, undo, force } = args;
-        if (undo) return (await import('./upgrade-undo.ts')).undoUpgrade({ configFile, ha: null, force }, terminal);
-        return (await import('./upgrade.ts')).upgrade(await upgradeOf(args), terminal);
+        if (undo)
+          return (await import('./upgrade/upgrade-undo.ts')).undoUpgrade({ configFile, ha: null, force }, terminal);
+        return (await import('./upgrade/upgrade.ts')).upgrade(await upgradeOf(args), terminal);
       }),
     )
     .command(
@@ -182,7 +187,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .option('while-alive', { type: 'boolean', default: false, describe: 'Although agents of it still run' })
           .example('$0 remove shop', 'Asks for its name, and whether you are aware'),
       run(async (args) => {
-        const { remove } = await import('./remove.ts');
+        const { remove } = await import('./maintenance/remove.ts');
         return remove({ ...accessOf(args), whileAlive: args.whileAlive }, terminal);
       }),
     )
@@ -191,7 +196,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
       'Change the cluster configuration, in an editor or by options; a wrong one is refused',
       (y) => editOptions(accessOptions(y)),
       run(async (args) => {
-        const { editConfig } = await import('./edit-config.ts');
+        const { editConfig } = await import('./config/edit-config.ts');
         const { set, pg, force, quiet } = args;
         const files = { apply: args.apply ?? null, replace: args.replace ?? null };
         return editConfig({ ...accessOf(args), set, pg, force, quiet, ...files }, terminal);
@@ -233,7 +238,7 @@ async function upgradeOf(args: {
   const { config: configFile, binDir = null, dataDir = null, walDir = null, drainTimeout: drainSeconds } = args;
   const { clone, jobs, dryRun, force } = args;
   if (args.to === undefined) throw new UsageError('the new version is missing: --to 18');
-  const to = (await import('./upgrade-words.ts')).askedMajor(args.to);
+  const to = (await import('./upgrade/upgrade-words.ts')).askedMajor(args.to);
   return { configFile, ha: null, to, binDir, dataDir, walDir, clone, jobs, drainSeconds, dryRun, force };
 }
 

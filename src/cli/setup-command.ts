@@ -1,8 +1,8 @@
 import type { Argv } from 'yargs';
-import { configFileArgument } from './default-file.ts';
+import { configFileArgument } from './arguments/default-file.ts';
 import type { ExitCode } from './exit-code.ts';
 import type { Run } from './operator-commands.ts';
-import type { Terminal } from './terminal.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 /** What works on this host, with or without an agent: `init`, and `restore-slots`. Each is loaded only when it is called. */
 export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Terminal): Argv<T> {
@@ -20,7 +20,7 @@ export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Termin
         .option('json', { type: 'boolean', default: false, describe: 'Print JSON' })
         .example('$0 restore-slots -D /var/lib/postgresql/15/main', 'After pgbackrest restore'),
     run(async (args): Promise<ExitCode> => {
-      const { restoreSlotsCommand } = await import('./restore-slots.ts');
+      const { restoreSlotsCommand } = await import('./backup/restore-slots.ts');
       const { pgdata: dataDir, username, json } = args;
       const places = { binDir: args.binDir ?? null, configDir: args.configDir ?? null };
       return restoreSlotsCommand({ dataDir, username, json, ...places, beyond: args.beyond ?? null }, terminal);
@@ -46,7 +46,7 @@ export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Termin
         .example('$0 init', 'Looks around, and asks')
         .example('$0 init --yes --scope shop', 'For scripts: the same result each time'),
     run(async (args): Promise<ExitCode> => {
-      const { init } = await import('./init.ts');
+      const { init } = await import('./init/init.ts');
       const { config: configFile, yes, force } = args;
       const { env } = terminal;
       const port = args.port ?? (env['PGPORT'] === undefined ? null : Number(env['PGPORT']));

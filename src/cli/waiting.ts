@@ -3,7 +3,7 @@ import { decodeKeys } from '../consul/codec.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import type { ClusterReading } from './cluster.ts';
 import { Interrupted } from '../base/errors.ts';
-import type { Terminal } from './terminal.ts';
+import type { Terminal } from './terminal/terminal.ts';
 
 /** Consul answers a read that waits after this time, also when nothing is new. */
 const waitMs = 1_000;

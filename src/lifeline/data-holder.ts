@@ -3,7 +3,7 @@ import { join, resolve, dirname } from 'node:path';
 import { bounded } from '../process/bounded.ts';
 import { bootId, isAlive, isSame, type ProcessIdentity, processWith } from '../process/process-table.ts';
 import { openOwned } from './guard-file.ts';
-import { existingSidePaths, sidePath } from '../postgres/side-files.ts';
+import { existingSidePaths, sidePath } from '../postgres/files/side-files.ts';
 
 /** Which agent works on a data directory. */
 interface Holder {

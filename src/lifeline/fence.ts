@@ -1,5 +1,5 @@
 import { describeError } from '../base/errors.ts';
-import { type Killed, type KillLimits, killServer } from '../postgres/kill-server.ts';
+import { type Killed, type KillLimits, killServer } from '../postgres/control/kill-server.ts';
 import { processesOf, processWith, signal, type ProcessIdentity } from '../process/process-table.ts';
 import { machineMs } from './message.ts';
 

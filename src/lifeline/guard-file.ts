@@ -1,9 +1,9 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isMissing } from '../postgres/durable-file.ts';
+import { isMissing } from '../postgres/files/durable-file.ts';
 import { bootId, type ProcessIdentity } from '../process/process-table.ts';
-import { existingSidePaths, sidePath } from '../postgres/side-files.ts';
+import { existingSidePaths, sidePath } from '../postgres/files/side-files.ts';
 
 /** The guard that is in force, for the process that replaces this one. */
 export interface GuardRecord {

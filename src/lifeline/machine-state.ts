@@ -1,5 +1,5 @@
 import { realpath } from 'node:fs/promises';
-import { nullWhenMissing } from '../postgres/durable-file.ts';
+import { nullWhenMissing } from '../postgres/files/durable-file.ts';
 import type { Situation } from './decision.ts';
 import { isBeingStarted } from './fence.ts';
 import { type GuardRecord, readGuard } from './guard-file.ts';

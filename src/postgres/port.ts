@@ -3,7 +3,7 @@ import type { Lsn } from '../domain/lsn.ts';
 import type { FeedbackMode, Glance, Role, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
 import type { SlotPosition } from '../domain/slot.ts';
 import type { ServerMonitor } from './monitor-port.ts';
-import type { WriteListener } from './write-watch.ts';
+import type { WriteListener } from './look/write-watch.ts';
 
 /**
  * The PostgreSQL server beside the agent. `client.ts` and `control.ts` are the real one; the simulator has its own.

@@ -1,8 +1,8 @@
 import { majorOf, versionText } from '../domain/version.ts';
 import { ServerError } from './port.ts';
 import { serverVersion } from './sql/server-version.ts';
-import { sqlstate } from './sqlstate.ts';
-import type { Statement } from './statement.ts';
+import { sqlstate } from './connection/sqlstate.ts';
+import type { Statement } from './connection/statement.ts';
 
 export type Ask = <Result>(statement: Statement<Result>, signal: AbortSignal) => Promise<Result>;
 

@@ -1,10 +1,10 @@
-import type { Connection } from './client.ts';
-import { databaseOf, withDatabase } from './conninfo.ts';
+import type { Connection } from './connection/client.ts';
+import { databaseOf, withDatabase } from './connection/conninfo.ts';
 import { type LocalServer, ServerError } from './port.ts';
 import type { Ask } from './required-version.ts';
 import { alterSystem, reloadConfiguration } from './sql/alter-system.ts';
 import { keepStatementsSecret, upstreamConninfo } from './sql/upstream-conninfo.ts';
-import { sqlstate } from './sqlstate.ts';
+import { sqlstate } from './connection/sqlstate.ts';
 
 export type SettingActions = Pick<LocalServer, 'setFeedback' | 'alterSettings' | 'setUpstreamDatabase'>;
 

@@ -1,9 +1,9 @@
 import type { Ledger, TimelineSwitch } from '../../src/domain/local.ts';
 import { type Lsn, minLsn } from '../../src/domain/lsn.ts';
 import { majorOf } from '../../src/domain/version.ts';
-import { emptyLedger, ledgerOf } from '../../src/postgres/ledger.ts';
+import { emptyLedger, ledgerOf } from '../../src/postgres/files/ledger.ts';
 import { type LocalServer, ServerError } from '../../src/postgres/port.ts';
-import { sqlstate } from '../../src/postgres/sqlstate.ts';
+import { sqlstate } from '../../src/postgres/connection/sqlstate.ts';
 import { callOver, jobOver, type LinkContext } from './link.ts';
 import { SyncError, syncOnce, syncRequirement } from './native-sync.ts';
 import type { PgCluster } from './pg-cluster.ts';

@@ -1,7 +1,7 @@
 import { formatLsn, type Lsn, minLsn } from '../../src/domain/lsn.ts';
 import { advanceCanBeStopped, majorOf } from '../../src/domain/version.ts';
 import { ServerError } from '../../src/postgres/port.ts';
-import { sqlstate } from '../../src/postgres/sqlstate.ts';
+import { sqlstate } from '../../src/postgres/connection/sqlstate.ts';
 import { decode } from './decoding.ts';
 import type { Job } from './link.ts';
 import type { PgServer } from './pg-server.ts';

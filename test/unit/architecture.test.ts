@@ -143,7 +143,7 @@ describe('who uses which package', () => {
 
   test('consul: one file', () => expect(users('consul')).toEqual(['src/consul/client.ts']));
   test('pino: one file', () => expect(users('pino')).toEqual(['src/report/log.ts']));
-  test('pg: one file', () => expect(users('pg')).toEqual(['src/postgres/client.ts']));
+  test('pg: one file', () => expect(users('pg')).toEqual(['src/postgres/connection/client.ts']));
 });
 
 describe('time, chance and the end of the process', () => {

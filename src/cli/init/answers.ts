@@ -5,7 +5,7 @@ import { mistakeIn } from '../../config/check-setting.ts';
 import type { ConsulConfig } from '../../config/sections/consul.ts';
 import { majorOf } from '../../domain/version.ts';
 import { UsageError } from '../failure.ts';
-import type { Ask, Terminal } from '../terminal.ts';
+import type { Ask, Terminal } from '../terminal/terminal.ts';
 import type { Answers } from './config-file.ts';
 import { isTaken, type Found, type FoundServer } from './found.ts';
 import { freePort, passfileOf } from './host.ts';

@@ -10,7 +10,7 @@ import { createConsulClient, type ConsulClient } from '../../consul/client.ts';
 import { decodeKeys } from '../../consul/codec.ts';
 import { scopeKeys } from '../../consul/keys.ts';
 import { ConsulError } from '../../consul/port.ts';
-import { passwordFromFile } from '../../postgres/passfile.ts';
+import { passwordFromFile } from '../../postgres/connection/passfile.ts';
 import { ConfigurationError } from '../failure.ts';
 import type { FoundServer, KnownClusters } from './found.ts';
 import { isLocal } from './suggestions.ts';

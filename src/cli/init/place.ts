@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { hasCode } from '../../base/errors.ts';
 import { isMap } from '../../config/field.ts';
 import { readYaml } from '../../config/yaml-document.ts';
-import type { Account } from '../../postgres/server-user.ts';
+import type { Account } from '../../postgres/control/server-user.ts';
 
 /** Null = there is no file, or nothing is set in it, as in the one that a package installs. */
 export async function presentFile(path: string): Promise<string | null> {

@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { unitIn } from '../../postgres/server-unit.ts';
-import type { Account } from '../../postgres/server-user.ts';
+import { unitIn } from '../../postgres/control/server-unit.ts';
+import type { Account } from '../../postgres/control/server-user.ts';
 
 /** How the agent starts and stops a server that another program manages, so that this program knows what happens to it. */
 export interface ServerCommands {

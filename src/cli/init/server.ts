@@ -1,13 +1,13 @@
 import { describeError } from '../../base/errors.ts';
-import { connect, NoPasswordError, type Connection } from '../../postgres/client.ts';
-import { localSockets, socketFile, type LocalSocket } from '../../postgres/local-sockets.ts';
+import { connect, NoPasswordError, type Connection } from '../../postgres/connection/client.ts';
+import { localSockets, socketFile, type LocalSocket } from '../../postgres/connection/local-sockets.ts';
 import { ServerError } from '../../postgres/port.ts';
-import { ownerOf, type Account } from '../../postgres/server-user.ts';
+import { ownerOf, type Account } from '../../postgres/control/server-user.ts';
 import type { Address, Credentials } from '../../postgres/settings.ts';
 import { introduction, programFolder } from '../../postgres/sql/introduction.ts';
-import { sqlstate } from '../../postgres/sqlstate.ts';
+import { sqlstate } from '../../postgres/connection/sqlstate.ts';
 import { UsageError } from '../failure.ts';
-import type { Terminal } from '../terminal.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 import type { FoundServer } from './found.ts';
 
 /** The address of the server, and the user to log in as; null = found automatically. */

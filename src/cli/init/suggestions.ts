@@ -1,6 +1,6 @@
 import { isWildcard } from '../../config/address.ts';
 import type { Ha } from '../../domain/config.ts';
-import { parseUrl } from '../../postgres/conninfo.ts';
+import { parseUrl } from '../../postgres/connection/conninfo.ts';
 import type { Manager } from '../../postgres/sql/introduction.ts';
 import { isAt, isTaken, knownScope, type Found } from './found.ts';
 

@@ -1,6 +1,6 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { withNames } from '../archive-timeline.ts';
+import { withNames } from '../wal/archive-timeline.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { inEnglish, runProgram } from '../managed/program.ts';
 

@@ -1,9 +1,9 @@
 import { link } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasCode } from '../../base/errors.ts';
-import { putBack } from '../copy-kept-wal.ts';
-import { type DataDirectory, ownershipOf, walFilesIn } from '../data-directory.ts';
-import { makeDirectory, removeTree, syncDirectory } from '../durable-file.ts';
+import { putBack } from '../copy/copy-kept-wal.ts';
+import { type DataDirectory, ownershipOf, walFilesIn } from '../files/data-directory.ts';
+import { makeDirectory, removeTree, syncDirectory } from '../files/durable-file.ts';
 
 const folderName = 'slotkeeper.kept';
 

@@ -1,8 +1,8 @@
 import { type Lsn, maxLsn, parseLsn } from '../../domain/lsn.ts';
-import type { BackupStart } from '../backup-label.ts';
-import { historyFileName, walFileName } from '../data-directory.ts';
+import type { BackupStart } from '../files/backup-label.ts';
+import { historyFileName, walFileName } from '../files/data-directory.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
-import { parseFileHeader } from '../wal-record.ts';
+import { parseFileHeader } from '../wal/wal-record.ts';
 import type { Archive } from './archive.ts';
 
 /**

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { readFile, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { withNames } from '../archive-timeline.ts';
-import { type DataDirectory, ownershipOf } from '../data-directory.ts';
-import { renameDurably, replaceFile } from '../durable-file.ts';
+import { withNames } from '../wal/archive-timeline.ts';
+import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
+import { renameDurably, replaceFile } from '../files/durable-file.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { pause } from '../managed/pause.ts';
 import type { Postmaster } from '../managed/postmaster.ts';

@@ -2,8 +2,8 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Ledger, LedgerSlot } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import type { DataDirectory } from '../data-directory.ts';
-import { decodeLedger, emptyLedger, ledgerFileName, withPlacedSlots, writeLedgerFile } from '../ledger.ts';
+import type { DataDirectory } from '../files/data-directory.ts';
+import { decodeLedger, emptyLedger, ledgerFileName, withPlacedSlots, writeLedgerFile } from '../files/ledger.ts';
 
 export interface SlotsToRemember {
   readonly placed: readonly { readonly name: string; readonly restartLsn: Lsn }[];

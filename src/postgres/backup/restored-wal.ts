@@ -2,11 +2,11 @@ import { readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { WalLine } from '../../domain/lead.ts';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
-import { timelineOfFile } from '../copy-wal.ts';
-import { type DataDirectory, ownershipOf, walFileName, walFilesIn } from '../data-directory.ts';
-import { syncDirectory, writeSynced } from '../durable-file.ts';
+import { timelineOfFile } from '../copy/copy-wal.ts';
+import { type DataDirectory, ownershipOf, walFileName, walFilesIn } from '../files/data-directory.ts';
+import { syncDirectory, writeSynced } from '../files/durable-file.ts';
 import { historyOf } from '../managed/inspect.ts';
-import { isFileOf } from '../wal-record.ts';
+import { isFileOf } from '../wal/wal-record.ts';
 import type { Archive } from './archive.ts';
 
 /** The WAL of a server that has recovered and is stopped: the files on its disk, and those in the archive. */

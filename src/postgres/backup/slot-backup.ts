@@ -2,9 +2,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
-import type { DataDirectory } from '../data-directory.ts';
-import { isMissing } from '../durable-file.ts';
-import { type SlotState, checkSnapshotFile, parseSlotFile } from '../slot-file.ts';
+import type { DataDirectory } from '../files/data-directory.ts';
+import { isMissing } from '../files/durable-file.ts';
+import { type SlotState, checkSnapshotFile, parseSlotFile } from '../files/slot-file.ts';
 
 /**
  * Backups omit `pg_replslot`, and contain every other file of the data directory. So what the slots need is in a file

@@ -5,13 +5,13 @@ import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { majorOf } from '../../domain/version.ts';
-import { type DataDirectory, ownershipOf, slotDirectory, snapshotPath } from '../data-directory.ts';
-import { isMissing, replaceFile } from '../durable-file.ts';
-import { checkSnapshotFile, parseSlotFile, withConfirmed, withoutSyncedMark } from '../slot-file.ts';
+import { type DataDirectory, ownershipOf, slotDirectory, snapshotPath } from '../files/data-directory.ts';
+import { isMissing, replaceFile } from '../files/durable-file.ts';
+import { checkSnapshotFile, parseSlotFile, withConfirmed, withoutSyncedMark } from '../files/slot-file.ts';
 import { createRestorePoints } from '../sql/create-restore-points.ts';
 import type { LookRow, SlotRow } from '../sql/look.ts';
-import type { Statement } from '../statement.ts';
-import { restorePointBytes } from '../wal-record.ts';
+import type { Statement } from '../connection/statement.ts';
+import { restorePointBytes } from '../wal/wal-record.ts';
 import {
   isInvalid,
   isNews,

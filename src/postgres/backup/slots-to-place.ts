@@ -1,5 +1,5 @@
 import { formatLsn } from '../../domain/lsn.ts';
-import type { SlotState } from '../slot-file.ts';
+import type { SlotState } from '../files/slot-file.ts';
 import type { RestoredWal } from './restored-wal.ts';
 import type { UnrestorableSlot } from './slot-backup.ts';
 import type { SlotOutcome } from './try-slots.ts';

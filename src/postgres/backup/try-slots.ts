@@ -1,13 +1,13 @@
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/clock.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
-import { type Connection, connect } from '../client.ts';
+import { type Connection, connect } from '../connection/client.ts';
 import { pause } from '../managed/pause.ts';
 import type { PrivateServer } from '../managed/private-server.ts';
 import { ServerError } from '../port.ts';
 import type { Credentials } from '../settings.ts';
 import { dropSlot } from '../sql/drop-slot.ts';
-import type { Statement } from '../statement.ts';
+import type { Statement } from '../connection/statement.ts';
 import { slotDatabase } from '../sql/slot-database.ts';
 import { copyToTry, tryDecoding, loadPlugin } from '../sql/try-decoding.ts';
 

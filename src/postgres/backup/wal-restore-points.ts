@@ -1,5 +1,5 @@
 import type { Lsn } from '../../domain/lsn.ts';
-import { contentsOf, isRestorePoint, restorePointBytes, restorePointNameAt } from '../wal-record.ts';
+import { contentsOf, isRestorePoint, restorePointBytes, restorePointNameAt } from '../wal/wal-record.ts';
 
 export interface FoundNames {
   readonly names: readonly string[];

@@ -20,9 +20,9 @@ import { startableAsStandby } from './standby-minimums.ts';
 import { forgetScope, writeTerm } from './term-file.ts';
 import { asUnfinished, endLeftProgram, mark } from './unfinished.ts';
 import { writePrimary } from './upstream-conf.ts';
-import { replaceFile, writeSynced } from '../durable-file.ts';
-import { privateOwnership } from '../server-user.ts';
-import { ownershipOf } from '../data-directory.ts';
+import { replaceFile, writeSynced } from '../files/durable-file.ts';
+import { privateOwnership } from '../control/server-user.ts';
+import { ownershipOf } from '../files/data-directory.ts';
 import { forgetLayout } from './kept-layout.ts';
 import { withEmptyDirectories } from './staging.ts';
 

@@ -3,17 +3,23 @@ import { join } from 'node:path';
 import { withTimeout } from '../../base/with-timeout.ts';
 import type { CopyResult, FirstSlots } from '../../domain/local.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
-import { backupStart, isUnstartedCopy } from '../backup-label.ts';
-import type { Connection } from '../client.ts';
-import { whyNotThisSlot } from '../copy-check.ts';
-import { type FetchedSlot, connectToPrimary, fetchSlots, lineOf, verifyPrimary } from '../copy-source.ts';
-import { clearStaging, placeSlot, placeSnapshots, placeWal, removeSlot, stage } from '../copy-staging.ts';
-import { type FetchedWal, fetchWal, missingWal, mostBytes } from '../copy-wal.ts';
-import { type DataDirectory, ownershipOf, postmasterPid, walFileSuffix, walFileSuffixes } from '../data-directory.ts';
-import { watchDecodingStarts } from '../decoding-starts.ts';
-import { readLedgerFile, withPlacedSlots, writeLedgerFile } from '../ledger.ts';
+import { backupStart, isUnstartedCopy } from '../files/backup-label.ts';
+import type { Connection } from '../connection/client.ts';
+import { whyNotThisSlot } from '../copy/copy-check.ts';
+import { type FetchedSlot, connectToPrimary, fetchSlots, lineOf, verifyPrimary } from '../copy/copy-source.ts';
+import { clearStaging, placeSlot, placeSnapshots, placeWal, removeSlot, stage } from '../copy/copy-staging.ts';
+import { type FetchedWal, fetchWal, missingWal, mostBytes } from '../copy/copy-wal.ts';
+import {
+  type DataDirectory,
+  ownershipOf,
+  postmasterPid,
+  walFileSuffix,
+  walFileSuffixes,
+} from '../files/data-directory.ts';
+import { watchDecodingStarts } from '../look/decoding-starts.ts';
+import { readLedgerFile, withPlacedSlots, writeLedgerFile } from '../files/ledger.ts';
 import { ServerError } from '../port.ts';
-import { walFiles } from '../slot-files-on-disk.ts';
+import { walFiles } from '../look/slot-files-on-disk.ts';
 import { copyTarget } from '../sql/copy-target.ts';
 import { walEnd } from '../sql/read-wal.ts';
 import { systemIdentifierIn } from './control-data.ts';

@@ -2,16 +2,16 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { CheckpointFound, Upstream } from '../../domain/lead.ts';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
-import { connect, type Connection } from '../client.ts';
-import { parseUrl } from '../conninfo.ts';
-import { timelineOfFile } from '../copy-wal.ts';
-import { historyFileName, walFileName } from '../data-directory.ts';
+import { connect, type Connection } from '../connection/client.ts';
+import { parseUrl } from '../connection/conninfo.ts';
+import { timelineOfFile } from '../copy/copy-wal.ts';
+import { historyFileName, walFileName } from '../files/data-directory.ts';
 import { ServerError } from '../port.ts';
 import { readBinaryFile } from '../sql/read-binary-file.ts';
 import { readWal, walEnd } from '../sql/read-wal.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
-import { sqlstate } from '../sqlstate.ts';
-import { type WalPage, checkpointIn } from '../wal-record.ts';
+import { sqlstate } from '../connection/sqlstate.ts';
+import { type WalPage, checkpointIn } from '../wal/wal-record.ts';
 import type { ManagedContext } from './managed-context.ts';
 
 /** Offsets in `pg_control` of the latest checkpoint's position and of its contents (`ControlFileData`, since 11). */

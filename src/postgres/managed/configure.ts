@@ -1,14 +1,14 @@
 import { existsSync } from 'node:fs';
 import type { PendingRestart, ServerPlan, SettingsObjection } from '../../domain/managed.ts';
 import { sendSignal } from '../../process/signals.ts';
-import { postmasterPid } from '../data-directory.ts';
+import { postmasterPid } from '../files/data-directory.ts';
 import { ServerError } from '../port.ts';
 import { revertedBecause } from '../restart/fallback.ts';
 import { unpinSettings } from '../restart/pinned-settings.ts';
 import { restartObstacle } from '../restart/restart-obstacle.ts';
 import { SettingsError } from '../restart/settings-error.ts';
 import { configurationRead, pendingRestart, writeRecord } from '../sql/recovery-state.ts';
-import type { Statement } from '../statement.ts';
+import type { Statement } from '../connection/statement.ts';
 import { allowStart } from './start-permission.ts';
 import { controlText } from './inspect.ts';
 import type { ManagedContext } from './managed-context.ts';

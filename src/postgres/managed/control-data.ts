@@ -3,7 +3,7 @@ import { endianness } from 'node:os';
 import { join } from 'node:path';
 import type { ClusterState, ControlData } from '../../domain/disk.ts';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
-import type { DataDirectory } from '../data-directory.ts';
+import type { DataDirectory } from '../files/data-directory.ts';
 
 /** In the order of `DBState` in `pg_control.h`. */
 const states: readonly ClusterState[] = [

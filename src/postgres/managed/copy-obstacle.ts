@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describeError } from '../../base/errors.ts';
 import type { Upstream } from '../../domain/lead.ts';
-import { mayWriteIn } from '../side-files.ts';
+import { mayWriteIn } from '../files/side-files.ts';
 import { lostAndFound, contentsOf } from './data-entries.ts';
 import { expectRemovable } from './empty-directory.ts';
 import { layoutOnDisk } from './kept-layout.ts';

@@ -1,6 +1,6 @@
 import { readFile, readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import { nullWhenMissing } from '../durable-file.ts';
+import { nullWhenMissing } from '../files/durable-file.ts';
 import { ownPrefix } from './place.ts';
 
 export const lostAndFound = 'lost+found';

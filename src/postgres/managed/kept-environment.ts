@@ -1,6 +1,6 @@
-import { replaceFile } from '../durable-file.ts';
-import { privateOwnership } from '../server-user.ts';
-import { parseStartEnvironment, type StartEnvironment, startEnvironmentOf } from '../start-environment.ts';
+import { replaceFile } from '../files/durable-file.ts';
+import { privateOwnership } from '../control/server-user.ts';
+import { parseStartEnvironment, type StartEnvironment, startEnvironmentOf } from '../control/start-environment.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { textOf } from './server-conf.ts';
 

@@ -1,8 +1,8 @@
 import { constants } from 'node:fs';
 import { lstat, open, realpath } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
-import { ownershipOf } from '../data-directory.ts';
-import { nullWhenMissing, replaceFile } from '../durable-file.ts';
+import { ownershipOf } from '../files/data-directory.ts';
+import { nullWhenMissing, replaceFile } from '../files/durable-file.ts';
 import { workingSuffix } from '../restart/working-files.ts';
 import { namedIn } from '../upgrade/authentication-file.ts';
 import { authenticationFiles, authenticationSettings } from './authentication.ts';

@@ -1,8 +1,8 @@
 import { lstat, readFile, realpath, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { nullWhenMissing, replaceFile } from '../durable-file.ts';
-import { privateOwnership } from '../server-user.ts';
+import { nullWhenMissing, replaceFile } from '../files/durable-file.ts';
+import { privateOwnership } from '../control/server-user.ts';
 import { authenticationFilesIn, readKept, restoreFiles, textIn } from './kept-files.ts';
 import { isTablespace, leadsToData, linksIn } from './links.ts';
 import type { ManagedContext } from './managed-context.ts';

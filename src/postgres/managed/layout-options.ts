@@ -1,5 +1,5 @@
 import { basename } from 'node:path';
-import { connect } from '../client.ts';
+import { connect } from '../connection/client.ts';
 import type { Address, Credentials } from '../settings.ts';
 import { tablespaceLocations } from '../sql/tablespace-locations.ts';
 import type { KeptLayout } from './kept-layout.ts';

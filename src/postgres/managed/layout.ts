@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { lstat, readFile, readdir, realpath, rm, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
-import { replaceFile } from '../durable-file.ts';
-import { privateOwnership, type ServerUser } from '../server-user.ts';
+import { replaceFile } from '../files/durable-file.ts';
+import { privateOwnership, type ServerUser } from '../control/server-user.ts';
 import { majorOnDisk } from './recovery-signal.ts';
 import { ownFiles, type Place, withSideFiles } from './place.ts';
 

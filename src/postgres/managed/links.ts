@@ -1,6 +1,6 @@
 import { readdir, readlink, realpath } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { nullWhenMissing } from '../durable-file.ts';
+import { nullWhenMissing } from '../files/durable-file.ts';
 import { isDataFolder } from './data-entries.ts';
 
 /** A symbolic link in a data directory. */

@@ -1,5 +1,5 @@
 import type { Place } from './place.ts';
-import type { ServerUser } from '../server-user.ts';
+import type { ServerUser } from '../control/server-user.ts';
 import type { ManagedServerSettings } from './settings.ts';
 
 /** What every task on a managed server needs to know. `user` is determined anew for each task. */

@@ -1,5 +1,5 @@
 import { readWorkingSettings, type WorkingSettings, writeWorkingSettings } from '../restart/working-settings.ts';
-import { givenUp, serverError } from '../trouble.ts';
+import { givenUp, serverError } from '../connection/trouble.ts';
 import type { ManagedServer } from '../managed-port.ts';
 import { bootstrapServer } from './bootstrap.ts';
 import { bringSlots, removeBroughtSlots } from './bring-slots.ts';
@@ -21,7 +21,7 @@ import { restartServer } from './restart.ts';
 import { promoteServer, startServer, stopServer } from './run-server.ts';
 import { keptConfig } from './kept-layout.ts';
 import { readSavedConfig, writeSavedConfig } from './saved-config.ts';
-import { serverUserOf } from '../server-user.ts';
+import { serverUserOf } from '../control/server-user.ts';
 import { configOptions } from './server-conf.ts';
 import { startObstacle } from './start-check.ts';
 import type { ManagedServerSettings } from './settings.ts';

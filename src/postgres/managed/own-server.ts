@@ -1,7 +1,7 @@
-import { type ConnectOptions, type Connection, connect } from '../client.ts';
-import { dataDirectory, hasLockFile } from '../data-directory.ts';
+import { type ConnectOptions, type Connection, connect } from '../connection/client.ts';
+import { dataDirectory, hasLockFile } from '../files/data-directory.ts';
 import { ServerError } from '../port.ts';
-import { findServer } from '../server-processes.ts';
+import { findServer } from '../control/server-processes.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { majorOnDisk } from './recovery-signal.ts';
 import type { ManagedServerSettings } from './settings.ts';

@@ -1,8 +1,8 @@
-import { connect } from '../client.ts';
-import { keepLogin } from '../login.ts';
+import { connect } from '../connection/client.ts';
+import { keepLogin } from '../connection/login.ts';
 import { ServerError } from '../port.ts';
 import type { Address, Credentials } from '../settings.ts';
-import { sqlstate } from '../sqlstate.ts';
+import { sqlstate } from '../connection/sqlstate.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { checkpointLocally } from './run-server.ts';
 import { replicationRole } from './upstream-conf.ts';

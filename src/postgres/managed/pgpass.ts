@@ -1,8 +1,8 @@
-import { replaceFile } from '../durable-file.ts';
+import { replaceFile } from '../files/durable-file.ts';
 import type { Credentials } from '../settings.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { textOf } from './server-conf.ts';
-import { privateOwnership } from '../server-user.ts';
+import { privateOwnership } from '../control/server-user.ts';
 
 /**
  * Writes the password file of the server and of the programs that connect for it, if it is out of date. Passwords are

@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
-import { type DataDirectory, dataDirectory } from '../data-directory.ts';
-import type { ServerUser } from '../server-user.ts';
-import { sidePath } from '../side-files.ts';
+import { type DataDirectory, dataDirectory } from '../files/data-directory.ts';
+import type { ServerUser } from '../control/server-user.ts';
+import { sidePath } from '../files/side-files.ts';
 import type { ManagedServerSettings } from './settings.ts';
 
 /**

@@ -1,11 +1,11 @@
 import { lchown, mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Connection, connect } from '../client.ts';
-import { postmasterPid } from '../data-directory.ts';
-import { removeTree, writeSynced } from '../durable-file.ts';
-import { mayReach } from '../server-program.ts';
-import { privateOwnership } from '../server-user.ts';
+import { type Connection, connect } from '../connection/client.ts';
+import { postmasterPid } from '../files/data-directory.ts';
+import { removeTree, writeSynced } from '../files/durable-file.ts';
+import { mayReach } from '../control/server-program.ts';
+import { privateOwnership } from '../control/server-user.ts';
 import { ServerError } from '../port.ts';
 import type { Address } from '../settings.ts';
 import { isInRecovery } from '../sql/recovery-state.ts';

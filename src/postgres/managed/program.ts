@@ -3,8 +3,8 @@ import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import { membersOf } from '../../process/process-table.ts';
 import { sendSignal } from '../../process/signals.ts';
-import { endOf, openNameless } from '../command.ts';
-import { type ServerProgram, spawnProgram } from '../server-program.ts';
+import { endOf, openNameless } from '../control/command.ts';
+import { type ServerProgram, spawnProgram } from '../control/server-program.ts';
 import { pause } from './pause.ts';
 import type { ManagedServerSettings, Program, ProgramOption } from './settings.ts';
 

@@ -1,5 +1,5 @@
 import type { RemoteLine, Upstream } from '../../domain/lead.ts';
-import { connect } from '../client.ts';
+import { connect } from '../connection/client.ts';
 import { ServerError } from '../port.ts';
 import { identifySystem } from '../sql/identify-system.ts';
 import { isInRecovery } from '../sql/recovery-state.ts';

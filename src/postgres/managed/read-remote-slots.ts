@@ -2,11 +2,11 @@ import type { Subscription } from 'rxjs';
 import { withTimeout } from '../../base/with-timeout.ts';
 import type { Upstream } from '../../domain/lead.ts';
 import type { RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from '../../domain/remote-slots.ts';
-import { type Connection, connect } from '../client.ts';
+import { type Connection, connect } from '../connection/client.ts';
 import { ServerError } from '../port.ts';
 import { logStandbySnapshot } from '../sql/log-standby-snapshot.ts';
 import { mayLogSnapshot, remoteSlots } from '../sql/remote-slots.ts';
-import { sqlstate } from '../sqlstate.ts';
+import { sqlstate } from '../connection/sqlstate.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { replicationRole } from './upstream-conf.ts';
 

@@ -1,7 +1,7 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type DataDirectory, ownershipOf } from '../data-directory.ts';
-import { isMissing, replaceFile, syncDirectory } from '../durable-file.ts';
+import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
+import { isMissing, replaceFile, syncDirectory } from '../files/durable-file.ts';
 import { clusterStateIn } from './control-data.ts';
 
 /** From this version on a signal file makes a standby, and the settings of `recovery.conf` are ordinary settings. */

@@ -1,6 +1,6 @@
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
 import { type Reason, sentenceOf } from '../../domain/reason.ts';
-import { foreignTimeline } from '../archive-timeline.ts';
+import { foreignTimeline } from '../wal/archive-timeline.ts';
 import { ServerError } from '../port.ts';
 import { revertedBecause } from '../restart/fallback.ts';
 import { restartObstacle } from '../restart/restart-obstacle.ts';

@@ -1,4 +1,4 @@
-import type { Connection } from '../client.ts';
+import type { Connection } from '../connection/client.ts';
 import { ServerError } from '../port.ts';
 import { type RoleToMake, createOrAlterRole, grantRewind, roleExists } from '../sql/roles.ts';
 import { keepStatementsSecret } from '../sql/upstream-conninfo.ts';

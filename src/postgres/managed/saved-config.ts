@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ownershipOf, postmasterPid, type DataDirectory } from '../data-directory.ts';
-import { isMissing, replaceFile } from '../durable-file.ts';
+import { ownershipOf, postmasterPid, type DataDirectory } from '../files/data-directory.ts';
+import { isMissing, replaceFile } from '../files/durable-file.ts';
 import { ServerError } from '../port.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DataDirectory } from '../data-directory.ts';
+import type { DataDirectory } from '../files/data-directory.ts';
 import { clusterStateIn } from './control-data.ts';
 
 /** Whether the shutdown checkpoint has not begun, is being written, or is on disk. */

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import { childrenOf, commandLineOf, signal } from '../../process/process-table.ts';
-import type { DataDirectory } from '../data-directory.ts';
+import type { DataDirectory } from '../files/data-directory.ts';
 import { type ShutdownPhase, shutdownPhaseIn } from './shutdown-phase.ts';
 
 /** What a fast shutdown waits for after its clients are gone. */

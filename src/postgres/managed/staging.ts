@@ -1,6 +1,6 @@
 import { lstat, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { nullWhenMissing } from '../durable-file.ts';
+import { nullWhenMissing } from '../files/durable-file.ts';
 import { fixedEntries, isDataFolder, isWalEntry, lostAndFound } from './data-entries.ts';
 import { namesIn } from './inspect.ts';
 import { linksIn } from './links.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { type DataDirectory, ownershipOf } from '../data-directory.ts';
-import { replaceFile } from '../durable-file.ts';
+import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
+import { replaceFile } from '../files/durable-file.ts';
 import { settingLine } from './conf-text.ts';
 import { textOf } from './server-conf.ts';
 

@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/clock.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { sendSignal } from '../../process/signals.ts';
-import { type DataDirectory, postmasterPid } from '../data-directory.ts';
-import { type KillLimits, killServer } from '../kill-server.ts';
+import { type DataDirectory, postmasterPid } from '../files/data-directory.ts';
+import { type KillLimits, killServer } from '../control/kill-server.ts';
 import { ServerError } from '../port.ts';
-import { findServer } from '../server-processes.ts';
+import { findServer } from '../control/server-processes.ts';
 import { pause } from './pause.ts';
 import { type Awaited, everything, superviseShutdown } from './shutdown-progress.ts';
 

@@ -1,7 +1,7 @@
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type DataDirectory, historyFileName, ownershipOf } from '../data-directory.ts';
-import { isMissing, syncDirectory, writeSynced } from '../durable-file.ts';
+import { type DataDirectory, historyFileName, ownershipOf } from '../files/data-directory.ts';
+import { isMissing, syncDirectory, writeSynced } from '../files/durable-file.ts';
 
 // A promotion takes the first timeline number without a history file in pg_wal. A standby that was cut off from an
 // earlier leader lacks that leader's file, and would use the same number for different WAL. Servers on the one timeline

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { type Connection, NoPasswordError } from '../client.ts';
+import { type Connection, NoPasswordError } from '../connection/client.ts';
 import { ServerError } from '../port.ts';
 import { pause } from './pause.ts';
 import type { Postmaster } from './postmaster.ts';

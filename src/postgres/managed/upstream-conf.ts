@@ -2,9 +2,9 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Upstream } from '../../domain/lead.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
-import { upstreamOf } from '../conninfo.ts';
-import { ownershipOf } from '../data-directory.ts';
-import { replaceFile } from '../durable-file.ts';
+import { upstreamOf } from '../connection/conninfo.ts';
+import { ownershipOf } from '../files/data-directory.ts';
+import { replaceFile } from '../files/durable-file.ts';
 import type { Credentials } from '../settings.ts';
 import {
   conninfoWord,

@@ -1,4 +1,4 @@
-import { serverUserOf } from '../server-user.ts';
+import { serverUserOf } from '../control/server-user.ts';
 import { layoutOf } from './layout.ts';
 import { type ManagedContext, oneAtATime } from './managed-context.ts';
 import { placeOf } from './place.ts';

@@ -1,9 +1,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
-import { ownershipOf } from '../data-directory.ts';
-import { replaceFile } from '../durable-file.ts';
-import { passPositions } from '../pass-positions.ts';
+import { ownershipOf } from '../files/data-directory.ts';
+import { replaceFile } from '../files/durable-file.ts';
+import { passPositions } from '../wal/pass-positions.ts';
 import { reloadServer } from './configure.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { connectLocally } from './own-server.ts';

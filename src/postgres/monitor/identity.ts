@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { ServerIdentity } from '../../domain/health.ts';
 import type { Role } from '../../domain/server.ts';
 import { oldestMajor } from '../../domain/version.ts';
-import { dataDirectory } from '../data-directory.ts';
+import { dataDirectory } from '../files/data-directory.ts';
 import { clusterStateIn } from '../managed/control-data.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../managed/recovery-signal.ts';
 

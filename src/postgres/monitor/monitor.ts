@@ -1,9 +1,9 @@
 import { stat } from 'node:fs/promises';
 import type { Fault } from '../../domain/health.ts';
 import { bounded } from '../../process/bounded.ts';
-import { type LockFile, readLockFile } from '../lock-file.ts';
+import { type LockFile, readLockFile } from '../files/lock-file.ts';
 import type { ServerMonitor } from '../monitor-port.ts';
-import { findServer } from '../server-processes.ts';
+import { findServer } from '../control/server-processes.ts';
 import type { LocalServerSettings } from '../settings.ts';
 import { type ActivitySample, hasWorked, hasWritten, sampleActivity } from './activity.ts';
 import { postmasterCheck } from './postmaster-check.ts';

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
-import { socketFile } from '../local-sockets.ts';
+import { socketFile } from '../connection/local-sockets.ts';
 import type { Address } from '../settings.ts';
-import { sqlstate } from '../sqlstate.ts';
+import { sqlstate } from '../connection/sqlstate.ts';
 
 /** `rejecting`: the server is starting or stopping. */
 export type PingAnswer = 'accepting' | 'rejecting' | 'none';

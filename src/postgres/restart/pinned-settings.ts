@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type DataDirectory, ownershipOf } from '../data-directory.ts';
-import { replaceFile } from '../durable-file.ts';
+import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
+import { replaceFile } from '../files/durable-file.ts';
 import { settingLine } from '../managed/conf-text.ts';
 import { textOf } from '../managed/server-conf.ts';
 

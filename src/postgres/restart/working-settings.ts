@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path';
 import { z } from 'zod';
-import { ownershipOf } from '../data-directory.ts';
-import { replaceFile } from '../durable-file.ts';
+import { ownershipOf } from '../files/data-directory.ts';
+import { replaceFile } from '../files/durable-file.ts';
 import { isOfRecovery, settingsOfSafety } from '../managed/conf-text.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { connectLocally, majorOf } from '../managed/own-server.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
 import type { SlotPosition } from '../../domain/slot.ts';
-import { type Statement, rowOrNone } from '../statement.ts';
+import { type Statement, rowOrNone } from '../connection/statement.ts';
 
 /** `position` null = the slot reserves no WAL. */
 export type Advanced = Omit<SlotPosition, 'position'> & { readonly position: Lsn | null };

@@ -1,4 +1,4 @@
-import { type Statement, nothing } from '../statement.ts';
+import { type Statement, nothing } from '../connection/statement.ts';
 import { identifier } from './quote.ts';
 
 /**

@@ -1,5 +1,5 @@
 import type { AlterableSetting } from '../../domain/server.ts';
-import { type Statement, nothing } from '../statement.ts';
+import { type Statement, nothing } from '../connection/statement.ts';
 import { literal } from './quote.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 /**
  * The timeline in `pg_control`, for a standby that offers no better source. The checkpoint's timeline is stale after a

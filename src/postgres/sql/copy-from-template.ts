@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 /** Why nothing was copied. */
 export type CopyObstacle = 'not_a_standby' | 'template_gone' | 'template_ahead';

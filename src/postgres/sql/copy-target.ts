@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 const row = z.object({
   dataDirectory: z.string().nullable(),

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
-import { type Statement, nothing, rowOrNone } from '../statement.ts';
+import { type Statement, nothing, rowOrNone } from '../connection/statement.ts';
 
 /**
  * Creates the slot in the database of the connection, unless a slot of that name exists. Waits for every transaction

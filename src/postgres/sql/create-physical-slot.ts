@@ -1,4 +1,4 @@
-import { type Statement, nothing } from '../statement.ts';
+import { type Statement, nothing } from '../connection/statement.ts';
 
 /** Creates the slot with WAL reserved at once (one without `restart_lsn` cannot be advanced), unless it exists. */
 export function createPhysicalSlot(name: string): Statement<null> {

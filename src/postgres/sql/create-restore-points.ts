@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 const row = z.object({ lsn: z.string().transform((text) => parseLsn(text) ?? 0n) });
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
-import { type Statement, nothing, oneRow } from '../statement.ts';
+import { type Statement, nothing, oneRow } from '../connection/statement.ts';
 
 /**
  * Ends the sessions of all other clients. Walsenders stay. `in_transaction`: only those with an open transaction, which

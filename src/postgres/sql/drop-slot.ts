@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { Role } from '../../domain/server.ts';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 export interface SlotToDrop {
   readonly name: string;

@@ -1,4 +1,4 @@
-import { type Statement, nothing } from '../statement.ts';
+import { type Statement, nothing } from '../connection/statement.ts';
 
 /** On a standby: ends the walsender that serves the logical slot. */
 export function endReader(slot: string): Statement<null> {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import type { Glance } from '../../domain/server.ts';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 const answer = oneRow(
   z.object({

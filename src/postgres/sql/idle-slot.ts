@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
-import { type Statement, oneRow, rowOrNone } from '../statement.ts';
+import { type Statement, oneRow, rowOrNone } from '../connection/statement.ts';
 
 /**
  * The end of the WAL that an idle logical slot of a primary could be moved to. Null = there is no such slot, or it is

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 /** The program that decides who is the primary. */
 export type Manager = 'patroni' | 'repmgr' | 'pg_auto_failover';

@@ -1,4 +1,4 @@
-import { type Statement, nothing } from '../statement.ts';
+import { type Statement, nothing } from '../connection/statement.ts';
 
 /** PostgreSQL 16+, on a primary: writes the list of running transactions into the WAL. 55000 on a standby. */
 export function logStandbySnapshot(): Statement<null> {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { majorOf } from '../../domain/version.ts';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 import { checkFilesPrivilege } from './running-settings.ts';
 
 const lsnText = z.string().regex(/^[0-9A-F]+\/[0-9A-F]+$/);

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, rowsOf } from '../statement.ts';
+import { type Statement, rowsOf } from '../connection/statement.ts';
 
 /**
  * Which of these output plugins have no library where the server would look for it. A slot can be copied and advanced

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 /**
  * A file of the server's data directory, whole; `path` is relative to it. This is the form of the function that can be

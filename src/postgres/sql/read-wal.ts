@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { majorOf } from '../../domain/version.ts';
 import { parseLsn } from '../../domain/lsn.ts';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 const row = z.object({
   lsn: z.string().nullable(),

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { PendingRestart } from '../../domain/managed.ts';
-import { type Statement, nothing, oneRow, rowsOf } from '../statement.ts';
+import { type Statement, nothing, oneRow, rowsOf } from '../connection/statement.ts';
 
 export function isInRecovery(): Statement<boolean> {
   return {

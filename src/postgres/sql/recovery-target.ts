@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { oneRow, type Statement } from '../statement.ts';
+import { oneRow, type Statement } from '../connection/statement.ts';
 
 const row = z.object({
   /** Empty = there is none, or the server is older than PostgreSQL 12. */

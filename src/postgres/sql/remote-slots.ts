@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import type { RemoteSlots, RemoteStandbyEnd } from '../../domain/remote-slots.ts';
-import { type Statement, oneRow, rowsOf } from '../statement.ts';
+import { type Statement, oneRow, rowsOf } from '../connection/statement.ts';
 
 const lsn = z.string().nullish();
 const xid = z.coerce.number().nullish();

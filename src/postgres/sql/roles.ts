@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, nothing, oneRow } from '../statement.ts';
+import { type Statement, nothing, oneRow } from '../connection/statement.ts';
 import { identifier, literal } from './quote.ts';
 
 export interface RoleToMake {

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, oneRow, rowsOf } from '../statement.ts';
+import { type Statement, oneRow, rowsOf } from '../connection/statement.ts';
 
 const setting = z.object({
   name: z.string(),

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 /** `server_version_num`, e.g. 150018. */
 export function serverVersion(): Statement<number> {

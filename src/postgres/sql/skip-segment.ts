@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
-import { type Statement, nothing, oneRow } from '../statement.ts';
+import { type Statement, nothing, oneRow } from '../connection/statement.ts';
 
 const end = z.object({ at: z.string().transform((text) => parseLsn(text) ?? 0n) });
 

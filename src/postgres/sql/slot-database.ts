@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, rowOrNone } from '../statement.ts';
+import { type Statement, rowOrNone } from '../connection/statement.ts';
 
 /** `database` null = the slot belongs to none: a physical one, or one whose database is gone. */
 export interface SlotPlace {

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 /** What decides whether another server can stream from this one. */
 export interface SourceState {

@@ -1,4 +1,4 @@
-import type { Statement } from '../statement.ts';
+import type { Statement } from '../connection/statement.ts';
 
 /** The server's TLS settings that are not empty, by name. Those that the role may not see are missing. */
 export function sslSettings(): Statement<ReadonlyMap<string, string>> {

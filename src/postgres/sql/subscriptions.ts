@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, nothing, oneRow, rowsOf } from '../statement.ts';
+import { type Statement, nothing, oneRow, rowsOf } from '../connection/statement.ts';
 import { identifier, literal } from './quote.ts';
 
 /** A subscription of this database. */

@@ -1,4 +1,4 @@
-import { type Statement, nothing } from '../statement.ts';
+import { type Statement, nothing } from '../connection/statement.ts';
 
 /**
  * PostgreSQL 17+, on a standby: runs PostgreSQL's own synchronisation once. Not while its worker runs, because

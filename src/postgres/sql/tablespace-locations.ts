@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, rowsOf } from '../statement.ts';
+import { type Statement, rowsOf } from '../connection/statement.ts';
 
 /** The directory of each tablespace, by its OID. */
 export function tablespaceLocations(): Statement<ReadonlyMap<string, string>> {

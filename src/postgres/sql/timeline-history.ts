@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { TimelineSwitch } from '../../domain/local.ts';
 import { parseLsn } from '../../domain/lsn.ts';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 /** The history file of a timeline. A replication connection's command; 58P01 for timeline 1, which has none. */
 export function timelineHistory(timeline: number): Statement<readonly TimelineSwitch[]> {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
-import { type Statement, nothing, oneRow } from '../statement.ts';
+import { type Statement, nothing, oneRow } from '../connection/statement.ts';
 
 const plugin = 'test_decoding';
 /** With the process id, because the slot of an earlier connection may still exist for a moment. */

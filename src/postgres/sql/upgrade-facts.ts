@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
-import { type Statement, oneRow, rowsOf } from '../statement.ts';
+import { type Statement, oneRow, rowsOf } from '../connection/statement.ts';
 
 /** A logical slot that a consumer relies on, with everything that is needed to make its successor. */
 export interface ConsumerSlot {

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, oneRow } from '../statement.ts';
+import { type Statement, oneRow } from '../connection/statement.ts';
 
 /** A slot that nobody reads from, and what the server keeps for it. */
 export interface UnreadSlot {

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, nothing, oneRow } from '../statement.ts';
+import { type Statement, nothing, oneRow } from '../connection/statement.ts';
 
 /** The whole `primary_conninfo`, with its password. Throws 42501 if the role may not see it. */
 export function upstreamConninfo(): Statement<string> {

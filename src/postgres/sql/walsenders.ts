@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Statement, rowsOf } from '../statement.ts';
+import { type Statement, rowsOf } from '../connection/statement.ts';
 
 const walsender = z.object({ pid: z.number(), applicationName: z.string(), slotName: z.string().nullable() });
 export type Walsender = z.infer<typeof walsender>;

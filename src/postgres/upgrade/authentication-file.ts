@@ -1,6 +1,6 @@
 import { lstat, readFile, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
-import { makeDirectory, nullWhenMissing, type Ownership, replaceFile } from '../durable-file.ts';
+import { makeDirectory, nullWhenMissing, type Ownership, replaceFile } from '../files/durable-file.ts';
 import { namesIn } from '../managed/inspect.ts';
 
 /** The data directories of both clusters, and the owner of the new one. */

@@ -1,6 +1,6 @@
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
 import { isTemplateName } from '../../domain/template.ts';
-import type { Connection } from '../client.ts';
+import type { Connection } from '../connection/client.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { pause } from '../managed/pause.ts';
 import type { PrivateServer } from '../managed/private-server.ts';

@@ -3,7 +3,7 @@ import { sizeText } from '../../base/size.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { majorOf, versionText } from '../../domain/version.ts';
-import { sparedBytes } from '../free-space.ts';
+import { sparedBytes } from '../files/free-space.ts';
 import type { ConsumerSlot, OldServer } from '../sql/upgrade-facts.ts';
 
 /** The facts that decide whether an upgrade can begin. */

@@ -1,4 +1,4 @@
-import { type Connection, connect } from '../client.ts';
+import { type Connection, connect } from '../connection/client.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import type { Address } from '../settings.ts';
 

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { isAbsolute, join } from 'node:path';
-import { type DataDirectory, ownershipOf } from '../data-directory.ts';
-import { isMissing, replaceFile } from '../durable-file.ts';
+import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
+import { isMissing, replaceFile } from '../files/durable-file.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { type PrivateServer, privately, withPrivateServer } from '../managed/private-server.ts';
 import { programFile, runProgram } from '../managed/program.ts';

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { postmasterPid } from '../data-directory.ts';
-import { replaceFile } from '../durable-file.ts';
+import { postmasterPid } from '../files/data-directory.ts';
+import { replaceFile } from '../files/durable-file.ts';
 import { allowStart } from '../managed/start-permission.ts';
 import { clearLeftLock } from '../managed/left-lock.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
@@ -13,8 +13,8 @@ import { configOptions, textOf } from '../managed/server-conf.ts';
 import { stopFast } from '../managed/stop-server.ts';
 import { untilStarted } from '../managed/until-started.ts';
 import { openForWrites } from '../managed/writers.ts';
-import { privateOwnership } from '../server-user.ts';
-import type { StartEnvironment } from '../start-environment.ts';
+import { privateOwnership } from '../control/server-user.ts';
+import type { StartEnvironment } from '../control/start-environment.ts';
 
 /**
  * Starts a primary for all clients, with its own configuration; its agent starts later. Only for a caller that holds

@@ -1,14 +1,14 @@
 import { readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { majorOf } from '../../domain/version.ts';
-import { writeSynced } from '../durable-file.ts';
+import { writeSynced } from '../files/durable-file.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { passfileOf } from '../managed/pgpass.ts';
 import { privateFolder } from '../managed/private-server.ts';
 import { inEnglish, ProgramError, runProgram } from '../managed/program.ts';
 import { configOptions } from '../managed/server-conf.ts';
-import { privateOwnership } from '../server-user.ts';
-import { removeTree, replaceFile } from '../durable-file.ts';
+import { privateOwnership } from '../control/server-user.ts';
+import { removeTree, replaceFile } from '../files/durable-file.ts';
 import type { OldServer } from '../sql/upgrade-facts.ts';
 import { quiet, quietAndNew } from './new-cluster.ts';
 

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { packagedBinDir, packagedBinDirs } from '../packaged-programs.ts';
+import { packagedBinDir, packagedBinDirs } from '../control/packaged-programs.ts';
 
 /** An installation of PostgreSQL that data can be upgraded to. */
 export interface Programs {

@@ -1,7 +1,7 @@
 import type { Lsn } from '../../domain/lsn.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { withPrivateServer } from '../managed/private-server.ts';
-import { passPositions } from '../pass-positions.ts';
+import { passPositions } from '../wal/pass-positions.ts';
 import { createSuccessor } from '../sql/drain.ts';
 import { type ConsumerSlot, consumerSlots } from '../sql/upgrade-facts.ts';
 import { inDatabase } from './in-database.ts';

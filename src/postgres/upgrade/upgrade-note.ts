@@ -1,14 +1,14 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { dataDirectory } from '../data-directory.ts';
-import { replaceFile } from '../durable-file.ts';
+import { dataDirectory } from '../files/data-directory.ts';
+import { replaceFile } from '../files/durable-file.ts';
 import { systemIdentifierIn } from '../managed/control-data.ts';
 import { ownFiles } from '../managed/place.ts';
 import { majorOnDisk } from '../managed/recovery-signal.ts';
 import { textOf } from '../managed/server-conf.ts';
-import { privateOwnership, type ServerUser, serverUserOf } from '../server-user.ts';
-import { existingSidePaths, sidePath } from '../side-files.ts';
+import { privateOwnership, type ServerUser, serverUserOf } from '../control/server-user.ts';
+import { existingSidePaths, sidePath } from '../files/side-files.ts';
 
 const place = z.object({ dataDir: z.string(), binDir: z.string(), identifier: z.string() });
 

@@ -1,6 +1,6 @@
 import { lstat, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { isMissing, removeTree } from '../durable-file.ts';
+import { isMissing, removeTree } from '../files/durable-file.ts';
 import { namesIn } from '../managed/inspect.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Finding } from '../../../src/cli/checkup.ts';
-import { doctor } from '../../../src/cli/doctor.ts';
+import type { Finding } from '../../../src/cli/doctor/checkup.ts';
+import { doctor } from '../../../src/cli/doctor/doctor.ts';
 import { exitCodes } from '../../../src/cli/exit-code.ts';
 import { agentConfig } from '../../../src/cli/agent.ts';
 import { runAgent } from '../../../src/run.ts';

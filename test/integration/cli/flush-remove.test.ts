@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-code.ts';
 import { UsageError } from '../../../src/cli/failure.ts';
-import { flush } from '../../../src/cli/flush.ts';
-import { remove } from '../../../src/cli/remove.ts';
+import { flush } from '../../../src/cli/maintenance/flush.ts';
+import { remove } from '../../../src/cli/maintenance/remove.ts';
 import { managedRest } from '../../support/managed-rest.ts';
 import { someConsul, type SomeConsul } from './some-consul.ts';
 

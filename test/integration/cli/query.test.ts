@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { dsn } from '../../../src/cli/dsn.ts';
+import { dsn } from '../../../src/cli/clients/dsn.ts';
 import { exitCodes } from '../../../src/cli/exit-code.ts';
 import { UsageError } from '../../../src/cli/failure.ts';
-import { query, type QueryOptions } from '../../../src/cli/query.ts';
+import { query, type QueryOptions } from '../../../src/cli/clients/query.ts';
 import { postgresForTest } from '../../support/servers.ts';
 import { someConsul, type SomeConsul } from './some-consul.ts';
 

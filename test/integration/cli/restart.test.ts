@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runCommandLine } from '../../../src/cli/command-line.ts';
 import { exitCodes } from '../../../src/cli/exit-code.ts';
-import { restart, type RestartOptions } from '../../../src/cli/restart.ts';
+import { restart, type RestartOptions } from '../../../src/cli/restart/restart.ts';
 import { memberHeader } from '../../../src/peer/member-rest.ts';
 import { aMember, because } from '../../support/turns.ts';
 import { someConsul, type SomeConsul } from './some-consul.ts';

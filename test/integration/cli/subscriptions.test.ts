@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-code.ts';
-import { subscriptions, type SubscriptionsOptions } from '../../../src/cli/subscriptions.ts';
-import type { Terminal } from '../../../src/cli/terminal.ts';
+import { subscriptions, type SubscriptionsOptions } from '../../../src/cli/clients/subscriptions.ts';
+import type { Terminal } from '../../../src/cli/terminal/terminal.ts';
 import { encodeMember } from '../../../src/consul/codec/member.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { freePort } from '../../sandbox/ports.ts';

@@ -2,7 +2,7 @@ import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { consulFindings } from '../../../src/cli/consul-checkup.ts';
+import { consulFindings } from '../../../src/cli/doctor/consul-checkup.ts';
 import { memberKey, scopeKeys } from '../../../src/consul/keys.ts';
 import type { ConsulClient } from '../../../src/consul/client.ts';
 import { startConsul, type ConsulAgent } from '../../sandbox/consul-server.ts';

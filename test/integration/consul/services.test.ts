@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { serviceReporter, withdrawServices, type ServiceConfig } from '../../../src/act/service.ts';
-import { consulFindings } from '../../../src/cli/consul-checkup.ts';
+import { consulFindings } from '../../../src/cli/doctor/consul-checkup.ts';
 import type { ConsulClient } from '../../../src/consul/client.ts';
 import type { CheckState, ServiceState } from '../../../src/domain/service.ts';
 import { clientConfig, clientOf } from '../../sandbox/consul-client.ts';

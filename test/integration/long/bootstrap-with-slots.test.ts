@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readSlotBackup } from '../../../src/postgres/backup/slot-backup.ts';
-import { dataDirectory } from '../../../src/postgres/data-directory.ts';
+import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { createLocalServer } from '../../../src/postgres/local-server.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
 import { Sandbox } from '../../sandbox/processes.ts';

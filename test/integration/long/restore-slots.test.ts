@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, type TestContext } from 'vitest';
 import { parseLsn } from '../../../src/domain/lsn.ts';
 import { readSlotBackup } from '../../../src/postgres/backup/slot-backup.ts';
-import { dataDirectory } from '../../../src/postgres/data-directory.ts';
+import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { Consumer } from '../../demo/consumer.ts';
 import { makeOwned, takeBaseBackup, writeOwned } from '../../sandbox/base-backup.ts';

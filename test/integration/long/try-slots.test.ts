@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { trySlots } from '../../../src/postgres/backup/try-slots.ts';
-import { connect } from '../../../src/postgres/client.ts';
+import { connect } from '../../../src/postgres/connection/client.ts';
 import { startPrimary, type PostgresServer } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';

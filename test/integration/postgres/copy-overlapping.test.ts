@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { runCopy } from '../../../src/postgres/copy.ts';
+import { runCopy } from '../../../src/postgres/copy/copy.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { copyParts } from './copy-parts.ts';

@@ -1,10 +1,10 @@
 import type { CopyRequest } from '../../../src/domain/local.ts';
-import { connect } from '../../../src/postgres/client.ts';
-import type { CopyPlace, CopyWork } from '../../../src/postgres/copy.ts';
-import { prepareCopy } from '../../../src/postgres/copy-preparation.ts';
-import { dataDirectory } from '../../../src/postgres/data-directory.ts';
-import { copyPlace } from '../../../src/postgres/file-copy.ts';
-import { createLooker } from '../../../src/postgres/looker.ts';
+import { connect } from '../../../src/postgres/connection/client.ts';
+import type { CopyPlace, CopyWork } from '../../../src/postgres/copy/copy.ts';
+import { prepareCopy } from '../../../src/postgres/copy/copy-preparation.ts';
+import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
+import { copyPlace } from '../../../src/postgres/copy/file-copy.ts';
+import { createLooker } from '../../../src/postgres/look/looker.ts';
 import type { LocalServerSettings } from '../../../src/postgres/settings.ts';
 
 const never = new AbortController().signal;

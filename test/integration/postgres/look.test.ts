@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { connect as connectTo } from '../../../src/postgres/client.ts';
+import { connect as connectTo } from '../../../src/postgres/connection/client.ts';
 import { upkeep } from '../../../src/postgres/sql/upkeep.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';

@@ -5,7 +5,7 @@ import type { CheckpointFound } from '../../../src/domain/lead.ts';
 import { startServer } from '../../../src/postgres/managed/run-server.ts';
 import { oneAtATime } from '../../../src/postgres/managed/managed-context.ts';
 import { placeOf } from '../../../src/postgres/managed/place.ts';
-import { serverUserOf } from '../../../src/postgres/server-user.ts';
+import { serverUserOf } from '../../../src/postgres/control/server-user.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';

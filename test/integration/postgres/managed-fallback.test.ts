@@ -2,7 +2,7 @@ import { appendFile, chown, readFile, rm, stat, writeFile } from 'node:fs/promis
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { ServerPlan } from '../../../src/domain/managed.ts';
-import { dataDirectory } from '../../../src/postgres/data-directory.ts';
+import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { createLocalServer } from '../../../src/postgres/local-server.ts';
 import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
 import { probeServer } from '../../../src/postgres/monitor/probe.ts';

@@ -6,7 +6,7 @@ import process from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { describeError } from '../../../src/base/errors.ts';
-import { dataDirectory, postmasterPid } from '../../../src/postgres/data-directory.ts';
+import { dataDirectory, postmasterPid } from '../../../src/postgres/files/data-directory.ts';
 import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { asServerUser } from '../../sandbox/server-user.ts';

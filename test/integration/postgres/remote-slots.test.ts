@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { isStandbyToFollow } from '../../../src/cli/other-site.ts';
+import { isStandbyToFollow } from '../../../src/cli/sites/other-site.ts';
 import type { RemoteSlots, RemoteStandbyEnd } from '../../../src/domain/remote-slots.ts';
 import { parseLsn } from '../../../src/domain/lsn.ts';
 import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';

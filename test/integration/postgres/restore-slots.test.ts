@@ -6,7 +6,7 @@ import process from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readSlotBackup } from '../../../src/postgres/backup/slot-backup.ts';
-import { dataDirectory } from '../../../src/postgres/data-directory.ts';
+import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { childrenOf, commandLineOf } from '../../../src/process/process-table.ts';
 import { makeOwned, takeBaseBackup, writeOwned } from '../../sandbox/base-backup.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';

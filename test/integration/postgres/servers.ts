@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { LogicalSlot, Slot } from '../../../src/domain/slot.ts';
 import { createLocalServer } from '../../../src/postgres/local-server.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
-import { sqlstate } from '../../../src/postgres/sqlstate.ts';
+import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
 import { type Credentials, type LocalServerSettings, defaultTimeouts } from '../../../src/postgres/settings.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';

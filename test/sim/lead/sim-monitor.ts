@@ -2,7 +2,7 @@ import type { Fault, Probe } from '../../../src/domain/health.ts';
 import type { ManagedServer } from '../../../src/postgres/managed-port.ts';
 import type { ServerMonitor } from '../../../src/postgres/monitor-port.ts';
 import { ServerError } from '../../../src/postgres/port.ts';
-import { sqlstate } from '../../../src/postgres/sqlstate.ts';
+import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
 import type { Host } from './host.ts';
 
 /** What an agent sees of its server without a login. */

@@ -16,10 +16,10 @@ export const played = [
 ] as const;
 
 export const notPlayed: Readonly<Record<string, string>> = {
-  'docs/beside-patroni.md': 'there is no Patroni: test/patroni/beside.test.ts',
-  'docs/from-patroni.md': 'there is no Patroni: test/adoption/patroni.test.ts',
+  'docs/beside-patroni.md': 'there is no Patroni: test/suites/patroni/beside.test.ts',
+  'docs/from-patroni.md': 'there is no Patroni: test/suites/adoption/patroni.test.ts',
   'docs/backups.md': 'there is neither an archive nor a backup: test/unit/cli/backup-info.test.ts',
-  'docs/upgrade.md': 'nothing leads, and there is no newer PostgreSQL: test/majors/upgrade.test.ts',
+  'docs/upgrade.md': 'nothing leads, and there is no newer PostgreSQL: test/suites/majors/upgrade.test.ts',
   'docs/leading.md': 'nothing leads: test/integration/cli/operator.test.ts',
   'docs/switchover.md': 'nothing leads: test/cluster/handover.test.ts',
   'docs/restarts.md': 'nothing leads: test/cluster/restart.test.ts',

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { backupNeeds, needLines, olderOf } from '../../../src/cli/backup-info.ts';
+import { backupNeeds, needLines, olderOf } from '../../../src/cli/backup/backup-info.ts';
 import type { ClusterKeys, LogicalSlotReport } from '../../../src/domain/cluster.ts';
 import { noKeys } from '../../../src/domain/cluster.ts';
 import { key, keys, megabyte, plain } from './some-cluster.ts';

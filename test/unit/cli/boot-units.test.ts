@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { bootUnitFinding, bootUnits } from '../../../src/cli/boot-units.ts';
+import { bootUnitFinding, bootUnits } from '../../../src/cli/doctor/boot-units.ts';
 
 let root: string;
 beforeEach(async () => {

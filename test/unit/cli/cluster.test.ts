@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { summarize } from '../../../src/cli/cluster-summary.ts';
-import { historyTable } from '../../../src/cli/history.ts';
-import { tableLines } from '../../../src/cli/table.ts';
-import { listLines } from '../../../src/cli/list.ts';
+import { summarize } from '../../../src/cli/status/cluster-summary.ts';
+import { historyTable } from '../../../src/cli/status/history.ts';
+import { tableLines } from '../../../src/cli/terminal/table.ts';
+import { listLines } from '../../../src/cli/status/list.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { noKeys } from '../../../src/domain/cluster.ts';
 import { key, keys, member, plain } from './some-cluster.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { diffLines } from '../../../src/cli/diff.ts';
+import { diffLines } from '../../../src/cli/terminal/diff.ts';
 
 const shown = (before: string, after: string) => diffLines(before, after).map(({ mark, text }) => mark + text);
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Finding } from '../../../src/cli/checkup.ts';
-import { examine, findingLines } from '../../../src/cli/doctor.ts';
-import { memberFindings } from '../../../src/cli/member-checkup.ts';
-import { findingsOf } from '../../../src/cli/upkeep-checkup.ts';
+import type { Finding } from '../../../src/cli/doctor/checkup.ts';
+import { examine, findingLines } from '../../../src/cli/doctor/doctor.ts';
+import { memberFindings } from '../../../src/cli/doctor/member-checkup.ts';
+import { findingsOf } from '../../../src/cli/doctor/upkeep-checkup.ts';
 import type { Member } from '../../../src/domain/cluster.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import type { Turn } from '../../../src/plan/plan.ts';

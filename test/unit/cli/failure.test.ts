@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-code.ts';
 import { explainFailure } from '../../../src/cli/failure.ts';
-import type { Terminal } from '../../../src/cli/terminal.ts';
+import type { Terminal } from '../../../src/cli/terminal/terminal.ts';
 import { ConsulError } from '../../../src/consul/port.ts';
 
 describe('a request to Consul that fails', () => {

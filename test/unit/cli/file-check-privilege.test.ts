@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { localFindings } from '../../../src/cli/checkup.ts';
+import { localFindings } from '../../../src/cli/doctor/checkup.ts';
 import { aStandbyLook, aTurn, aView } from '../../support/turns.ts';
 
 test.each([

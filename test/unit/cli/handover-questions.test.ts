@@ -4,8 +4,8 @@ import {
   candidateTable,
   type HandoverAnswers,
   otherSiteText,
-} from '../../../src/cli/handover-questions.ts';
-import { tableLines } from '../../../src/cli/table.ts';
+} from '../../../src/cli/handover/handover-questions.ts';
+import { tableLines } from '../../../src/cli/terminal/table.ts';
 import { noTags } from '../../../src/domain/config.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import type { RemoteReport } from '../../../src/domain/remote-slots.ts';

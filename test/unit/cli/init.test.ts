@@ -10,7 +10,7 @@ import { byAutoctl, byUnit, unitOf } from '../../../src/cli/init/server-commands
 import { decodeAgentConfig, type AgentConfig } from '../../../src/config/agent.ts';
 import { mistakeIn } from '../../../src/config/check-setting.ts';
 import { noKeys, type ClusterKeys } from '../../../src/domain/cluster.ts';
-import { listeningIn } from '../../../src/postgres/local-sockets.ts';
+import { listeningIn } from '../../../src/postgres/connection/local-sockets.ts';
 import type { Introduction } from '../../../src/postgres/sql/introduction.ts';
 import { key, member } from './some-cluster.ts';
 

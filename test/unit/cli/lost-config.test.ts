@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { presentConfig } from '../../../src/cli/edit-config.ts';
+import { presentConfig } from '../../../src/cli/config/edit-config.ts';
 import { isLed, type ClusterKeys, type Member } from '../../../src/domain/cluster.ts';
 import { aKey, aMember, sessionOf, someKeys } from '../../support/turns.ts';
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { summarize } from '../../../src/cli/cluster-summary.ts';
+import { summarize } from '../../../src/cli/status/cluster-summary.ts';
 import { UsageError } from '../../../src/cli/failure.ts';
-import { listLines } from '../../../src/cli/list.ts';
-import { chooseMembers, roleWords } from '../../../src/cli/members.ts';
-import { scheduledTime } from '../../../src/cli/scheduled-time.ts';
-import { asTree } from '../../../src/cli/topology.ts';
+import { listLines } from '../../../src/cli/status/list.ts';
+import { chooseMembers, roleWords } from '../../../src/cli/members/members.ts';
+import { scheduledTime } from '../../../src/cli/arguments/scheduled-time.ts';
+import { asTree } from '../../../src/cli/status/topology.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import { tagsFrom } from '../../../src/domain/tags.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { fromPatronictl } from '../../../src/cli/patronictl-words.ts';
+import { fromPatronictl } from '../../../src/cli/arguments/patronictl-words.ts';
 
 describe('what users of patronictl type', () => {
   it.each([

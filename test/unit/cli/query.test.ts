@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../src/cli/failure.ts';
-import { credentialsOf } from '../../../src/cli/query.ts';
+import { credentialsOf } from '../../../src/cli/clients/query.ts';
 
 describe('as whom a query comes', () => {
   const env = { HOME: '/nowhere', PGUSER: 'reader', PGPASSWORD: 'HUSH', PGSSLMODE: 'verify-full', PGSSLROOTCERT: 'ca' };

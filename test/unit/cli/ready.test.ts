@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { readinessOf } from '../../../src/cli/ready.ts';
+import { readinessOf } from '../../../src/cli/slots/ready.ts';
 import { noKeys, type ClusterKeys, type Member } from '../../../src/domain/cluster.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { noTags } from '../../../src/domain/config.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { restartOrder, restartWarning } from '../../../src/cli/restart-order.ts';
-import { notBackBecause } from '../../../src/cli/restart-readiness.ts';
+import { restartOrder, restartWarning } from '../../../src/cli/restart/restart-order.ts';
+import { notBackBecause } from '../../../src/cli/restart/restart-readiness.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { aKey, aMember, because, someKeys } from '../../support/turns.ts';
 

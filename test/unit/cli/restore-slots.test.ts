@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { restoredLines } from '../../../src/cli/restore-slots.ts';
+import { restoredLines } from '../../../src/cli/backup/restore-slots.ts';
 import { plain } from './some-cluster.ts';
 
 const end = 0xc00_01f0n;

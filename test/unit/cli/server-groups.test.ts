@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { groupsFinding } from '../../../src/cli/server-groups.ts';
+import { groupsFinding } from '../../../src/cli/doctor/server-groups.ts';
 
 test('an agent that runs as root needs setpriv', () => {
   expect(groupsFinding('node1', { isRoot: true, isThere: false })).toMatchObject({

@@ -1,7 +1,7 @@
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { settingsDocument } from '../../../src/cli/settings.ts';
+import { settingsDocument } from '../../../src/cli/reference/settings.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { failoverSlots } from '../../../src/config/failover-slots.ts';
 import { leadSettings } from '../../../src/config/lead.ts';

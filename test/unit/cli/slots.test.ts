@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { toJson } from '../../../src/cli/json.ts';
-import { slotHistoryLines } from '../../../src/cli/slot-history.ts';
-import { slotRows } from '../../../src/cli/slot-rows.ts';
-import { gateLines, lostLines, slotLines, slotsDocument, templateLines } from '../../../src/cli/slots.ts';
+import { toJson } from '../../../src/cli/terminal/json.ts';
+import { slotHistoryLines } from '../../../src/cli/slots/slot-history.ts';
+import { slotRows } from '../../../src/cli/slots/slot-rows.ts';
+import { gateLines, lostLines, slotLines, slotsDocument, templateLines } from '../../../src/cli/slots/slots.ts';
 import { noKeys, type ClusterKeys, type GateReport, type SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import { templateRows } from '../../../src/report/explain.ts';
 import { aMember, because } from '../../support/turns.ts';

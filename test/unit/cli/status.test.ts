@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { checkResult } from '../../../src/cli/status-check.ts';
-import { summarize } from '../../../src/cli/cluster-summary.ts';
-import { statusLines } from '../../../src/cli/status.ts';
+import { checkResult } from '../../../src/cli/status/status-check.ts';
+import { summarize } from '../../../src/cli/status/cluster-summary.ts';
+import { statusLines } from '../../../src/cli/status/status.ts';
 import { outlookOf } from '../../../src/cluster/outlook.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import type { Verdict } from '../../../src/domain/slot.ts';

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { redirection, withSettings, type SubscriptionThere } from '../../../src/cli/subscriber.ts';
+import { redirection, withSettings, type SubscriptionThere } from '../../../src/cli/clients/subscriber.ts';
 import {
   memberServers,
   readsFrom,
   routeOf,
   subscriptionLines,
   subscriptionRow,
-} from '../../../src/cli/subscription-routes.ts';
-import { settingsOf } from '../../../src/postgres/conninfo.ts';
+} from '../../../src/cli/clients/subscription-routes.ts';
+import { settingsOf } from '../../../src/postgres/connection/conninfo.ts';
 import { key, keys as some, member, plain } from './some-cluster.ts';
 
 const place = (name: string, host: string, more = {}) =>

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { formatted } from '../../../src/cli/table-format.ts';
-import { noteLines, tableLines, type Table } from '../../../src/cli/table.ts';
+import { formatted } from '../../../src/cli/terminal/table-format.ts';
+import { noteLines, tableLines, type Table } from '../../../src/cli/terminal/table.ts';
 
 const table: Table = {
   title: 'Cluster: main',

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-code.ts';
 import { UsageError } from '../../../src/cli/failure.ts';
-import type { Terminal } from '../../../src/cli/terminal.ts';
-import { screenOf, watched } from '../../../src/cli/watching.ts';
+import type { Terminal } from '../../../src/cli/terminal/terminal.ts';
+import { screenOf, watched } from '../../../src/cli/terminal/watching.ts';
 import { ConsulError } from '../../../src/consul/port.ts';
 
 /** A terminal that is left (Ctrl-C) once it was written to so many times. */

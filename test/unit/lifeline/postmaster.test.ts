@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { startsAsStandby } from '../../../src/lifeline/postmaster.ts';
-import { dataDirectory } from '../../../src/postgres/data-directory.ts';
+import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import {
   isStandbyOnDisk,
   markPrimary,

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { foreignTimeline } from '../../../src/postgres/archive-timeline.ts';
+import { foreignTimeline } from '../../../src/postgres/wal/archive-timeline.ts';
 import { systemClock } from '../../support/system-clock.ts';
 
 let folder: string;

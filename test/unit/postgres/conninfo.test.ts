@@ -8,7 +8,7 @@ import {
   settingsOf,
   upstreamOf,
   withDatabase,
-} from '../../../src/postgres/conninfo.ts';
+} from '../../../src/postgres/connection/conninfo.ts';
 
 describe('primary_conninfo', () => {
   test.each([

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { type CopyTarget, checkSlots } from '../../../src/postgres/copy-check.ts';
-import type { FetchedSlot } from '../../../src/postgres/copy-source.ts';
-import { walFileSuffix } from '../../../src/postgres/data-directory.ts';
-import { parseSlotFile } from '../../../src/postgres/slot-file.ts';
+import { type CopyTarget, checkSlots } from '../../../src/postgres/copy/copy-check.ts';
+import type { FetchedSlot } from '../../../src/postgres/copy/copy-source.ts';
+import { walFileSuffix } from '../../../src/postgres/files/data-directory.ts';
+import { parseSlotFile } from '../../../src/postgres/files/slot-file.ts';
 import { realSlotFiles } from './real-files.ts';
 
 const segmentBytes = 16 << 20;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { clearUnwritten, hasWal, missingWal, timelineOfFile } from '../../../src/postgres/copy-wal.ts';
-import { walFileSuffix } from '../../../src/postgres/data-directory.ts';
-import { isFileOf } from '../../../src/postgres/wal-record.ts';
+import { clearUnwritten, hasWal, missingWal, timelineOfFile } from '../../../src/postgres/copy/copy-wal.ts';
+import { walFileSuffix } from '../../../src/postgres/files/data-directory.ts';
+import { isFileOf } from '../../../src/postgres/wal/wal-record.ts';
 import { aPage, major, pageBytes, segmentBytes } from './wal-bytes.ts';
 
 const segment = BigInt(segmentBytes);

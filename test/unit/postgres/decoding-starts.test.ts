@@ -2,9 +2,9 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { type DataDirectory, dataDirectory } from '../../../src/postgres/data-directory.ts';
-import { type FilesOnDisk, watchFilesOnDisk } from '../../../src/postgres/slot-files-on-disk.ts';
-import type { WalPage } from '../../../src/postgres/wal-record.ts';
+import { type DataDirectory, dataDirectory } from '../../../src/postgres/files/data-directory.ts';
+import { type FilesOnDisk, watchFilesOnDisk } from '../../../src/postgres/look/slot-files-on-disk.ts';
+import type { WalPage } from '../../../src/postgres/wal/wal-record.ts';
 import { aPage, aRecord, major, pageBytes, segmentBytes } from './wal-bytes.ts';
 
 const format = { major, segmentBytes };

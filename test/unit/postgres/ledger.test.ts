@@ -6,14 +6,14 @@ import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Ledger, LedgerSlot } from '../../../src/domain/local.ts';
 import { remainsOf } from '../../../src/domain/local.ts';
-import { type DataDirectory, dataDirectory } from '../../../src/postgres/data-directory.ts';
+import { type DataDirectory, dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import {
   decodeLedger,
   encodeLedger,
   ledgerFileName,
   readLedgerFile,
   writeLedgerFile,
-} from '../../../src/postgres/ledger.ts';
+} from '../../../src/postgres/files/ledger.ts';
 import { createLocalServer } from '../../../src/postgres/local-server.ts';
 import { LedgerError } from '../../../src/postgres/port.ts';
 import { defaultTimeouts } from '../../../src/postgres/settings.ts';

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { serviceIn, targetOf } from '../../../src/postgres/libpq.ts';
+import { serviceIn, targetOf } from '../../../src/postgres/connection/libpq.ts';
 
 describe('a server that is named as for psql', () => {
   let folder = '';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { serverLook } from '../../../src/postgres/look.ts';
-import { unseenFiles } from '../../../src/postgres/slot-files-on-disk.ts';
+import { serverLook } from '../../../src/postgres/look/look.ts';
+import { unseenFiles } from '../../../src/postgres/look/slot-files-on-disk.ts';
 import type { LookRow } from '../../../src/postgres/sql/look.ts';
 
 const settings: LookRow['settings'] = {

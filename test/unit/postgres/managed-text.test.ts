@@ -8,7 +8,7 @@ import {
 } from '../../../src/postgres/managed/conf-text.ts';
 import { parseControlData } from '../../../src/postgres/managed/control-data.ts';
 import { longOptions } from '../../../src/postgres/managed/program.ts';
-import { environmentForOthers } from '../../../src/postgres/server-program.ts';
+import { environmentForOthers } from '../../../src/postgres/control/server-program.ts';
 import { startableAsStandby } from '../../../src/postgres/managed/standby-minimums.ts';
 import { createOrAlterRole } from '../../../src/postgres/sql/roles.ts';
 

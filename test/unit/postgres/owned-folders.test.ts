@@ -9,7 +9,7 @@ import {
   renameDurably,
   replaceFile,
   writeSynced,
-} from '../../../src/postgres/durable-file.ts';
+} from '../../../src/postgres/files/durable-file.ts';
 
 /** Any user but root: what the server's user could have laid into a data directory. */
 const uid = 12_345;

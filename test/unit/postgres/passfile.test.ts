@@ -2,7 +2,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { passwordFromFile, passwordIn } from '../../../src/postgres/passfile.ts';
+import { passwordFromFile, passwordIn } from '../../../src/postgres/connection/passfile.ts';
 
 const address = { host: 'db1', port: 5432, database: 'app' };
 

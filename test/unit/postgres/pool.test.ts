@@ -1,8 +1,8 @@
 import { VirtualTimeScheduler } from 'rxjs';
 import { describe, expect, test } from 'vitest';
-import type { Connection } from '../../../src/postgres/client.ts';
-import { createPool } from '../../../src/postgres/pool.ts';
-import type { Statement } from '../../../src/postgres/statement.ts';
+import type { Connection } from '../../../src/postgres/connection/client.ts';
+import { createPool } from '../../../src/postgres/connection/pool.ts';
+import type { Statement } from '../../../src/postgres/connection/statement.ts';
 
 const never = new AbortController().signal;
 const statement: Statement<string> = { verb: 'do it', text: '', values: [], read: () => '' };

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { mayReach, spawnProgram } from '../../../src/postgres/server-program.ts';
+import { mayReach, spawnProgram } from '../../../src/postgres/control/server-program.ts';
 
 const nobody = { uid: 65_534, gid: 65_534, name: null, home: '/' };
 

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { unitIn, untilUnitHasEnded } from '../../../src/postgres/server-unit.ts';
+import { unitIn, untilUnitHasEnded } from '../../../src/postgres/control/server-unit.ts';
 import { systemClock } from '../../support/system-clock.ts';
 
 let folder = '';

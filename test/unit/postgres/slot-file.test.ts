@@ -1,13 +1,13 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { crc32c } from '../../../src/postgres/crc32c.ts';
+import { crc32c } from '../../../src/postgres/files/crc32c.ts';
 import {
   BadSlotFile,
   checkSnapshotFile,
   parseSlotFile,
   withConfirmed,
   withoutSyncedMark,
-} from '../../../src/postgres/slot-file.ts';
+} from '../../../src/postgres/files/slot-file.ts';
 import { realSlotFiles, realSnapshot } from './real-files.ts';
 
 const majors = [13, 14, 15, 16, 17, 18] as const;

@@ -2,8 +2,8 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { type DataDirectory, dataDirectory, slotDirectory } from '../../../src/postgres/data-directory.ts';
-import { watchSlotIdentities } from '../../../src/postgres/slot-identity.ts';
+import { type DataDirectory, dataDirectory, slotDirectory } from '../../../src/postgres/files/data-directory.ts';
+import { watchSlotIdentities } from '../../../src/postgres/look/slot-identity.ts';
 
 describe('the identity of a slot', () => {
   let folder: string;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ServerError } from '../../../src/postgres/port.ts';
 import type { LookRow } from '../../../src/postgres/sql/look.ts';
-import { standbyTimeline } from '../../../src/postgres/standby-timeline.ts';
+import { standbyTimeline } from '../../../src/postgres/wal/standby-timeline.ts';
 
 test('only a timeline from the control file is marked as possibly stale', async () => {
   const timelineOf = standbyTimeline({

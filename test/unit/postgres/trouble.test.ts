@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ServerError } from '../../../src/postgres/port.ts';
-import { serverError } from '../../../src/postgres/trouble.ts';
+import { serverError } from '../../../src/postgres/connection/trouble.ts';
 
 function coded(code: string, message: string): Error {
   return Object.assign(new Error(message), { code });

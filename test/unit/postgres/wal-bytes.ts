@@ -1,5 +1,5 @@
-import { crc32c } from '../../../src/postgres/crc32c.ts';
-import type { WalPage } from '../../../src/postgres/wal-record.ts';
+import { crc32c } from '../../../src/postgres/files/crc32c.ts';
+import type { WalPage } from '../../../src/postgres/wal/wal-record.ts';
 
 /** WAL as PostgreSQL 17 writes it. */
 export const major = 17;

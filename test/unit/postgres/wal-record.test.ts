@@ -1,5 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { type WalPage, idleRecordBytes, parseFileHeader, saysNothingRuns } from '../../../src/postgres/wal-record.ts';
+import {
+  type WalPage,
+  idleRecordBytes,
+  parseFileHeader,
+  saysNothingRuns,
+} from '../../../src/postgres/wal/wal-record.ts';
 import { aPage, aRecord, major, pageBytes, segmentBytes, start } from './wal-bytes.ts';
 
 const says = (offset: number, page: WalPage, next: WalPage | null = null): boolean | null =>

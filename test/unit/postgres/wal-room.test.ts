@@ -1,8 +1,8 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { freeBytesAt } from '../../../src/postgres/free-space.ts';
-import { onwardObstacle } from '../../../src/postgres/wal-room.ts';
+import { freeBytesAt } from '../../../src/postgres/files/free-space.ts';
+import { onwardObstacle } from '../../../src/postgres/wal/wal-room.ts';
 
 const gib = 2 ** 30;
 const held = { end: 0n, oldest: 0n, keepBytes: null };

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { summarize } from '../../../src/cli/cluster-summary.ts';
-import { statusLines } from '../../../src/cli/status.ts';
+import { summarize } from '../../../src/cli/status/cluster-summary.ts';
+import { statusLines } from '../../../src/cli/status/status.ts';
 import { outlookOf } from '../../../src/cluster/outlook.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
 import { outlookOfView } from '../../../src/plan/outlook.ts';
 import { sectionsOf } from '../../../src/report/page/page.ts';
 import { seenOf } from '../../../src/report/page/seen.ts';
-import { states } from '../../page/states.ts';
+import { states } from '../../suites/page/states.ts';
 import { nowMs, nowWallMs } from '../../support/turns.ts';
 
 // Who leads? Is any consumer at risk, and why? What happened last night? May I restart node2 now? What do I do first?

@@ -18,7 +18,7 @@ import { matrixOf } from '../../../src/report/page/slots.ts';
 import { sparkline } from '../../../src/report/page/sparkline.ts';
 import { tasksIn } from '../../../src/report/page/todo.ts';
 import { outlookFrom } from '../../../src/plan/outlook.ts';
-import { earlier, states } from '../../page/states.ts';
+import { earlier, states } from '../../suites/page/states.ts';
 import { aKey, nowMs, nowWallMs } from '../../support/turns.ts';
 
 type StateName = keyof typeof states;

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { explain } from '../../../src/cli/explain.ts';
-import { processTerminal } from '../../../src/cli/terminal.ts';
+import { explain } from '../../../src/cli/reference/explain.ts';
+import { processTerminal } from '../../../src/cli/terminal/terminal.ts';
 import { problemEntries } from '../../../src/domain/runbook/problems.ts';
 import { entryOf, runbookCodes, runbookDocument } from '../../../src/report/runbook.ts';
 

@@ -6,7 +6,7 @@ import type { Glance, ServerLook } from '../../../src/domain/server.ts';
 import { LedgerError, type LocalServer, ServerError } from '../../../src/postgres/port.ts';
 import type { Observation } from '../../../src/view/observation.ts';
 import { watchLocal } from '../../../src/watch/local.ts';
-import type { WriteListener } from '../../../src/postgres/write-watch.ts';
+import type { WriteListener } from '../../../src/postgres/look/write-watch.ts';
 import type { Pace } from '../../../src/watch/rhythm.ts';
 import { systemClock } from '../../support/system-clock.ts';
 import { aLogicalSlot, aPrimaryLook, aStandbyLook } from '../../support/turns.ts';

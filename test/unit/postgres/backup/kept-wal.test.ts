@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { keepingWal } from '../../../../src/postgres/backup/kept-wal.ts';
-import { dataDirectory } from '../../../../src/postgres/data-directory.ts';
+import { dataDirectory } from '../../../../src/postgres/files/data-directory.ts';
 
 const file = (timeline: number, number: number): string => `0000000${timeline}00000000000000${number}`;
 

@@ -3,7 +3,7 @@ import type { Lsn } from '../../../../src/domain/lsn.ts';
 import { lastNote } from '../../../../src/postgres/backup/last-note.ts';
 import { restorePointNames } from '../../../../src/postgres/backup/restore-points.ts';
 import { encodeSlotBackup, type SlotBackup } from '../../../../src/postgres/backup/slot-backup.ts';
-import { crc32c } from '../../../../src/postgres/crc32c.ts';
+import { crc32c } from '../../../../src/postgres/files/crc32c.ts';
 import { aPage, major, segmentBytes } from '../wal-bytes.ts';
 
 const mib = 1n << 20n;

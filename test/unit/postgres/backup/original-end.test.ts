@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Archive } from '../../../../src/postgres/backup/archive.ts';
-import { stopInManifest } from '../../../../src/postgres/backup-label.ts';
+import { stopInManifest } from '../../../../src/postgres/files/backup-label.ts';
 import { endOfOriginal } from '../../../../src/postgres/backup/original-end.ts';
-import { dataDirectory, historyFileName, walFileName } from '../../../../src/postgres/data-directory.ts';
+import { dataDirectory, historyFileName, walFileName } from '../../../../src/postgres/files/data-directory.ts';
 
 const mebibyte = 1024 * 1024;
 /** Every file of the archive has so many bytes. */

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { rememberSlots } from '../../../../src/postgres/backup/remember-slots.ts';
-import { dataDirectory } from '../../../../src/postgres/data-directory.ts';
-import { emptyLedger, readLedgerFile, writeLedgerFile } from '../../../../src/postgres/ledger.ts';
+import { dataDirectory } from '../../../../src/postgres/files/data-directory.ts';
+import { emptyLedger, readLedgerFile, writeLedgerFile } from '../../../../src/postgres/files/ledger.ts';
 
 const owner = { member: 'a', systemIdentifier: '7' };
 const known = { made: true, decodable: true, firstRestartLsn: 5n, incarnation: 6n, identity: null };

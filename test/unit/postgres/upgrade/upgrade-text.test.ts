@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { dataDirectory } from '../../../../src/postgres/data-directory.ts';
+import { dataDirectory } from '../../../../src/postgres/files/data-directory.ts';
 import { carriedSettings, settingsText } from '../../../../src/postgres/upgrade/carried-settings.ts';
 import { keepWaitingForStandbys } from '../../../../src/postgres/upgrade/new-cluster.ts';
 import { stageOf, type UpgradeNote } from '../../../../src/postgres/upgrade/upgrade-note.ts';

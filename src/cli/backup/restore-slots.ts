@@ -1,0 +1,118 @@
+import { resolve } from 'node:path';
+import { plainBootstrap } from '../../config/sections/bootstrap.ts';
+import { formatLsn, parseLsn } from '../../domain/lsn.ts';
+import { systemClock } from '../../ports.ts';
+import { restoreSlots, type RestoredSlots } from '../../postgres/backup/restore-slots.ts';
+import { dataDirectory } from '../../postgres/files/data-directory.ts';
+import { rivalConfigOf } from '../../postgres/managed/layout.ts';
+import type { ManagedContext } from '../../postgres/managed/managed-context.ts';
+import { majorOnDisk } from '../../postgres/managed/recovery-signal.ts';
+import type { ManagedServerSettings } from '../../postgres/managed/settings.ts';
+import { workOn } from '../../postgres/managed/work-on.ts';
+import { packagedBinDir } from '../../postgres/control/packaged-programs.ts';
+import { defaultTimeouts } from '../../postgres/settings.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { UsageError } from '../failure.ts';
+import { toJson } from '../terminal/json.ts';
+import { describeRange } from '../slots/slot-history.ts';
+import { left, noteLines, right, tableLines, type Fitting } from '../terminal/table.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+
+export interface RestoreSlotsOptions {
+  readonly dataDir: string;
+  /** Null = where packages put the programs of the data's version, or else the PATH. */
+  readonly binDir: string | null;
+  /** Null = with the data, or where Debian keeps it. */
+  readonly configDir: string | null;
+  /** A superuser of the restored server. */
+  readonly username: string;
+  readonly beyond: string | null;
+  readonly json: boolean;
+}
+
+/** `slotkeeper restore-slots`: gives a restored server its slots back before it accepts its first write. */
+export async function restoreSlotsCommand(options: RestoreSlotsOptions, terminal: Terminal): Promise<ExitCode> {
+  const beyond = options.beyond === null ? null : parseLsn(options.beyond);
+  if (beyond === undefined)
+    throw new UsageError(`--beyond is ${options.beyond ?? ''}, allowed is a position such as 5/A000028`);
+  const restored = await restoreSlots(await workOf(options), beyond, terminal.stop);
+  if (options.json) terminal.out(toJson(restored));
+  else for (const line of restoredLines(restored, terminal)) terminal.out(line);
+  return restored.isCurrent && restored.slots.every(({ why }) => why === null) ? exitCodes.ok : exitCodes.failure;
+}
+
+async function workOf({ dataDir, binDir, configDir, username }: RestoreSlotsOptions): Promise<ManagedContext> {
+  const major = await majorOnDisk(dataDirectory(resolve(dataDir)));
+  if (major === null) throw new UsageError(`${dataDir} is no data directory of PostgreSQL`);
+  const rival = configDir === null ? await rivalConfigOf(resolve(dataDir)) : null;
+  if (rival !== null)
+    throw new UsageError(
+      `${dataDir} and ${rival} have a postgresql.conf each. Say by --config-dir with which of them the server will start`,
+    );
+  const settings: ManagedServerSettings = {
+    scope: '',
+    member: '',
+    address: { host: '', port: 5432, database: 'postgres' },
+    dataDir: resolve(dataDir),
+    configDir,
+    binDir: binDir ?? packagedBinDir(major),
+    binNames: {},
+    user: null,
+    credentials: {
+      user: username,
+      password: null,
+      passfile: null,
+      ssl: { mode: 'disable', rootCert: null, cert: null, key: null },
+    },
+    replication: null,
+    rewind: null,
+    pgpass: null,
+    customConf: null,
+    recoveryConf: {},
+    bootstrap: plainBootstrap,
+    replicaMethods: [{ kind: 'basebackup', options: [] }],
+    remoteMethods: [],
+    prePromote: null,
+    beforeStop: null,
+    timeouts: defaultTimeouts,
+    clock: systemClock,
+  };
+  return workOn(settings);
+}
+
+const sharedArchive =
+  'While the original runs, give this server another archive before you start it: standbys of the original would follow the timeline ' +
+  'that it puts into theirs.';
+
+const unknownSlots = (notedAt: string): string =>
+  `Slots that were made after ${notedAt} are unknown, and lost. The agent of the original had stopped by then, or is no superuser, or the ` +
+  'archive lacks WAL that would tell.';
+
+export function restoredLines(
+  { end, notedAt, isCurrent, slots, consumersAt, archives }: RestoredSlots,
+  fitting: Fitting,
+): readonly string[] {
+  const columns = [left('Slot'), right('Goes on at'), right('Changes waiting'), left('Lost')];
+  const rows = slots.map(({ slot, position, waiting, why }) => [
+    slot,
+    why === null ? formatLsn(position) : '',
+    waiting ?? '',
+    why === null ? 'nothing' : `changes from ${describeRange({ from: position, to: end })}: ${why}`,
+  ]);
+  const ahead =
+    `The restored data ends at ${formatLsn(end)}. Consumers of the original may have changes from ` +
+    `${describeRange({ from: end, to: consumersAt })} that are not in this data. What is written next comes after them.`;
+  return [
+    ...(slots.length === 0 ? [] : tableLines({ title: null, columns, rows }, fitting)),
+    ...noteLines(
+      ' ',
+      notedAt === null
+        ? 'No agent has written down which slots the original had: they are lost.'
+        : `An agent wrote down at ${formatLsn(notedAt)} ${slots.length === 0 ? 'that there were no slots' : 'which slots there were'}.`,
+      fitting,
+    ),
+    ...(notedAt === null || isCurrent ? [] : noteLines(' ! ', unknownSlots(formatLsn(notedAt)), fitting)),
+    ...(consumersAt > end ? noteLines(' ', ahead, fitting) : [`The restored data ends at ${formatLsn(end)}.`]),
+    ...(archives ? noteLines(' ! ', sharedArchive, fitting) : []),
+  ];
+}

@@ -1,0 +1,123 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { connect, type Connection } from '../../postgres/connection/client.ts';
+import { conninfoOf, settingsOf } from '../../postgres/connection/conninfo.ts';
+import type { Target } from '../../postgres/connection/libpq.ts';
+import type { Address } from '../../postgres/settings.ts';
+import type { Statement } from '../../postgres/connection/statement.ts';
+import * as sql from '../../postgres/sql/subscriptions.ts';
+import { keepStatementsSecret } from '../../postgres/sql/upstream-conninfo.ts';
+
+/** A subscription, the address of its server, and the credentials to change it. */
+export interface SubscriptionThere {
+  readonly address: Address;
+  readonly credentials: Target['credentials'];
+  readonly subscription: sql.Subscription;
+  /** The settings of its connection, a password included; empty = they cannot be read. */
+  readonly connection: ReadonlyMap<string, string>;
+}
+
+const timeouts = { connectTimeoutMs: 5_000, statementTimeoutMs: 10_000 };
+/** A worker that has just ended is started again after `wal_retrieve_retry_interval`, 5 s by default. */
+const receivesWithinMs = 20_000;
+const pollMs = 250;
+
+/** All subscriptions of a server. Of several addresses, the first one that is not a standby counts. Throws Error. */
+export async function subscriptionsAt(
+  { addresses, credentials }: Target,
+  signal: AbortSignal,
+): Promise<readonly SubscriptionThere[]> {
+  let refusal: unknown = new Error('it is a standby: name its primary');
+  for (const address of addresses) {
+    const ask = <T>(database: string, statement: Statement<T>): Promise<T> =>
+      inDatabase({ address: { ...address, database }, credentials }, (server) => server.run(statement, signal), signal);
+    const databases = await ask(address.database, sql.subscribedDatabases()).catch((error: unknown) => {
+      refusal = error;
+      return null;
+    });
+    if (databases === null) continue;
+    const found: SubscriptionThere[] = [];
+    for (const database of databases) {
+      for (const subscription of await ask(database, sql.subscriptionsHere())) {
+        const connection = connectionOf(subscription) ?? new Map<string, string>();
+        found.push({ address: { ...address, database }, credentials, subscription, connection });
+      }
+    }
+    return found;
+  }
+  throw refusal;
+}
+
+/**
+ * Makes a subscription read from the one of these servers that is the primary. Resolves to whether it receives changes
+ * again; true for a disabled one. Throws ServerError.
+ */
+export async function redirect(
+  there: SubscriptionThere,
+  servers: readonly Omit<Address, 'database'>[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const wanted = redirection(servers);
+  const { name, server, enabled, receiver } = there.subscription;
+  const statement =
+    server === null
+      ? sql.setSubscriptionConnection(name, withSettings(there.connection, wanted))
+      : sql.setServerOptions(server, wanted);
+  return inDatabase(
+    there,
+    async (open) => {
+      await open.run(keepStatementsSecret(), signal);
+      await open.run(statement, signal);
+      for (let waitedMs = 0; enabled && waitedMs < receivesWithinMs; waitedMs += pollMs) {
+        const now =
+          (await open.run(sql.subscriptionsHere(), signal)).find((one) => one.name === name)?.receiver ?? null;
+        // The former worker continues for a moment.
+        if (now !== null && now !== receiver) return true;
+        await delay(pollMs, undefined, { signal });
+      }
+      return !enabled;
+    },
+    signal,
+  );
+}
+
+async function inDatabase<T>(
+  { address, credentials }: Pick<SubscriptionThere, 'address' | 'credentials'>,
+  use: (connection: Connection) => Promise<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  const connection = await connect(address, credentials, timeouts, signal);
+  try {
+    return await use(connection);
+  } finally {
+    await connection.close();
+  }
+}
+
+/** The settings of a subscription's connection; undefined = they cannot be read. */
+function connectionOf({ conninfo, server }: sql.Subscription): ReadonlyMap<string, string> | undefined {
+  return server === null ? settingsOf(conninfo ?? '') : new Map(Object.entries(server.options));
+}
+
+/** The settings with which a connection always leads to the one of these servers that is the primary; null = to be removed. */
+export function redirection(servers: readonly Omit<Address, 'database'>[]): Readonly<Record<string, string | null>> {
+  const ports = servers.map(({ port }) => port);
+  return {
+    host: servers.map(({ host }) => host).join(','),
+    port: new Set(ports).size === 1 ? String(ports[0]) : ports.join(','),
+    hostaddr: null,
+    target_session_attrs: 'read-write',
+  };
+}
+
+/** The connection string with these settings; all others stay, in their places. */
+export function withSettings(
+  connection: ReadonlyMap<string, string>,
+  wanted: Readonly<Record<string, string | null>>,
+): string {
+  const settings = new Map(connection);
+  for (const [name, value] of Object.entries(wanted)) {
+    if (value === null) settings.delete(name);
+    else settings.set(name, value);
+  }
+  return conninfoOf(settings);
+}

@@ -1,0 +1,221 @@
+import { readFile } from 'node:fs/promises';
+import type { AccessOptions } from '../../config/cluster-access.ts';
+import { decodeDynamicConfig } from '../../config/dynamic.ts';
+import { isMap } from '../../config/field.ts';
+import { patchConfig, setInConfig } from '../../config/patch.ts';
+import {
+  isEmptyConfig,
+  removalsWith,
+  slotsRemovedAt,
+  slotsRemovedBy,
+  withoutNullDeclarations,
+} from '../../config/slot-removal.ts';
+import { readYaml } from '../../config/yaml-document.ts';
+import { removalOperations } from '../../consul/removals.ts';
+import type { ClusterKeys } from '../../domain/cluster.ts';
+import type { Problem } from '../../domain/problem.ts';
+import { withCluster, type ClusterReading } from '../cluster.ts';
+import { confirmed } from '../terminal/confirmation.ts';
+import { diffLines } from '../terminal/diff.ts';
+import { editText } from '../terminal/editor.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { ConfigurationError, mistakes, problemLines, UsageError } from '../failure.ts';
+import { removalNotices } from './removal-notice.ts';
+import { configText } from './show-config.ts';
+import { paint } from '../terminal/table.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+
+export interface EditOptions extends AccessOptions {
+  /** `path=value`, the value in YAML; null takes a setting away. */
+  readonly set: readonly string[];
+  /** The same below `postgresql.parameters`. */
+  readonly pg: readonly string[];
+  /** A file (`-` = standard input) that is laid over the configuration; null = none. */
+  readonly apply: string | null;
+  /** A file that replaces the configuration. */
+  readonly replace: string | null;
+  /** Write without asking. */
+  readonly force: boolean;
+  readonly quiet: boolean;
+}
+
+type Config = Readonly<Record<string, unknown>>;
+
+interface Edit {
+  readonly after: Config;
+  /** The slots that were set to null. */
+  readonly nulled: readonly string[];
+}
+
+/**
+ * `slotkeeper edit-config`: changes the cluster configuration. What would be wrong is refused with everything that is
+ * wrong with it, and what somebody else changed meanwhile is not overwritten.
+ */
+export function editConfig(options: EditOptions, terminal: Terminal): Promise<ExitCode> {
+  return withCluster(options, terminal, async (reading) => {
+    if (options.replace === null) refuseLost(reading);
+    const raw = reading.config?.value ?? null;
+    const before = raw === null ? {} : parsedOrNull(raw);
+    const isScripted = options.replace !== null || options.apply !== null || options.set.length + options.pg.length > 0;
+    // A configuration that is not even JSON can be edited as a text, or replaced, but not changed in parts.
+    if (before === null && isScripted && options.replace === null) {
+      throw new ConfigurationError('the present configuration is not a JSON object; use --replace', []);
+    }
+    const put = (edit: Edit) => changeConfig(reading, { before, ...edit }, options, terminal);
+    if (isScripted) return put(await scripted(before ?? {}, reading.keys, options, terminal));
+    const ended = await editText(textOf(before, reading), terminal, (text) =>
+      put({ after: replacement(fromYaml(text, 'the edited text'), 'the edited text'), nulled: [] }),
+    );
+    if (ended === null && !options.quiet) terminal.out('Not changed');
+    return ended ?? exitCodes.ok;
+  });
+}
+
+/** The text that is shown and edited. Invalid JSON is shown unchanged. */
+function textOf(before: Config | null, { config }: ClusterReading): string {
+  return before === null ? (config?.value ?? '') : configText(before);
+}
+
+/** Shows the difference, refuses mistakes, asks for confirmation, and writes. */
+async function changeConfig(
+  reading: ClusterReading,
+  { before, after, nulled }: Edit & { readonly before: Config | null },
+  { quiet, force }: EditOptions,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const changed = JSON.stringify(after);
+  const { config, problems } = decodeDynamicConfig(changed, reading.reader);
+  const removed = [...removalsWith(reading.keys, config, nulled).keys()].filter((name) => nulled.includes(name));
+  if (removed.length === 0 && reading.config !== null && before !== null && JSON.stringify(before) === changed) {
+    if (!quiet) terminal.out('Not changed');
+    return exitCodes.ok;
+  }
+  if (!quiet) {
+    for (const { mark, text } of diffLines(textOf(before, reading), configText(after))) {
+      terminal.out(mark === ' ' ? `  ${text}` : paint(`${mark} ${text}`, mark === '+' ? 'green' : 'red', terminal));
+    }
+  }
+  refuseMistakes(problems);
+  for (const line of problemLines(problems)) terminal.err(line);
+  for (const line of config === null ? [] : removalNotices(reading.keys, config, removed)) {
+    if (quiet) terminal.err(line);
+    else terminal.out(line);
+  }
+  const { scope } = reading.access;
+  if (reading.isNew) terminal.err(`Consul knows no cluster ${scope} yet: this is its first configuration`);
+  if (!force && !(await confirmed(terminal, 'Apply these changes?'))) return exitCodes.failure;
+  await writeConfig(reading, changed, terminal.stop, removed);
+  terminal.out('Configuration changed');
+  return exitCodes.ok;
+}
+
+/** Replace, then apply, then the single settings, each over the one before, as patronictl does. */
+async function scripted(before: Config, keys: ClusterKeys, options: EditOptions, terminal: Terminal): Promise<Edit> {
+  if (options.replace === '-' && options.apply === '-') throw new UsageError('standard input can be read only once');
+  const fileOf = async (path: string): Promise<Config> =>
+    fromYaml(
+      path === '-' ? await terminal.readInput() : await readFile(path, 'utf8'),
+      path === '-' ? 'the input' : path,
+    );
+  let config =
+    options.replace === null
+      ? before
+      : patchConfig(
+          {},
+          replacement(await fileOf(options.replace), options.replace === '-' ? 'the input' : options.replace),
+        );
+  const nulled: string[] = [];
+  if (options.apply !== null) {
+    const patch = await fileOf(options.apply);
+    nulled.push(...slotsRemovedBy(config, patch));
+    config = withoutNullDeclarations(patchConfig(config, patch), nulled, keys);
+  }
+  for (const pair of [...options.set, ...options.pg.map((it) => `postgresql.parameters.${it.trimStart()}`)]) {
+    const { path, value } = settingOf(pair);
+    if (value === null) nulled.push(...slotsRemovedAt(config, path));
+    config = setInConfig(config, path, value);
+  }
+  return { after: config, nulled };
+}
+
+/** An empty replacement is usually the output of a command that failed. */
+function replacement(config: Config, what: string): Config {
+  if (!isEmptyConfig(config)) return config;
+  throw new ConfigurationError(
+    `${what} is empty, and a replacement needs at least one setting; nothing was written. To remove a setting, use --set NAME=null`,
+    [],
+  );
+}
+
+function settingOf(pair: string): { readonly path: string; readonly value: unknown } {
+  const equals = pair.indexOf('=');
+  const path = pair.slice(0, Math.max(0, equals)).trim();
+  if (path.split('.').some((key) => key === '')) throw new UsageError(`--set takes path=value, not "${pair}"`);
+  const document = readYaml(pair.slice(equals + 1));
+  if ('problems' in document) throw new UsageError(`the value for ${path} is not YAML`);
+  return { path, value: document.value ?? null };
+}
+
+function fromYaml(source: string, what: string): Config {
+  const document = readYaml(source);
+  if ('problems' in document)
+    throw new ConfigurationError(`${what} is not YAML; nothing was written`, document.problems);
+  const value = document.value ?? {};
+  if (!isMap(value)) throw new ConfigurationError(`${what} is not an object; nothing was written`, []);
+  return value;
+}
+
+function parsedOrNull(raw: string): Config | null {
+  try {
+    const value: unknown = JSON.parse(raw);
+    return isMap(value) ? value : null;
+  } catch {
+    return null;
+  }
+}
+
+function refuseMistakes(problems: readonly Problem[]): void {
+  const errors = problems.filter(({ severity }) => severity === 'error');
+  if (errors.length === 0) return;
+  throw new ConfigurationError(`the new configuration has ${mistakes(errors)}; nothing was written`, errors);
+}
+
+/**
+ * If Consul has lost the configuration, a change would become the whole of it. The leader would then not restore the
+ * rest, such as `standby_cluster`, and two sites could accept writes.
+ */
+function refuseLost({ isConfigLost, access }: Pick<ClusterReading, 'isConfigLost' | 'access'>): void {
+  if (!isConfigLost) return;
+  throw new Error(
+    `Consul has no configuration of ${access.scope}, although something leads it; nothing was written. The leader puts back what was ` +
+      'lost: try again in a few seconds. If there never was one, write a whole one with slotkeeper edit-config --replace FILE',
+  );
+}
+
+/** The configuration in Consul, of which parts are to change. Throws if it is lost or not an object. */
+export function presentConfig(reading: Pick<ClusterReading, 'config' | 'isConfigLost' | 'access'>): Config {
+  refuseLost(reading);
+  const value = parsedOrNull(reading.config?.value ?? '{}');
+  if (value !== null) return value;
+  throw new ConfigurationError('the cluster configuration is not a JSON object; slotkeeper edit-config mends it', []);
+}
+
+/** Writes only if the key is unchanged since it was read; index 0 = the key must not exist yet. `removed`: slots to remove explicitly. */
+export async function writeConfig(
+  { consul, names, config, keys, reader }: ClusterReading,
+  value: string,
+  signal: AbortSignal,
+  removed: readonly string[] = [],
+): Promise<void> {
+  const index = config?.modifyIndex ?? 0;
+  const removals = removalsWith(keys, decodeDynamicConfig(value, reader).config, removed);
+  const result = await consul.transact(
+    [{ verb: 'cas', key: names.config, value, index }, ...removalOperations(names.removals, keys, removals)],
+    signal,
+  );
+  if (result.kind === 'refused') {
+    throw new Error(
+      `nothing was written, somebody else changed the configuration meanwhile (${result.why}): try again`,
+    );
+  }
+}

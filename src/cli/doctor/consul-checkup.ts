@@ -1,0 +1,114 @@
+import { describeError } from '../../base/errors.ts';
+import type { AgentConfig } from '../../config/agent.ts';
+import { type ConsulClient, type ConsulClientConfig, createConsulClient } from '../../consul/client.ts';
+import { scopeKeys } from '../../consul/keys.ts';
+import { ConsulError } from '../../consul/port.ts';
+import { slotsCheckId } from '../../domain/service.ts';
+import { redact } from '../../report/redact.ts';
+import type { Finding } from './checkup.ts';
+
+const requestTimeoutMs = 5_000;
+
+type Place = Pick<AgentConfig, 'name' | 'namespace' | 'scope'> & {
+  readonly consul: Omit<ConsulClientConfig, 'requestTimeoutMs'> &
+    Pick<AgentConfig['consul'], 'checks' | 'registerService'>;
+};
+
+/** What the Consul agent here allows, and how it is set up, as far as it matters. Changes nothing. Never rejects. */
+export async function consulFindings(config: Place, signal: AbortSignal): Promise<readonly Finding[]> {
+  const consul = createConsulClient({ ...config.consul, requestTimeoutMs });
+  try {
+    return [
+      await rightsFinding(config, consul, signal),
+      ...(await serviceFindings(config, consul, signal)),
+      ...(await setupFindings(config, consul, signal)),
+    ];
+  } finally {
+    consul.close();
+  }
+}
+
+/**
+ * Whether the token may read and write the scope's keys. A recursive read does not tell: without rights it just finds
+ * no keys. So this tries a write that Consul refuses in any case, because no key has that index. If rights are missing,
+ * Consul gives that as the reason.
+ */
+async function rightsFinding(
+  { name: member, namespace, scope }: Place,
+  consul: ConsulClient,
+  signal: AbortSignal,
+): Promise<Finding> {
+  const { prefix, leader } = scopeKeys(namespace, scope);
+  const finding = { member, subject: 'Consul token' };
+  try {
+    const index = Number.MAX_SAFE_INTEGER;
+    await consul.transact(
+      [
+        { verb: 'check-index', key: leader, index },
+        { verb: 'cas', key: leader, value: '', index },
+      ],
+      signal,
+    );
+    return { ...finding, state: 'ok', found: `may read and write below ${prefix}`, fix: null };
+  } catch (error) {
+    const isRefused = error instanceof ConsulError && /permission denied|ACL not found/i.test(error.message);
+    return {
+      ...finding,
+      state: 'error',
+      found: isRefused
+        ? `it may not read and write the keys below ${prefix}, which then seem to be empty`
+        : `whether it may write below ${prefix} cannot be told: ${redact(describeError(error))}`,
+      fix: isRefused ? `give it the rights in consul/policy.hcl, with ${prefix} as the prefix of the keys` : null,
+    };
+  }
+}
+
+/** The agent tolerates a token that may not write `<scope>-slots`, but then no check changes status for a lost slot. */
+async function serviceFindings(
+  { name: member, scope }: Place,
+  consul: ConsulClient,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  // Other findings report that Consul does not answer.
+  const checks = await consul.localCheckIds(signal).catch((): readonly string[] => []);
+  const has = (service: string): boolean => checks.includes(slotsCheckId(`${service}/${member}`));
+  if (!has(scope) || has(`${scope}-slots`)) return [];
+  const found = `the service ${scope}-slots is not registered, so no Consul check changes status when a slot is lost`;
+  const fix = `allow the agent's token to write that service, as in consul/policy.hcl`;
+  return [{ member, subject: 'Consul service', state: 'warning', found, fix }];
+}
+
+/** With a longer TTL, clients keep the address of a former primary for too long. */
+const longestTtlSeconds = 5;
+
+async function setupFindings(
+  { name: member, consul: { checks, registerService }, scope }: Place,
+  consul: ConsulClient,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  // Only a token with agent:read may ask, and an agent does without it.
+  const setup = await consul.agentSetup(signal).catch(() => null);
+  if (setup === null) return [];
+  const ttlSeconds = setup.serviceTtlSeconds(scope);
+  return [
+    ...(setup.leavesOnTerminate && checks.length > 0
+      ? [
+          {
+            ...{ member, subject: 'leave_on_terminate', state: 'warning' as const },
+            found:
+              'the Consul agent leaves its cluster whenever it is stopped, and takes the session with it: a restart of it can cost the leader key',
+            fix: 'set `leave_on_terminate = false` in the configuration of the Consul agent, or leave out consul.checks here',
+          },
+        ]
+      : []),
+    ...(registerService && ttlSeconds > longestTtlSeconds
+      ? [
+          {
+            ...{ member, subject: 'dns_config', state: 'warning' as const },
+            found: `clients may keep the address of ${scope} for ${ttlSeconds} s (service_ttl): after a failover they ask the former primary for as long`,
+            fix: `set dns_config.service_ttl for ${scope} to 0s in the configuration of the Consul agents`,
+          },
+        ]
+      : []),
+  ];
+}

@@ -1,0 +1,75 @@
+import { realpath } from 'node:fs/promises';
+import type { AgentConfig } from '../../config/agent.ts';
+import { connect } from '../../postgres/connection/client.ts';
+import { type UnreadSlot, type Upkeep, upkeep } from '../../postgres/sql/upkeep.ts';
+import type { Finding } from './checkup.ts';
+
+const timeouts = { connectTimeoutMs: 5_000, statementTimeoutMs: 5_000 };
+/** From these limits on, a slot without a reader is reported: so much WAL, or so many transactions without vacuum. */
+const worthBytes = 1024 ** 3;
+const worthTransactions = 10_000_000;
+
+/** What has grown on this member's server: WAL and dead rows for idle slots, WAL that waits to be archived. Never rejects. */
+export async function upkeepFindings(config: AgentConfig, signal: AbortSignal): Promise<readonly Finding[]> {
+  const { name, postgresql } = config;
+  try {
+    const connection = await connect(postgresql.address, postgresql.credentials, timeouts, signal);
+    try {
+      const seen = await connection.run(upkeep(), signal);
+      return [...(await dataDirFindings(name, postgresql.dataDir, seen.dataDir)), ...findingsOf(name, seen)];
+    } finally {
+      await connection.close();
+    }
+  } catch {
+    // A server that does not answer is reported separately.
+    return [];
+  }
+}
+
+/** Whether the agent's file names the directory in which the server runs. */
+async function dataDirFindings(
+  member: string,
+  configured: string | null,
+  actual: string | null,
+): Promise<readonly Finding[]> {
+  if (configured === null || actual === null) return [];
+  const [ours, theirs] = await Promise.all([configured, actual].map((path) => realpath(path).catch(() => path)));
+  if (ours === theirs) return [];
+  const found = `postgresql.data_dir is ${configured}, and the server at this address runs in ${actual}`;
+  const fix = `set postgresql.data_dir to ${actual}, or correct the server's address`;
+  return [{ member, subject: 'data_dir', state: 'error', found, fix }];
+}
+
+export function findingsOf(member: string, { idleSlots, archive }: Upkeep): readonly Finding[] {
+  const costly = idleSlots.filter(
+    ({ bytes, transactions }) => (bytes ?? 0) >= worthBytes || (transactions ?? 0) >= worthTransactions,
+  );
+  return [
+    ...costly.map((slot) => idleFinding(member, slot)),
+    ...(archive?.failed == null ? [] : [archiveFinding(member, archive.failed, archive.failures)]),
+  ];
+}
+
+function idleFinding(member: string, { name, bytes, transactions }: UnreadSlot): Finding {
+  const kept = [
+    ...(bytes === null ? [] : [`${(bytes / 1024 ** 3).toFixed(1)} GiB of WAL`]),
+    ...(transactions === null ? [] : [`the dead rows of ${transactions.toLocaleString('en')} transactions`]),
+  ];
+  return {
+    member,
+    subject: 'idle slot',
+    state: 'warning',
+    found: `nobody reads from slot ${name}, and the server keeps ${kept.join(' and ')} for it`,
+    fix: `start its consumer; if there is none any more, take the slot out with \`slotkeeper edit-config\`, or \`SELECT pg_drop_replication_slot('${name}');\``,
+  };
+}
+
+function archiveFinding(member: string, file: string, failures: number): Finding {
+  return {
+    member,
+    subject: 'archive',
+    state: 'warning',
+    found: `${file} cannot be archived (${failures} failures so far), and WAL is kept until it is: the disk fills up, and backups lack what comes after it`,
+    fix: 'see the log of PostgreSQL for what archive_command says, and mend that',
+  };
+}

@@ -1,0 +1,123 @@
+import { titled } from '../../base/titled.ts';
+import { configIn, isPausedIn } from '../../cluster/config.ts';
+import { heldBackBecause, impossibleBecause, isPromotionOpen, withReason } from '../../cluster/handover-refusal.ts';
+import type { AccessOptions } from '../../config/cluster-access.ts';
+import { encodeFailover } from '../../consul/codec/lead.ts';
+import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import type { FailoverRequest } from '../../domain/lead.ts';
+import { readTimestamp } from '../../domain/timestamp.ts';
+import { summarize } from '../status/cluster-summary.ts';
+import { withCluster, type ClusterReading } from '../cluster.ts';
+import { confirmed } from '../terminal/confirmation.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { UsageError } from '../failure.ts';
+import { askForHandover, candidateTable, type HandoverAnswers } from './handover-questions.ts';
+import { listLines } from '../status/list.ts';
+import { scheduledTime } from '../arguments/scheduled-time.ts';
+import { tableLines } from '../terminal/table.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { unlessInterrupted, waitForKeys } from '../waiting.ts';
+
+export interface HandoverOptions extends AccessOptions, HandoverAnswers {
+  /** Slots that are not ready on the candidate do not delay it. */
+  readonly unreadySlots: boolean;
+  /** Wait until another member leads. */
+  readonly wait: boolean;
+  /** Without asking. */
+  readonly force: boolean;
+}
+
+type Action = 'switchover' | 'failover';
+
+/** As long as Patroni's REST API waits for the result, with its default `loop_wait`. */
+const timeoutMs = 20_000;
+
+/** Writes the request to the key `failover`, where the agents find it even if no REST interface can be reached. */
+export function handOver(action: Action, options: HandoverOptions, terminal: Terminal): Promise<ExitCode> {
+  return withCluster(options, terminal, async (reading) => {
+    const { keys, access, configProblems } = reading;
+    const present = leaderName(keys);
+    for (const line of listLines(summarize(access.scope, keys, configProblems), terminal)) terminal.out(line);
+    if (reading.reader === 'observe')
+      throw new Error(`a Patroni leads the cluster ${access.scope}: patronictl ${action} does it`);
+    const isAsked = !options.force && (action === 'failover' || present !== null);
+    if (isAsked) for (const line of tableLines(candidateTable(keys, options.site), terminal)) terminal.out(line);
+    const { ask } = terminal;
+    const given = isAsked && ask !== undefined ? await askForHandover(action, options, keys, ask) : options;
+    const { candidate, site } = given;
+    const leader = action === 'failover' ? null : (given.leader ?? present);
+    const scheduledAt = scheduledTime(given.scheduled);
+    const request = { leader, candidate, scheduledAt, force: options.unreadySlots, ...(site === null ? {} : { site }) };
+    refuse(action, request, keys);
+
+    const from = present === null ? '' : `, demoting the present leader ${present}`;
+    const when = scheduledAt === null ? '' : ` at ${scheduledAt}`;
+    const to = candidate !== null ? ` to ${candidate}` : site === null ? '' : ` to the site ${site}`;
+    const question = `Are you sure you want to ${action} the cluster ${access.scope}${to}${when}${from}?`;
+    if (!options.force && !(await confirmed(terminal, question))) return exitCodes.failure;
+
+    const value = encodeFailover(request);
+    const index = keys.failover?.modifyIndex ?? 0;
+    const written = await reading.consul.transact(
+      [{ verb: 'cas', key: reading.names.failover, value, index }],
+      terminal.stop,
+    );
+    if (written.kind === 'refused')
+      throw new Error(`nothing was written, somebody else asked for the like meanwhile (${written.why}): look again`);
+    if (scheduledAt !== null || !options.wait) {
+      terminal.out(`${titled(action)} ${scheduledAt === null ? 'requested' : 'scheduled'}`);
+      return exitCodes.ok;
+    }
+    const done = untilDone(action, candidate, reading, terminal, written.entries[0]?.modifyIndex ?? 0);
+    const goesOn = `the ${action} goes on; slotkeeper list ${access.scope} shows who leads`;
+    return unlessInterrupted(done, terminal, goesOn);
+  });
+}
+
+/** What can be known to be wrong before anything is written. Throws UsageError or Error with the reason. */
+function refuse(action: Action, request: FailoverRequest, keys: ClusterKeys): void {
+  const { leader, candidate, site = null, scheduledAt } = request;
+  const config = configIn(keys);
+  if (action === 'failover' && candidate === null)
+    throw new UsageError('Failover could be performed only to a specific candidate (--candidate)');
+  if (candidate !== null && site !== null) throw new UsageError('give --candidate or --site, not both');
+  if (action === 'switchover' && leader === null) throw new Error('This cluster has no leader');
+  if (candidate !== null && candidate === leaderName(keys))
+    throw new Error(`Member ${candidate} is already the leader of the cluster`);
+  if (isPausedIn(keys) && candidate === null)
+    throw new UsageError('Switchover is possible only to a specific candidate in a paused state (--candidate)');
+  if (isPausedIn(keys) && scheduledAt !== null) throw new Error("Can't schedule switchover in the paused state");
+  if (scheduledAt !== null && (readTimestamp(scheduledAt)?.atWallMs ?? 0) < Date.now())
+    throw new UsageError('Cannot schedule switchover in the past');
+  const why = impossibleBecause(request, keys, config);
+  if (why !== null) throw new Error(why);
+}
+
+async function untilDone(
+  action: Action,
+  candidate: string | null,
+  reading: ClusterReading,
+  terminal: Terminal,
+  index: number,
+): Promise<ExitCode> {
+  const before = leaderName(reading.keys);
+  let heldBack: string | null = null;
+  const keys = await waitForKeys(reading, timeoutMs, terminal.stop, (seen) => {
+    heldBack = heldBackBecause(seen) ?? heldBack;
+    const leader = leaderName(seen);
+    const isOver = (leader !== null && leader !== before && !isPromotionOpen(seen)) || seen.failover === null;
+    return { isEnough: isOver && seen.index >= index, seen };
+  });
+  const leader = leaderName(keys);
+  const { access } = reading;
+  if (leader === null || leader === before || isPromotionOpen(keys)) {
+    terminal.err(withReason(`${titled(action)} ${keys.failover === null ? 'failed' : 'status unknown'}`, heldBack));
+    return exitCodes.failure;
+  }
+  const done = `${action === 'failover' ? 'failed' : 'switched'} over to "${leader}"`;
+  terminal.out(
+    candidate === null || candidate === leader ? `Successfully ${done}` : `${titled(done)} instead of "${candidate}"`,
+  );
+  for (const line of listLines(summarize(access.scope, keys, []), terminal)) terminal.out(line);
+  return exitCodes.ok;
+}

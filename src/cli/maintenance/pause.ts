@@ -1,0 +1,72 @@
+import { configIn, isPausedIn, timesIn } from '../../cluster/config.ts';
+import type { AccessOptions } from '../../config/cluster-access.ts';
+import { patchConfig } from '../../config/patch.ts';
+import { scopeKeys } from '../../consul/keys.ts';
+import { withCluster, type ClusterReading } from '../cluster.ts';
+import { presentConfig, writeConfig } from '../config/edit-config.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { ConfigurationError } from '../failure.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { unlessInterrupted, waitForKeys } from '../waiting.ts';
+
+export interface PauseOptions extends AccessOptions {
+  /** Wait until every member says that it knows. */
+  readonly wait: boolean;
+}
+
+/** Members read the configuration at least every `loop_wait`, and then have this long to confirm it. */
+const timeToSayMs = 5_000;
+
+/** `slotkeeper pause`: nothing is promoted, restarted or dropped until `resume`. */
+export function pause(options: PauseOptions, terminal: Terminal): Promise<ExitCode> {
+  return setPause(options, true, terminal);
+}
+
+/** `slotkeeper resume`. */
+export function resume(options: PauseOptions, terminal: Terminal): Promise<ExitCode> {
+  return setPause(options, false, terminal);
+}
+
+function setPause(options: PauseOptions, wanted: boolean, terminal: Terminal): Promise<ExitCode> {
+  return withCluster(options, terminal, async (reading) => {
+    if (reading.isNew) throw new Error(`there is no cluster ${reading.access.scope} in Consul`);
+    const present = presentConfig(reading);
+    const { keys } = reading;
+    if (isPausedIn(keys) === wanted) throw new Error(`Cluster is ${wanted ? 'already' : 'not'} paused`);
+    if (!wanted) refuseUnconfigured(reading);
+    // In an invalid configuration, only an explicit value takes effect.
+    const value = wanted || (configIn(keys) === null ? false : null);
+    await writeConfig(reading, JSON.stringify(patchConfig(present, { pause: value })), terminal.stop);
+    const timeoutMs = timesIn(keys).loopWait * 1_000 + timeToSayMs;
+    if (options.wait && !(await isKnown(reading, wanted, timeoutMs, terminal))) return exitCodes.failure;
+    terminal.out(`Success: cluster management is ${wanted ? 'paused' : 'resumed'}`);
+    return exitCodes.ok;
+  });
+}
+
+/** Once resumed, a member without a valid configuration would fence its server when necessary, but could not start it again. */
+function refuseUnconfigured({ keys, configProblems }: ClusterReading): void {
+  const isUnknown = [...keys.members.values()].some(({ value }) => value?.extras?.problems.includes('config_unknown'));
+  if (isUnknown && configIn(keys) === null)
+    throw new ConfigurationError('the cluster stays paused because its configuration is invalid', configProblems);
+}
+
+/** With a Patroni, its own members count. A Patroni that has not noticed the pause stops its server when it is stopped itself. */
+async function isKnown(
+  { access, consul }: ClusterReading,
+  wanted: boolean,
+  timeoutMs: number,
+  terminal: Terminal,
+): Promise<boolean> {
+  const names = scopeKeys(access.namespace, access.scope);
+  const everybody = waitForKeys({ consul, names }, timeoutMs, terminal.stop, (keys) => {
+    const managers = [...keys.members].filter(([, { value }]) => value?.apiUrl != null);
+    const left = managers.filter(([, { value }]) => value?.pause !== wanted).map(([name]) => name);
+    return { isEnough: left.length === 0, seen: left };
+  });
+  const goesOn = `the cluster is ${wanted ? 'paused' : 'resumed'}; members take notice without this command`;
+  const unaware = await unlessInterrupted(everybody, terminal, goesOn);
+  if (unaware.length === 0) return true;
+  terminal.err(`${unaware.join(', ')} did not take notice within ${timeoutMs / 1_000} seconds`);
+  return false;
+}

@@ -1,0 +1,122 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { describeError } from '../../base/errors.ts';
+import { isMap } from '../../config/field.ts';
+import type { ClusterReading } from '../cluster.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { UsageError } from '../failure.ts';
+import { askMember } from '../../peer/member-rest.ts';
+import { askEach, chooseMembers, meant, type ChosenMember } from '../members/members.ts';
+import { withNamedMembers, type NamedMembers } from '../members/named-members.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { unlessInterrupted } from '../waiting.ts';
+
+export interface ReinitOptions extends NamedMembers {
+  readonly fromLeader: boolean;
+  /** Wait until the copy is complete. */
+  readonly wait: boolean;
+  /** Without asking, and although something else is being done to the server. */
+  readonly force: boolean;
+}
+
+const replyMs = 30_000;
+const statusMs = 5_000;
+const pollMs = 1_000;
+/** A copy that has been stuck for this long needs a person. */
+const usualTimeoutMs = 30_000;
+
+/** `slotkeeper reinit`: standbys throw their data away and copy it anew. */
+export function reinit(options: ReinitOptions, terminal: Terminal, timeoutMs = usualTimeoutMs): Promise<ExitCode> {
+  const { force, fromLeader } = options;
+  return withNamedMembers(options, terminal, async (reading, given) => {
+    const names = given.length > 0 ? given : await askedFor(reading, terminal);
+    const members = chooseMembers(reading.keys, names, 'replica');
+    const action = 'throw the data away and copy it anew on';
+    if (!(await meant(reading, members, { action, force }, terminal))) return exitCodes.failure;
+    const started: ChosenMember[] = [];
+    const ended = await askEach(
+      reading,
+      members,
+      {
+        action: 'reinitialize',
+        request: () => ({
+          method: 'POST',
+          path: '/reinitialize',
+          body: { force, from_leader: fromLeader },
+          timeoutMs: replyMs,
+        }),
+        success: ({ status }, name) => {
+          if (status >= 400) return null;
+          started.push(...members.filter((member) => member.name === name));
+          return `Success: reinitialize for member ${name}`;
+        },
+      },
+      terminal,
+    );
+    if (!options.wait) return ended;
+    const copied: boolean[] = [];
+    for (const member of started) {
+      const goesOn = `${member.name} goes on copying; slotkeeper list ${reading.access.scope} shows when it streams`;
+      copied.push(await unlessInterrupted(isCopied(reading, member, terminal, timeoutMs), terminal, goesOn));
+    }
+    return copied.includes(false) ? exitCodes.failure : ended;
+  });
+}
+
+/** Which members, where none is named: never all of them. */
+async function askedFor({ keys }: ClusterReading, { ask }: Terminal): Promise<readonly string[]> {
+  const standbys = chooseMembers(keys, [], 'replica').map(({ name }) => name);
+  const answer = await ask?.(`Which member is to be copied anew [${standbys.join(', ')}]? `);
+  const names = (answer ?? '').split(/[\s,]+/).filter((name) => name !== '');
+  if (names.length === 0) throw new UsageError(`name at least one member to copy anew: ${standbys.join(', ')}`);
+  return names;
+}
+
+/** False = the copy is stuck. */
+async function isCopied(
+  { access }: ClusterReading,
+  { name, member }: ChosenMember,
+  terminal: Terminal,
+  timeoutMs: number,
+): Promise<boolean> {
+  terminal.out(`Waiting for reinitialize to complete on: ${name}`);
+  const request = { method: 'GET', path: '/patroni', timeoutMs: statusMs } as const;
+  // Only the time without progress counts: a trouble may pass, and a copy may take long.
+  for (let troubledMs = 0; ;) {
+    await delay(pollMs, undefined, { signal: terminal.stop });
+    const progress = await askMember(access.rest, member.apiUrl ?? '', request, terminal.stop).then(
+      ({ text }) => progressIn(text),
+      (error: unknown): Progress => ({ kind: 'stuck', why: describeError(error) }),
+    );
+    if (progress.kind === 'done') {
+      terminal.out(`Reinitialize is completed on: ${name}`);
+      return true;
+    }
+    if (progress.kind === 'under_way') continue;
+    troubledMs += pollMs;
+    if (troubledMs < timeoutMs) continue;
+    terminal.err(`Failed: reinitialize for member ${name} (${progress.why}); its agent goes on trying`);
+    return false;
+  }
+}
+
+type Progress =
+  { readonly kind: 'done' } | { readonly kind: 'under_way' } | { readonly kind: 'stuck'; readonly why: string };
+
+/** How far a member is with its new copy, by what `/patroni` says. */
+export function progressIn(status: string): Progress {
+  const { state, slotkeeper } = objectIn(status);
+  if (state === 'running' || state === 'streaming') return { kind: 'done' };
+  if (state === 'creating replica' || state === 'starting' || state === 'stopping') return { kind: 'under_way' };
+  const problems = isMap(slotkeeper) && Array.isArray(slotkeeper['problems']) ? slotkeeper['problems'] : [];
+  const failed = problems.filter(isMap).find(({ code }) => String(code).endsWith('_failed'));
+  return { kind: 'stuck', why: failed === undefined ? `it is "${String(state)}"` : String(failed['what']) };
+}
+
+function objectIn(text: string): Readonly<Record<string, unknown>> {
+  try {
+    const value: unknown = JSON.parse(text);
+    return isMap(value) ? value : {};
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,104 @@
+import type { AccessOptions } from '../../config/cluster-access.ts';
+import { decodeDynamicConfig } from '../../config/dynamic.ts';
+import { decodeKeys } from '../../consul/codec.ts';
+import { scopeKeys } from '../../consul/keys.ts';
+import { hasPatroni, leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { summarize } from '../status/cluster-summary.ts';
+import { withCluster, type ClusterReading } from '../cluster.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { listLines } from '../status/list.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+
+/** What patronictl wants to be typed, too. */
+const aware = 'Yes I am aware';
+/** Consul takes no more operations in one transaction. */
+const mostAtOnce = 64;
+
+/**
+ * `slotkeeper remove`: removes the cluster's keys from Consul; its servers stay as they are. Beside a Patroni, only
+ * slotkeeper's own keys are removed. `whileAlive`: even if agents of the cluster run, which would lose their leader.
+ */
+export function remove(
+  options: AccessOptions & { readonly whileAlive: boolean },
+  terminal: Terminal,
+): Promise<ExitCode> {
+  return withCluster(options, terminal, async (reading) => {
+    const { scope } = reading.access;
+    if (reading.isNew) throw new Error(`there is no cluster ${scope} in Consul`);
+    const own = await ownKeys(reading, terminal.stop);
+    for (const line of listLines(summarize(scope, own.keys, reading.configProblems), terminal)) terminal.out(line);
+    if (!options.whileAlive) refuseLiving(own);
+
+    const ask = terminal.ask ?? (await answersFrom(terminal));
+    if ((await ask('Name of the cluster to remove: ')).trim() !== scope)
+      throw new Error('that is not its name; nothing was removed');
+    const what = own.isBesidePatroni ? `what slotkeeper has noted about ${scope}` : `everything about ${scope}`;
+    if ((await ask(`Consul will forget ${what}. To go on, type "${aware}": `)).trim() !== aware)
+      throw new Error(`that is not "${aware}"; nothing was removed`);
+    const leader = leaderName(own.keys);
+    if (leader !== null && (await ask('The cluster has a leader. Its name: ')).trim() !== leader)
+      throw new Error('that is not the name of its leader; nothing was removed');
+
+    // Somebody may have started an agent while the questions were answered.
+    const now = await ownKeys(reading, terminal.stop);
+    if (!options.whileAlive) refuseLiving(now);
+    await removeKeys(reading, now.names, terminal.stop);
+    terminal.out(`Removed ${now.names.length} keys of ${scope} from Consul`);
+    const led = own.keys.terms?.value?.at(-1)?.leader;
+    // Only the removed keys told which standbys lack commits.
+    if (led !== undefined)
+      terminal.out(`To lead these servers again, start the agent of ${led} first: it led last, and has every commit`);
+    return exitCodes.ok;
+  });
+}
+
+/** What slotkeeper may remove. */
+interface OwnKeys {
+  readonly isBesidePatroni: boolean;
+  readonly keys: ClusterKeys;
+  readonly names: readonly string[];
+}
+
+/**
+ * Everything below the scope is slotkeeper's unless a Patroni leads, or led, the cluster: then it is what lies below `slotkeeper/`,
+ * whether agents run there or not. Throws where there is nothing of its own.
+ */
+async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal): Promise<OwnKeys> {
+  const { namespace, scope } = access;
+  const own = scopeKeys(namespace, scope);
+  const read = await consul.readPrefix(own.prefix, { index: 0, waitMs: 0, signal });
+  const { keys } = decodeKeys(own, read, decodeDynamicConfig);
+  const names = read.entries.map(({ key }) => key);
+  const besideNames = names.filter((key) => key.startsWith(`${own.prefix}slotkeeper/`));
+  // An agent that leads lists its terms, and every primary's agent has a part of its own in `status`.
+  const status = keys.status?.value ?? null;
+  const isSlotkeepers = keys.terms !== null || (status === null ? besideNames.length === 0 : status.extras !== null);
+  if (isSlotkeepers && !hasPatroni(keys)) return { isBesidePatroni: false, keys, names };
+  if (besideNames.length === 0)
+    throw new Error(`a Patroni leads ${scope}, and none of its keys are slotkeeper's: patronictl remove ${scope}`);
+  const beside = decodeKeys(scopeKeys(namespace, scope, 'beside_patroni'), read, decodeDynamicConfig);
+  return { isBesidePatroni: true, keys: beside.keys, names: besideNames };
+}
+
+function refuseLiving({ keys }: OwnKeys): void {
+  const living = [...keys.members].filter(([, { session }]) => session !== null).map(([name]) => name);
+  if (living.length > 0)
+    throw new Error(`${living.sort().join(', ')} still run: stop their agents first, or say --while-alive`);
+}
+
+async function removeKeys({ consul }: ClusterReading, names: readonly string[], signal: AbortSignal): Promise<void> {
+  for (let at = 0; at < names.length; at += mostAtOnce) {
+    const some = names.slice(at, at + mostAtOnce).map((key) => ({ verb: 'delete', key }) as const);
+    const written = await consul.transact(some, signal);
+    if (written.kind === 'refused') throw new Error(`only ${at} of ${names.length} keys were removed: ${written.why}`);
+  }
+}
+
+/** Scripts write their answers to standard input, a line for each question. */
+async function answersFrom(terminal: Terminal): Promise<NonNullable<Terminal['ask']>> {
+  const answers = (await terminal.readInput()).split('\n');
+  return (question) => {
+    terminal.out(question);
+    return Promise.resolve(answers.shift() ?? '');
+  };
+}

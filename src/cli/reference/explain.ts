@@ -1,0 +1,86 @@
+import { printable } from '../../base/printable.ts';
+import { nearest } from '../../base/nearest.ts';
+import { leadingDocument, leadingTables } from '../../report/leading-tables.ts';
+import { entryOf, runbookCodes, runbookDocument } from '../../report/runbook.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { left, noteLines, tableLines } from '../terminal/table.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+
+export interface ExplainOptions {
+  /** What `doctor`, a log line or an alert names; `all` = every code; null = the states of an agent that leads. */
+  readonly code: string | null;
+  readonly json: boolean;
+  readonly markdown: boolean;
+}
+
+/**
+ * `slotkeeper explain`: the states that agents with `ha: manage` go through, and what they do in each. With a code: what it
+ * means, and what to do.
+ */
+export function explain({ code, json, markdown }: ExplainOptions, terminal: Terminal): ExitCode {
+  if (code === null) return explainLeading({ json, markdown }, terminal);
+  if (code === 'all' && markdown) {
+    terminal.out(runbookDocument().trimEnd());
+    return exitCodes.ok;
+  }
+  const found = (code === 'all' ? runbookCodes : [code]).flatMap((one) => {
+    const entry = entryOf(one);
+    return entry === null ? [] : [{ code: one, ...entry }];
+  });
+  if (found.length === 0) {
+    const meant = nearest(code, runbookCodes);
+    const hint = meant === null ? 'slotkeeper explain all lists them' : `${meant} is one`;
+    terminal.err(`slotkeeper: there is no code "${printable(code)}"; ${hint}`);
+    return exitCodes.failure;
+  }
+  if (json) {
+    const rows = found.map(({ code: one, means, byItself = null, toDo = null, over = null }) => ({
+      ...{ code: one, means },
+      ...{ by_itself: byItself, to_do: toDo, over },
+    }));
+    terminal.out(JSON.stringify(code === 'all' ? rows : rows[0], null, 2));
+    return exitCodes.ok;
+  }
+  for (const { code: one, means, byItself, toDo = 'Nothing.', over } of found) {
+    const parts: readonly (readonly [mark: string, text: string | undefined])[] = [
+      [`${one}: `, means],
+      ['  By itself: ', byItself],
+      ['  To do:     ', toDo],
+      ['  Over when: ', over],
+    ];
+    for (const [mark, text] of parts)
+      if (text !== undefined) for (const line of noteLines(mark, text, terminal)) terminal.out(line);
+  }
+  return exitCodes.ok;
+}
+
+function explainLeading({ json, markdown }: Omit<ExplainOptions, 'code'>, terminal: Terminal): ExitCode {
+  const tables = leadingTables();
+  if (json || markdown) {
+    terminal.out(json ? JSON.stringify(tables, null, 2) : leadingDocument(tables).trimEnd());
+    return exitCodes.ok;
+  }
+  const show = (title: string, columns: readonly string[], rows: readonly (readonly string[])[]): void => {
+    for (const line of tableLines({ title, columns: columns.map(left), rows }, terminal)) terminal.out(line);
+    terminal.out('');
+  };
+  show(
+    'Who leads',
+    ['State', 'Means', 'What the agent does about the leader key'],
+    tables.leadership.map(({ state, means, does }) => [state, means, does]),
+  );
+  show(
+    'How that changes',
+    ['From', 'To', 'What is logged'],
+    tables.transitions.map(({ from, to, says }) => [from, to, says]),
+  );
+  show(
+    'What is done to the server',
+    ['Server', 'Who leads', 'What the agent does'],
+    tables.server.flatMap(({ state, does }) => {
+      const steps = Object.entries(does).filter(([, step]) => step !== '–');
+      return steps.map(([leadership, step]) => [state, leadership, step]);
+    }),
+  );
+  return exitCodes.ok;
+}

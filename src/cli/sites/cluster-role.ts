@@ -1,0 +1,218 @@
+import { describeError } from '../../base/errors.ts';
+import { configIn, isPausedIn } from '../../cluster/config.ts';
+import { addressOf, currentStatus } from '../../cluster/members.ts';
+import type { AccessOptions } from '../../config/cluster-access.ts';
+import { decodeDynamicConfig } from '../../config/dynamic.ts';
+import { patchConfig } from '../../config/patch.ts';
+import {
+  lackedOfSite,
+  leaderName,
+  otherSiteOf,
+  type ClusterKeys,
+  type Key,
+  type Member,
+  type MemberRole,
+} from '../../domain/cluster.ts';
+import { summarize } from '../status/cluster-summary.ts';
+import { withCluster, type ClusterReading } from '../cluster.ts';
+import { confirmed } from '../terminal/confirmation.ts';
+import { presentConfig, writeConfig } from '../config/edit-config.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { ConfigurationError, UsageError } from '../failure.ts';
+import { candidateTable, otherSiteText } from '../handover/handover-questions.ts';
+import { listLines } from '../status/list.ts';
+import { askOtherServer } from './other-site.ts';
+import { tableLines } from '../terminal/table.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { unlessInterrupted, waitForKeys } from '../waiting.ts';
+
+export interface PromoteClusterOptions extends AccessOptions {
+  /** Without asking. */
+  readonly force: boolean;
+}
+
+export interface DemoteClusterOptions extends PromoteClusterOptions {
+  /** The section `standby_cluster` of the configuration: its settings by their names there; null = not given. */
+  readonly standbyCluster: Readonly<Record<string, string | number | boolean | null>>;
+}
+
+/** A shutdown writes a checkpoint first, and a rewind may follow. */
+const timeoutMs = 60_000;
+/** The leader of a standby cluster publishes every 30 seconds when the other site last answered. */
+const lastWordMs = 40_000;
+/** The leader asks a server that has not answered every five seconds. */
+const demotionHeardMs = 10_000;
+
+const seeLog = 'the other server can be reached, so see the log of PostgreSQL on the leader';
+const stillSending =
+  'It gets no stream yet: the other server is a standby, and perhaps still gets WAL from here. promote-cluster there waits for it';
+
+/** `slotkeeper promote-cluster`: a standby cluster becomes independent, and its leader accepts writes. */
+export function promoteCluster(options: PromoteClusterOptions, terminal: Terminal): Promise<ExitCode> {
+  return withCluster(options, terminal, async (reading) => {
+    const leader = leaderToAsk(reading, 'promote-cluster', terminal);
+    if (!isStandbyCluster(reading.keys))
+      throw new Error('Cluster is not in the required state: it is no standby cluster');
+    const heard = await untilHeard(reading, terminal);
+    const known = otherSiteText(await untilSent({ ...reading, keys: heard }, leader, terminal), leader);
+    if (options.force) terminal.err(known);
+    const question = `${known} Are you sure you want to promote the cluster ${reading.access.scope}?`;
+    return change(reading, { question, patch: { standby_cluster: null }, role: 'primary', options }, terminal);
+  });
+}
+
+/** A site that accepted writes a moment ago may have been demoted since, which becomes known here after some seconds. */
+async function untilHeard(reading: ClusterReading, terminal: Terminal): Promise<ClusterKeys> {
+  const remoteIn = (keys: ClusterKeys) => otherSiteOf(currentStatus(keys)?.extras);
+  const remote = remoteIn(reading.keys);
+  if (remote === undefined || remote.isDemoted || Date.now() - remote.atWallMs >= lastWordMs) return reading.keys;
+  terminal.out('The other site accepted writes a moment ago: waiting to hear whether it is demoted by now');
+  const heard = waitForKeys(reading, demotionHeardMs, terminal.stop, (keys) => ({
+    isEnough: remoteIn(keys)?.isDemoted === true,
+    seen: keys,
+  }));
+  return unlessInterrupted(heard, terminal, 'nothing was changed');
+}
+
+/**
+ * A demotion ends before a slow link has sent all WAL. The demoted site still sends it, but a promotion here would lose it,
+ * acknowledged commits included.
+ */
+async function untilSent(reading: ClusterReading, leader: string, terminal: Terminal): Promise<ClusterKeys> {
+  const lacked = (keys: ClusterKeys): bigint => {
+    const status = currentStatus(keys);
+    return status === null ? 0n : lackedOfSite(status);
+  };
+  if (lacked(reading.keys) === 0n) return reading.keys;
+  terminal.out(`${leader} still gets WAL of the other site, which is demoted: waiting for the rest`);
+  const sent = waitForKeys(reading, timeoutMs, terminal.stop, (keys) => ({
+    isEnough: lacked(keys) === 0n,
+    seen: keys,
+  }));
+  const keys = await unlessInterrupted(sent, terminal, 'nothing was changed');
+  const left = lacked(keys);
+  if (left === 0n) return keys;
+  throw new Error(
+    `nothing was changed: ${leader} still lacks ${left} bytes of WAL that the demoted site has. Try again later, or give them up: ` +
+      'slotkeeper edit-config --set standby_cluster=null',
+  );
+}
+
+/** `slotkeeper demote-cluster`: the cluster becomes a standby cluster of another one, and accepts no writes. */
+export async function demoteCluster(
+  options: DemoteClusterOptions,
+  terminal: Terminal,
+  ask = askOtherServer,
+): Promise<ExitCode> {
+  const { host, port, restore_command: command, primary_slot_name: slot } = options.standbyCluster;
+  if ((host ?? port ?? command ?? null) === null)
+    throw new UsageError('at least one of --host, --port and --restore-command has to be given');
+  return withCluster(options, terminal, async (reading) => {
+    leaderToAsk(reading, 'demote-cluster', terminal);
+    if (isStandbyCluster(reading.keys)) throw new Error('Cluster is already in the required state');
+    const own = memberAt(reading.keys, String(host), Number(port ?? 5432));
+    if (own !== null)
+      throw new Error(`${String(host)} leads to ${own}, a member of this cluster, which can not follow itself`);
+    const isStreaming = (host ?? port ?? null) !== null;
+    const other = {
+      ...{ host: String(host ?? 'localhost'), port: Number(port ?? 5432) },
+      slot: slot == null ? null : String(slot),
+    };
+    const askOther = () => ask(other, reading, options, terminal);
+    if (isStreaming)
+      await askOther().catch((cause: unknown) => {
+        throw new Error(`nothing was changed: this cluster could not follow ${other.host}:${other.port}`, { cause });
+      });
+    const given = Object.entries(options.standbyCluster).filter(([, value]) => value !== null);
+    const { scope } = reading.access;
+    const question = `Are you sure you want to demote the cluster ${scope}? What only it has is lost once it follows the other.`;
+    const patch = { standby_cluster: Object.fromEntries(given) };
+    const stream = isStreaming
+      ? { whyNoStream: () => askOther().then((isStandby) => (isStandby ? null : seeLog), describeError) }
+      : {};
+    return change(reading, { question, patch, role: 'standby_leader', ...stream, options }, terminal);
+  });
+}
+
+function memberAt({ members }: ClusterKeys, host: string, port: number): string | null {
+  const isThere = (key: Key<Member>): boolean => {
+    const address = addressOf(key);
+    return address?.host === host && address.port === port;
+  };
+  return [...members].find(([, key]) => isThere(key))?.[0] ?? null;
+}
+
+/** Shows the cluster. Throws when no agent would carry out the command. */
+function leaderToAsk(
+  { access, keys, reader, configProblems }: ClusterReading,
+  command: string,
+  terminal: Terminal,
+): string {
+  for (const line of listLines(summarize(access.scope, keys, configProblems), terminal)) terminal.out(line);
+  if (reader === 'observe')
+    throw new Error(`a Patroni leads the cluster ${access.scope}: patronictl ${command} does it`);
+  const leader = leaderName(keys);
+  if (leader === null) throw new Error('This cluster has no leader');
+  if (isPausedIn(keys)) throw new Error('The cluster is paused: slotkeeper resume, and try again');
+  return leader;
+}
+
+function isStandbyCluster(keys: ClusterKeys): boolean {
+  const config = configIn(keys);
+  if (config === null)
+    throw new ConfigurationError(
+      'the cluster configuration is invalid; correct it with slotkeeper edit-config first',
+      [],
+    );
+  return config.lead.standbyCluster !== null;
+}
+
+interface Change {
+  readonly question: string;
+  readonly patch: Readonly<Record<string, unknown>>;
+  /** The leader's role in its member key once the change is done. */
+  readonly role: MemberRole;
+  /** Why the leader gets no stream. Null = the other server is a standby, and may still get WAL from here. Absent = it needs none. */
+  readonly whyNoStream?: () => Promise<string | null>;
+  readonly options: PromoteClusterOptions;
+}
+
+async function change(
+  reading: ClusterReading,
+  { question, patch, role, whyNoStream, options }: Change,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  if (!options.force) {
+    for (const line of tableLines(candidateTable(reading.keys), terminal)) terminal.out(line);
+    if (!(await confirmed(terminal, question))) return exitCodes.failure;
+  }
+  const after = JSON.stringify(patchConfig(presentConfig(reading), patch));
+  const errors = decodeDynamicConfig(after, reading.reader).problems.filter(({ severity }) => severity === 'error');
+  if (errors.length > 0) throw new ConfigurationError('nothing was written', errors);
+  await writeConfig(reading, after, terminal.stop);
+  const { scope } = reading.access;
+  const leaderIn = (keys: ClusterKeys) => keys.members.get(leaderName(keys) ?? '')?.value ?? null;
+  const isDone = (keys: ClusterKeys): boolean => {
+    const member = leaderIn(keys);
+    const hasStream = whyNoStream === undefined || member?.replicationState === 'streaming';
+    return member?.role === role && member.state === 'running' && hasStream;
+  };
+  const done = waitForKeys(reading, timeoutMs, terminal.stop, (keys) => ({ isEnough: isDone(keys), seen: keys }));
+  const keys = await unlessInterrupted(done, terminal, `it goes on; slotkeeper list ${scope} shows how far it is`);
+  const leader = leaderName(keys);
+  for (const line of listLines(summarize(scope, keys, []), terminal)) terminal.out(line);
+  if (isDone(keys)) {
+    terminal.out(role === 'primary' ? `Success: ${leader} accepts writes` : `Success: ${leader} is a standby leader`);
+    return exitCodes.ok;
+  }
+  if (whyNoStream !== undefined && leaderIn(keys)?.role === role) {
+    const why = await whyNoStream();
+    if (why === null) {
+      terminal.out(`Success: ${leader} is a standby leader. ${stillSending}`);
+      return exitCodes.ok;
+    }
+    terminal.err(`${leader} is a standby leader, but gets no stream: ${why}`);
+  }
+  terminal.err(`It is not done after ${timeoutMs / 1_000} seconds, and goes on`);
+  return exitCodes.failure;
+}

@@ -1,0 +1,67 @@
+import { type AccessOptions, accessFile } from '../../config/cluster-access.ts';
+import { connect } from '../../postgres/connection/client.ts';
+import type { Credentials } from '../../postgres/settings.ts';
+import { sourceState } from '../../postgres/sql/source-state.ts';
+import { agentConfig } from '../agent.ts';
+import type { ClusterReading } from '../cluster.ts';
+import { defaultConfigFile } from '../arguments/default-file.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+
+const timeouts = { connectTimeoutMs: 5_000, statementTimeoutMs: 10_000 };
+
+/** The server that a cluster is to follow. */
+export interface OtherServer {
+  readonly host: string;
+  readonly port: number;
+  /** The physical slot there; null = none. */
+  readonly slot: string | null;
+}
+
+/** The role that will stream from the other server, and its database. */
+export interface Asker {
+  readonly database: string;
+  readonly credentials: Credentials;
+}
+
+/**
+ * Asks the other server with the credentials in the agent's file. Resolves to whether it is a standby, as before a planned
+ * promotion there. Throws when this cluster could not follow it.
+ */
+export async function askOtherServer(
+  other: OtherServer,
+  { access, keys }: Pick<ClusterReading, 'access' | 'keys'>,
+  options: AccessOptions,
+  terminal: Terminal,
+): Promise<boolean> {
+  const file = accessFile(options, terminal.env, defaultConfigFile);
+  const config =
+    file === null || access.agentUrl === null ? null : await agentConfig({ configFile: file, ha: null }, terminal);
+  if (config?.scope !== access.scope)
+    throw new Error("only a member's host can ask that server: say it there, with the agent's file (--config)");
+  const { address, credentials, replicationCredentials } = config.postgresql;
+  const asker = { database: address.database, credentials: replicationCredentials ?? credentials };
+  return isStandbyToFollow(other, asker, keys.initialize?.value ?? null, terminal.stop);
+}
+
+/** `systemIdentifier`: null = not known. */
+export async function isStandbyToFollow(
+  { host, port, slot }: OtherServer,
+  { database, credentials }: Asker,
+  systemIdentifier: string | null,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const connection = await connect({ host, port, database }, credentials, timeouts, signal);
+  try {
+    const state = await connection.run(sourceState(slot), signal);
+    const place = `${host}:${port}`;
+    if (systemIdentifier !== null && state.systemIdentifier !== systemIdentifier)
+      throw new Error(`the system identifier of ${place} is ${state.systemIdentifier}, not ${systemIdentifier}`);
+    if (slot !== null && state.slotType !== 'physical')
+      throw new Error(
+        `${place} has no physical slot ${slot}: say slotkeeper edit-config --set slots.${slot}.type=physical there`,
+      );
+    return state.isStandby;
+  } finally {
+    await connection.close();
+  }
+}

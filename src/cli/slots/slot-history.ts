@@ -1,0 +1,95 @@
+import { type SaidVerdict, saidVerdict, verdictWords } from '../../domain/check.ts';
+import type { SlotHistoryEntry } from '../../domain/cluster.ts';
+import { formatLsn } from '../../domain/lsn.ts';
+import type { Gap } from '../../domain/slot.ts';
+import type { SlotDrop } from '../../domain/slot-drop.ts';
+import { mayHaveDiscarded } from '../../report/slot-drops.ts';
+import { formerSiteText } from '../../report/words/slots.ts';
+import { verdictColours } from './slot-rows.ts';
+import { type Cell, type Fitting, left, right, type Table, tableLines } from '../terminal/table.ts';
+
+/** `slotkeeper slots --history`: for each promotion the state of each slot on the new primary, and the changes that were lost. */
+export function slotHistoryLines(entries: readonly SlotHistoryEntry[], fitting: Fitting): readonly string[] {
+  const table = slotHistoryTable(entries);
+  if (table.rows.length === 0) return ['No promotion has been recorded.'];
+  const sites = entries.flatMap(({ formerSite, timeline }) =>
+    formerSite === undefined ? [] : [`Timeline ${timeline}: ${formerSiteText(formerSite)}.`],
+  );
+  return [...tableLines(table, fitting), ...sites];
+}
+
+export function slotHistoryTable(entries: readonly SlotHistoryEntry[]): Table {
+  return {
+    title: null,
+    columns: [
+      right('TL'),
+      left('Timestamp'),
+      left('New Leader'),
+      left('Slot'),
+      left('Verdict'),
+      right('Position'),
+      left('Lost'),
+      left('Reason'),
+    ],
+    rows: entries.flatMap((entry) => [
+      ...slotNames(entry).map((slot) => rowOf(entry, slot)),
+      ...(entry.drops ?? []).map((drop) => dropRow(entry, drop)),
+    ]),
+  };
+}
+
+function dropRow({ timeline, timestamp, leader }: SlotHistoryEntry, drop: SlotDrop): readonly Cell[] {
+  const { slot, type, state, from, to, why } = drop;
+  const range = from === null ? 'unknown' : describeRange({ from, to });
+  const lost: Cell = mayHaveDiscarded(drop) ? { text: range, colour: 'red' } : 'nothing';
+  const verdict: Cell = { text: state === 'planned' ? 'being dropped' : 'dropped', colour: 'yellow' };
+  return [
+    timeline,
+    timestamp,
+    leader,
+    slot,
+    verdict,
+    from === null ? '' : formatLsn(from),
+    type === 'logical' ? lost : '',
+    why,
+  ];
+}
+
+function slotNames({ slots, gaps }: SlotHistoryEntry): readonly string[] {
+  return [...new Set([...slots, ...gaps].map(({ slot }) => slot))].sort();
+}
+
+const notThere: SaidVerdict = { kind: 'lost', reason: 'it was not there' };
+
+function rowOf(
+  { timeline, timestamp, leader, slots, gaps, undone = [] }: SlotHistoryEntry,
+  name: string,
+): readonly Cell[] {
+  const found = slots.find(({ slot }) => slot === name);
+  const verdict = found === undefined ? notThere : saidVerdict(found.verdict);
+  const own = gaps.filter(({ slot }) => slot === name);
+  const vain = undone
+    .filter(({ slot }) => slot === name)
+    .map((range) => `its consumer has read ${describeRange(range)} of the former primary, which this one never had`);
+  const reasons = new Set([
+    ...(verdict.reason === undefined ? [] : [verdict.reason]),
+    ...own.map(({ why }) => why),
+    ...vain,
+  ]);
+  return [
+    timeline,
+    timestamp,
+    leader,
+    name,
+    { text: verdictWords[verdict.kind], colour: verdictColours[verdict.kind] },
+    found?.position == null ? '' : formatLsn(found.position),
+    own.length === 0 ? 'nothing' : { text: own.map(describeRange).join(', '), colour: 'red' },
+    [...reasons].join('; '),
+  ];
+}
+
+/** A range of WAL that a consumer cannot get any more, e.g. `0/10 to 0/3000 (12272 bytes)`. */
+export function describeRange({ from, to }: Pick<Gap, 'from' | 'to'>): string {
+  if (to === null) return `${formatLsn(from)} to an unknown position`;
+  return `${formatLsn(from)} to ${formatLsn(to)}${to < from ? '' : ` (${to - from} bytes)`}`;
+}

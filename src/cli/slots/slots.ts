@@ -1,0 +1,142 @@
+import { currentStatus } from '../../cluster/members.ts';
+import type { AccessOptions } from '../../config/cluster-access.ts';
+import { verdictWords } from '../../domain/check.ts';
+import type { ClusterKeys } from '../../domain/cluster.ts';
+import { formatLsn } from '../../domain/lsn.ts';
+import type { Method } from '../../domain/slot.ts';
+import { describeGate, templateRows, type TemplateRow } from '../../report/explain.ts';
+import { gateToJson, historyToJson, lostToJson, templateToJson } from '../../report/slots-json.ts';
+import { withCluster } from '../cluster.ts';
+import type { Format } from '../arguments/display-options.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { problemLines } from '../failure.ts';
+import { toJson } from '../terminal/json.ts';
+import { describeRange, slotHistoryLines, slotHistoryTable } from './slot-history.ts';
+import { slotRows, verdictColours, type SlotRow } from './slot-rows.ts';
+import { formatted } from '../terminal/table-format.ts';
+import { type Fitting, left, noteLines, right, type Table, tableLines } from '../terminal/table.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { watched } from '../terminal/watching.ts';
+
+/** `slotkeeper slots`: each slot on each member, or with `--history` what became of slots at promotions. */
+export function slots(
+  options: AccessOptions & Form & { readonly history: boolean; readonly everySeconds: number | null },
+  terminal: Terminal,
+): Promise<ExitCode> {
+  return watched(options.everySeconds, terminal, (screen) =>
+    withCluster(options, screen, ({ keys, configProblems }) => {
+      for (const line of problemLines(configProblems)) screen.err(line);
+      for (const line of options.history ? historyOf(keys, options, screen) : slotsOf(keys, options, screen)) {
+        screen.out(line);
+      }
+      return exitCodes.ok;
+    }),
+  );
+}
+
+/** `json`: all that is known; otherwise the table in a format. */
+interface Form {
+  readonly json: boolean;
+  readonly format: Format;
+}
+
+function historyOf(keys: ClusterKeys, { json, format }: Form, fitting: Fitting): readonly string[] {
+  const entries = keys.slotHistory?.value ?? [];
+  if (json) return [toJson(historyToJson(entries))];
+  return format === 'pretty'
+    ? slotHistoryLines(entries, fitting)
+    : formatted(slotHistoryTable(entries), format, fitting);
+}
+
+function slotsOf(keys: ClusterKeys, { json, format }: Form, fitting: Fitting): readonly string[] {
+  if (json) return [toJson(slotsDocument(keys))];
+  if (format !== 'pretty') return formatted(slotTable(slotRows(keys)), format, fitting);
+  return [
+    ...slotLines(slotRows(keys), fitting),
+    ...lostLines(keys, fitting),
+    ...templateLines(templateRows(keys), fitting),
+    ...gateLines(keys, fitting),
+  ];
+}
+
+/** What `slots --json` prints. */
+export function slotsDocument(keys: ClusterKeys): Readonly<Record<string, unknown>> {
+  return {
+    slots: slotRows(keys),
+    templates: templateRows(keys).map(templateToJson),
+    gate: gateToJson(keys),
+    lost: lostToJson(keys),
+  };
+}
+
+const methodWords: Readonly<Record<Method, string>> = {
+  file_copy: 'file copy',
+  template: 'template',
+  native: 'native',
+};
+
+export function slotLines(rows: readonly SlotRow[], fitting: Fitting): readonly string[] {
+  if (rows.length === 0) return ['No slots are followed. Declare one: slotkeeper edit-config --help'];
+  return tableLines(slotTable(rows), fitting);
+}
+
+function slotTable(rows: readonly SlotRow[]): Table {
+  return {
+    title: null,
+    columns: [
+      left('Slot'),
+      left('Type'),
+      left('Member'),
+      left('Verdict'),
+      left('Method'),
+      right('Position'),
+      right('Lag in bytes'),
+      left('Reason'),
+    ],
+    rows: rows.map((row) => [
+      row.slot,
+      row.type ?? '',
+      row.member,
+      { text: wordsFor(row.verdict), colour: verdictColours[row.verdict] },
+      row.method === null ? '' : methodWords[row.method],
+      row.position === null ? '' : formatLsn(row.position),
+      row.lag_bytes ?? '',
+      row.reason,
+    ]),
+  };
+}
+
+/** The followed slots that are gone from the primary, each with the range of WAL that its consumer cannot get any more. */
+export function lostLines(keys: ClusterKeys, fitting: Fitting): readonly string[] {
+  const recorded = (keys.slotHistory?.value ?? []).flatMap(({ gaps }) => gaps);
+  return [...(keys.status?.value?.extras?.lost ?? [])].flatMap(([slot, { from, why }]) => {
+    const to = recorded.find((gap) => gap.slot === slot && gap.from === from)?.to ?? null;
+    const words = `${slot} is lost: changes from ${describeRange({ from, to })} (${why})`;
+    return noteLines(' ! ', words, fitting, 'red');
+  });
+}
+
+/** One line for each standby that has template slots. */
+export function templateLines(rows: readonly TemplateRow[], fitting: Fitting): readonly string[] {
+  const members = [...new Set(rows.map(({ member }) => member))];
+  return members.flatMap((name) => {
+    const own = rows.filter(({ member }) => member === name);
+    return noteLines(' ', `Templates of ${name}: ${own.map(describeTemplate).join(', ')}`, fitting);
+  });
+}
+
+function describeTemplate({ database, position, lagBytes }: TemplateRow): string {
+  const lag = lagBytes === null ? '' : ` (${lagBytes} bytes behind)`;
+  return `${database} at ${formatLsn(position)}${lag}`;
+}
+
+export function gateLines(keys: ClusterKeys, fitting: Fitting): readonly string[] {
+  const gate = currentStatus(keys)?.extras?.gate ?? null;
+  const isAskedInVain = gate !== null && gate.enforcedBy === null;
+  const words = `Gate: ${describeGate(keys)}`;
+  return isAskedInVain ? noteLines(' ! ', words, fitting, 'red') : noteLines(' ', words, fitting);
+}
+
+function wordsFor(verdict: SlotRow['verdict']): string {
+  return verdict === 'primary' || verdict === 'unknown' ? verdict : verdictWords[verdict];
+}

@@ -1,0 +1,79 @@
+import type { AccessOptions } from '../../config/cluster-access.ts';
+import { writeTimestamp } from '../../domain/timestamp.ts';
+import { summarize, type ClusterSummary } from './cluster-summary.ts';
+import { withCluster } from '../cluster.ts';
+import type { Format } from '../arguments/display-options.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { toJson } from '../terminal/json.ts';
+import { changesIn, memberRecords, memberTable } from './member-rows.ts';
+import { formatted } from '../terminal/table-format.ts';
+import { noteLines, tableLines, type Fitting } from '../terminal/table.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { asTree } from './topology.ts';
+import { watched } from '../terminal/watching.ts';
+
+export interface ListOptions {
+  readonly clusters: readonly AccessOptions[];
+  /** All that is known, for programs. */
+  readonly json: boolean;
+  readonly format: Format;
+  /** Each member below the one that it streams from (`slotkeeper topology`). */
+  readonly isTree: boolean;
+  readonly isExtended: boolean;
+  readonly withTime: boolean;
+  /** Null = once. */
+  readonly everySeconds: number | null;
+}
+
+/** `slotkeeper list`: the members of the clusters, and everything that is wrong with them. */
+export function list(options: ListOptions, terminal: Terminal): Promise<ExitCode> {
+  const { clusters, json, format, isTree, isExtended, withTime, everySeconds } = options;
+  return watched(everySeconds, terminal, async (screen) => {
+    const summaries: ClusterSummary[] = [];
+    for (const cluster of clusters) {
+      const summary = await withCluster(cluster, screen, ({ access, keys, isNew, configProblems }) => {
+        const all = summarize(access.scope, keys, configProblems);
+        if (isNew) return { ...all, problems: [`Consul knows no cluster ${access.scope}`] };
+        return isTree ? { ...all, members: asTree(all.members, keys) } : all;
+      });
+      summaries.push(summary);
+    }
+    const lines = json
+      ? summaries.map(toJson)
+      : format === 'pretty'
+        ? summaries.flatMap((summary) => listLines(summary, screen, isExtended))
+        : formatted(memberRecords(summaries, isExtended), format, screen);
+    if (withTime && !json && format === 'pretty') screen.out(writeTimestamp(Date.now()));
+    for (const line of lines) screen.out(line);
+    return exitCodes.ok;
+  });
+}
+
+export function listLines(summary: ClusterSummary, fitting: Fitting, isExtended = false): readonly string[] {
+  return [
+    ...tableLines(memberTable(summary, isExtended), fitting),
+    ...(summary.pause ? [' Maintenance mode: on'] : []),
+    ...laterIn(summary).flatMap((text) => noteLines(' ', text, fitting)),
+    ...summary.problems.flatMap((problem) => noteLines(' ! ', problem, fitting, 'red')),
+  ];
+}
+
+/** What is scheduled, and which restarts are pending. */
+function laterIn({ scheduled_switchover, members }: ClusterSummary): readonly string[] {
+  const { at, from, to, site } = scheduled_switchover ?? {};
+  const names = [
+    from === undefined ? '' : ` from ${from}`,
+    to === undefined ? '' : ` to ${to}`,
+    site === undefined ? '' : ` to the site ${site}`,
+  ].join('');
+  const switchover = at === undefined ? [] : [`Switchover scheduled at: ${at}${names}`];
+  const restarts = members.flatMap((member) => {
+    const { name, pending_restart, scheduled_restart } = member;
+    const changes = changesIn(member);
+    return [
+      ...(scheduled_restart === undefined ? [] : [`Restart of ${name} scheduled at: ${scheduled_restart}`]),
+      ...(pending_restart ? [`Restart pending on: ${name}${changes === '' ? '' : ` (${changes})`}`] : []),
+    ];
+  });
+  return [...switchover, ...restarts];
+}

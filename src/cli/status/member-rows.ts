@@ -1,0 +1,108 @@
+import { titled } from '../../base/titled.ts';
+import { formatAddress } from '../../config/address.ts';
+import { verdictWords } from '../../domain/check.ts';
+import type { VerdictKind } from '../../domain/slot.ts';
+import type { ClusterSummary, MemberSummary } from './cluster-summary.ts';
+import { type Cell, type Column, left, right, type Table, textOf } from '../terminal/table.ts';
+
+/** The members as a person sees them, with their sites where any says one. `isExtended`: with their tags. */
+export function memberTable(summary: ClusterSummary, isExtended: boolean): Table {
+  const { scope, system_identifier, members } = summary;
+  const hasSites = members.some(hasSite);
+  return {
+    title: `Cluster: ${scope} (${system_identifier ?? 'uninitialized'})`,
+    columns: [...(hasSites ? [left('Site')] : []), ...usual, left('Slots'), ...(isExtended ? [left('Tags')] : [])],
+    rows: members.map((member) => [
+      ...(hasSites ? [member.site ?? ''] : []),
+      ...cellsOf(member, showPorts(members)),
+      slotsCell(member.slots),
+      ...(isExtended ? [tagsCell(member.tags)] : []),
+    ]),
+  };
+}
+
+/**
+ * The members of all clusters, for programs, with patronictl's columns. Some columns are left out if they are empty for
+ * all members, unless `isExtended`.
+ */
+export function memberRecords(summaries: readonly ClusterSummary[], isExtended: boolean): Table {
+  const hasSites = summaries.some(({ members }) => members.some(hasSite));
+  const all = summaries.flatMap(({ scope, members }) =>
+    members.map((member) => ({
+      usual: [scope, ...(hasSites ? [member.site ?? ''] : []), ...cellsOf(member, showPorts(members))],
+      extra: [
+        member.pending_restart ? '*' : '',
+        changesIn(member),
+        member.scheduled_restart ?? '',
+        tagsCell(member.tags),
+      ],
+      slots: slotsCell(member.slots),
+    })),
+  );
+  const names = ['Pending restart', 'Pending restart reason', 'Scheduled restart', 'Tags'];
+  const shown = names.map((_, at) => isExtended || all.some(({ extra }) => textOf(extra[at] ?? '') !== ''));
+  return {
+    title: null,
+    columns: [
+      left('Cluster'),
+      ...(hasSites ? [left('Site')] : []),
+      ...usual,
+      ...names.filter((_, at) => shown[at]).map(left),
+      left('Slots'),
+    ],
+    rows: all.map(({ usual: cells, extra, slots }) => [...cells, ...extra.filter((_, at) => shown[at]), slots]),
+  };
+}
+
+function hasSite({ site }: MemberSummary): boolean {
+  return site !== undefined;
+}
+
+const usual: readonly Column[] = [...['Member', 'Host', 'Role', 'State'].map(left), ...['TL', 'Lag in MB'].map(right)];
+
+/** `name: old->new, …`, as patronictl writes it. */
+export function changesIn({ pending_restart_reason = {} }: MemberSummary): string {
+  return Object.entries(pending_restart_reason)
+    .map(([name, { old_value, new_value }]) => `${name}: ${old_value}->${new_value}`)
+    .join(', ');
+}
+
+/** patronictl shows ports only where they tell something. */
+function showPorts(members: readonly MemberSummary[]): boolean {
+  const hosts = members.flatMap(({ host }) => (host === null ? [] : [host]));
+  return new Set(hosts).size < hosts.length || members.some(({ port }) => port !== null && port !== 5432);
+}
+
+function cellsOf(member: MemberSummary, withPort: boolean): readonly Cell[] {
+  const { host, port } = member;
+  return [
+    member.label ?? member.name,
+    host === null ? '' : withPort && port !== null ? formatAddress({ host, port }) : host,
+    member.role.split('_').map(titled).join(' '),
+    member.state,
+    member.timeline ?? '',
+    lagCell(member),
+  ];
+}
+
+/** In MB, as patronictl has it. */
+export function lagCell({ lag }: MemberSummary): Cell {
+  return lag === undefined ? '' : lag === 'unknown' ? lag : Math.round(lag / 1024 / 1024);
+}
+
+const worstFirst: readonly VerdictKind[] = ['lost', 'unprotected', 'not_ready', 'ahead', 'orphan', 'ready'];
+
+function slotsCell(slots: MemberSummary['slots']): Cell {
+  const counts = worstFirst.flatMap((kind) => {
+    const count = slots[kind] ?? 0;
+    return count === 0 ? [] : [`${count} ${verdictWords[kind]}`];
+  });
+  if (counts.length === 0) return '';
+  const colour = slots.lost !== undefined ? 'red' : counts.length > 1 || slots.ready === undefined ? 'yellow' : 'green';
+  return { text: counts.join(', '), colour };
+}
+
+function tagsCell(tags: MemberSummary['tags']): Cell {
+  const text = Object.entries(tags).map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
+  return text.length === 0 ? '' : { text: text.join(', '), value: tags };
+}

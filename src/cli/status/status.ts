@@ -1,0 +1,191 @@
+import { printable } from '../../base/printable.ts';
+import {
+  isHarmless,
+  outlookOf,
+  withoutConsul,
+  type SlotOutcome,
+  type Outlook,
+  type SlotOutlook,
+} from '../../cluster/outlook.ts';
+import type { AccessOptions } from '../../config/cluster-access.ts';
+import type { RestAccess } from '../../config/sections/ctl.ts';
+import { ConsulError } from '../../consul/port.ts';
+import type { ClusterKeys } from '../../domain/cluster.ts';
+import { sentenceOf } from '../../domain/reason.ts';
+import { askMember } from '../../peer/member-rest.ts';
+import { sayOutlook } from '../../plan/outlook-words.ts';
+import { restartAdvice, sayRestart } from '../../plan/restart-advice.ts';
+import { describePromotion } from '../../report/explain.ts';
+import { failoversOf, leaderBefore } from '../../report/failovers.ts';
+import { outlookToJson } from '../../report/outlook-json.ts';
+import { adviceLines } from '../terminal/advice-lines.ts';
+import { clusterFindings, merged, type Finding } from '../doctor/checkup.ts';
+import { summarize, type MemberSummary } from './cluster-summary.ts';
+import { accessFor, withCluster } from '../cluster.ts';
+import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { toJson } from '../terminal/json.ts';
+import { memberFindings } from '../doctor/member-checkup.ts';
+import { type Cell, type Colour, type Fitting, left, noteLines, paint, tableLines, wrap } from '../terminal/table.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+
+/** Longer lines are hard to read, however wide the terminal is. */
+const mostColumns = 80;
+/** If there are more slots than this, those without trouble are only counted. */
+const mostSlots = 20;
+
+/** `slotkeeper status`: what happens if the primary dies now, the problems and how to solve them, the members, and the slots in short. */
+export async function status(
+  options: AccessOptions & { readonly json: boolean },
+  terminal: Terminal,
+): Promise<ExitCode> {
+  try {
+    return await withCluster(options, terminal, async ({ access, keys, configProblems }) => {
+      const outlook = outlookOf(keys);
+      const wrong = await problemsOf(keys, access.rest, terminal.stop);
+      const { members } = summarize(access.scope, keys, configProblems);
+      const lines = options.json
+        ? [toJson({ scope: access.scope, outlook: outlookToJson(outlook), problems: wrong, members })]
+        : statusLines({ keys, outlook, wrong, members }, terminal);
+      for (const line of lines) terminal.out(line);
+      return exitCodes.ok;
+    });
+  } catch (error) {
+    if (error instanceof ConsulError && !options.json)
+      for (const line of await linesWithoutConsul(options, terminal)) terminal.out(line);
+    throw error;
+  }
+}
+
+/** Without Consul, the agent on this host is asked: it remembers who led. */
+async function linesWithoutConsul(options: AccessOptions, terminal: Terminal): Promise<readonly string[]> {
+  const { agentUrl, rest } = await accessFor(options, terminal);
+  const said = agentUrl === null ? null : await sentenceOfAgent(rest, agentUrl, terminal.stop);
+  return adviceLines('', said ?? sayOutlook(withoutConsul(null, null)), narrow(terminal));
+}
+
+/** Null = it does not answer, or does not know either. */
+async function sentenceOfAgent(access: RestAccess, url: string, signal: AbortSignal): Promise<string | null> {
+  const asked = { method: 'GET', path: '/failover-outlook', timeoutMs: 3_000 } as const;
+  try {
+    const { sentence } = JSON.parse((await askMember(access, url, asked, signal)).text) as {
+      readonly sentence?: unknown;
+    };
+    return typeof sentence === 'string' ? sentence : null;
+  } catch {
+    return null;
+  }
+}
+
+/** All problems, errors first. Problems that concern only slots are part of the outlook. */
+async function problemsOf(keys: ClusterKeys, rest: RestAccess, signal: AbortSignal): Promise<readonly Finding[]> {
+  const asked = [...keys.members].map(([name, key]) => memberFindings(name, key, signal, rest));
+  const wrong = merged([...clusterFindings(keys), ...(await Promise.all(asked)).flat()]).filter(
+    ({ subject, state }) => state === 'error' || (state === 'warning' && subject !== 'slots'),
+  );
+  return wrong.toSorted((a, b) => Number(b.state === 'error') - Number(a.state === 'error'));
+}
+
+interface Status {
+  readonly keys: ClusterKeys;
+  readonly outlook: Outlook;
+  readonly wrong: readonly Finding[];
+  readonly members: readonly MemberSummary[];
+}
+
+export function statusLines({ keys, outlook, wrong, members }: Status, terminal: Fitting): readonly string[] {
+  const fitting = narrow(terminal);
+  return [
+    ...adviceLines('', sayOutlook(outlook), fitting),
+    ...wrong.flatMap((finding) => findingLines(finding, fitting)),
+    ...memberTable(keys, members, outlook, fitting),
+    ...slotTable(outlook.slots, fitting),
+    ...failoverLines(keys, fitting),
+  ];
+}
+
+function narrow({ columns, colour }: Fitting): Fitting {
+  return { colour, columns: columns === null ? null : Math.min(columns, mostColumns) };
+}
+
+function findingLines({ member, subject, state, found, fix }: Finding, fitting: Fitting): readonly string[] {
+  const [first = '', ...rest] = paragraph(`${member ?? 'cluster'}: ${subject}: ${found}`, '  ', fitting);
+  const mark = paint('!', state === 'error' ? 'red' : 'yellow', fitting);
+  return [`${mark}${first.slice(1)}`, ...rest, ...(fix === null ? [] : adviceLines('  do: ', fix, fitting))];
+}
+
+function paragraph(text: string, indent: string, { columns }: Fitting): readonly string[] {
+  const safe = printable(text);
+  const lines = columns === null ? [safe] : wrap(safe, columns - indent.length);
+  return lines.map((line) => indent + line);
+}
+
+function memberTable(
+  keys: ClusterKeys,
+  members: readonly MemberSummary[],
+  outlook: Outlook,
+  fitting: Fitting,
+): readonly string[] {
+  const names = ['Member', 'Role', 'State', 'If the primary died', 'Restart'];
+  const rows = members.map(({ name, role, state }) => {
+    const restart = sayRestart(restartAdvice(keys, name));
+    return [name, role.replaceAll('_', ' '), state, partOf(name, outlook), restart];
+  });
+  return tableLines({ title: null, columns: names.map(left), rows }, fitting);
+}
+
+/** The member's part in a failover. */
+function partOf(name: string, { leader, promotes, successor, orElse, reason, standbys }: Outlook): Cell {
+  if (name === leader) return '';
+  if (name === successor)
+    return { text: promotes === 'slotkeeper' ? 'takes over' : 'best to promote', colour: 'green' };
+  if (orElse.includes(name)) return 'takes over if it has more by then';
+  const unfit = standbys.find(({ member }) => member === name)?.unfit ?? null;
+  if (unfit !== null) return { text: sentenceOf(unfit), colour: 'yellow' };
+  return reason === null ? 'could take over' : sentenceOf(reason);
+}
+
+const mostFailovers = 3;
+
+/** The latest failovers. */
+function failoverLines(keys: ClusterKeys, fitting: Fitting): readonly string[] {
+  const all = failoversOf(keys);
+  return all.slice(0, mostFailovers).flatMap((failover) => {
+    const { timestamp, leader, isPromotion, slots } = failover;
+    const former = leaderBefore(failover, all);
+    const tookOver = former === null || former === leader ? 'took over' : `took over from ${former}`;
+    const fate = slots === null ? '' : `; ${describePromotion(slots)}`;
+    const what = `${leader ?? 'somebody'} ${isPromotion ? tookOver : 'lost changes'}${fate}`;
+    return noteLines(`${minuteOf(timestamp)}: `, what, fitting);
+  });
+}
+
+function minuteOf(timestamp: string | null): string {
+  const date = new Date(timestamp ?? '');
+  return Number.isNaN(date.getTime())
+    ? 'at an unknown time'
+    : `${date.toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}
+
+const outcomeWords: Readonly<Record<SlotOutcome, { readonly text: string; readonly colour: Colour }>> = {
+  lost: { text: 'is lost', colour: 'red' },
+  gap: { text: 'may miss changes', colour: 'red' },
+  repeats: { text: 'gets much again', colour: 'yellow' },
+  goes_on: { text: 'goes on', colour: 'green' },
+};
+
+function slotTable(slots: readonly SlotOutlook[], fitting: Fitting): readonly string[] {
+  if (slots.length === 0) return [];
+  const sorted = slots.toSorted((a, b) => Number(isHarmless(a)) - Number(isHarmless(b)));
+  const shown = sorted.filter((slot, index) => index < mostSlots || !isHarmless(slot));
+  const rows = shown.map(({ slot, outcome, on, reason }): readonly Cell[] => [
+    slot,
+    outcomeWords[outcome],
+    reason === null ? '' : `${on}: ${sentenceOf(reason)}`,
+  ]);
+  const names = ['Slot', 'If the primary died', 'Why'];
+  const more = slots.length - shown.length;
+  return [
+    ...tableLines({ title: null, columns: names.map(left), rows }, fitting),
+    ...(more === 0 ? [] : [`and ${more} more that go on`]),
+  ];
+}

@@ -1,0 +1,56 @@
+import { listed } from '../../base/listed.ts';
+import type { AgentConfig } from '../../config/agent.ts';
+import type { ClusterKeys } from '../../domain/cluster.ts';
+import { upgradeTargets } from '../../postgres/upgrade/findings.ts';
+import type { UpgradeNote } from '../../postgres/upgrade/upgrade-note.ts';
+import { UsageError } from '../failure.ts';
+
+/** What `--to` says. */
+export function askedMajor(text: string): number {
+  const major = upgradeTargets.find((target) => String(target) === text);
+  if (major !== undefined) return major;
+  throw new UsageError(`--to is ${JSON.stringify(text)}; allowed: ${listed(upgradeTargets.map(String), 'or')}`);
+}
+
+/** Beside the old data, with the new version in the same part of the path: `/var/lib/postgresql/18/main`. */
+export function newDataDir(old: string, major: number): string {
+  const parts = old.replace(/\/+$/, '').split('/');
+  const at = parts.findLastIndex((part) => /^\d\d$/.test(part));
+  return at < 0 ? `${parts.join('/')}-${major}` : parts.with(at, String(major)).join('/');
+}
+
+/** Settings that the new version does not take. */
+export function checkLines(refused: readonly string[]): readonly string[] {
+  return refused.length === 0 ? [] : [`WARNING: the new version does not take these settings: ${refused.join(', ')}`];
+}
+
+/** From this version on pg_upgrade keeps most statistics. */
+const statisticsSince = 18;
+
+/** What a person still has to do once the new server runs. */
+export function nextSteps(
+  config: AgentConfig,
+  { old, new: made }: UpgradeNote,
+  major: number,
+  keys: ClusterKeys,
+): readonly string[] {
+  const others = [...keys.members.keys()].filter((name) => name !== config.name).sort();
+  const hasConfigDir = config.managed?.postgresql.configDir != null;
+  const settings = [
+    `       data_dir: ${made.dataDir}`,
+    `       bin_dir: ${made.binDir}`,
+    ...(hasConfigDir ? ['       and without config_dir'] : []),
+  ];
+  return [
+    '',
+    `Success: the new server accepts writes. What is left to do:`,
+    "  1. In the agent's file, below postgresql:",
+    ...settings,
+    '  2. systemctl start slotkeeper',
+    '  3. slotkeeper resume',
+    `  4. On each standby${others.length === 0 ? '' : ` (${others.join(', ')})`}: the same two settings, then systemctl restart slotkeeper. It copies the leader.`,
+    `  5. ${made.binDir}/vacuumdb --all --analyze-in-stages${major < statisticsSince ? '' : ' --missing-stats-only'}`,
+    '  6. Make a new backup: older ones are of the old version.',
+    `The old data is in ${old.dataDir}. As long as it is there, slotkeeper upgrade --undo goes back to it, without what is written from now on.`,
+  ];
+}

@@ -1,0 +1,253 @@
+import type { ConnectionOptions } from 'node:tls';
+import pg from 'pg';
+import { keepLogin } from './login.ts';
+import { passwordIn } from './passfile.ts';
+import { ServerError } from '../port.ts';
+import { sessionOptions, withoutNewerTimeouts } from './session.ts';
+import type { Address, Credentials, LoginSecrets, SslSettings } from '../settings.ts';
+import { sqlstate } from './sqlstate.ts';
+import type { Statement } from './statement.ts';
+import { OwnersSocket, ownerForRoot } from './owners-socket.ts';
+import { givenUp, serverError } from './trouble.ts';
+
+export interface ConnectOptions {
+  readonly connectTimeoutMs: number;
+  /** The server ends a statement that takes longer. */
+  readonly statementTimeoutMs: number;
+  /** A connection for replication commands; it takes statements without parameters only. `physical` logs in as a standby does. */
+  readonly replication?: boolean | 'physical';
+  /** Keeps the defaults of the server, the database and the role, because a person's SQL runs in this session. */
+  readonly forPerson?: boolean;
+  /** Called when somebody else ends the connection, once. */
+  readonly onLost?: () => void;
+}
+
+/** One connection that is used for one statement at a time. */
+export interface Connection {
+  /**
+   * Runs a statement. Throws ServerError. An abort closes the connection at once; the server itself ends the statement
+   * at its timeout.
+   */
+  run<Result>(statement: Statement<Result>, signal: AbortSignal): Promise<Result>;
+  /** False once the connection can no longer be used. */
+  isOpen(): boolean;
+  close(): Promise<void>;
+}
+
+/** The result of a person's statement: values in PostgreSQL's text form, null = NULL. */
+export interface SqlAnswer {
+  /** The command, for example `UPDATE`; only of interest when there are no columns. */
+  readonly command: string;
+  /** Null = the command reports no row count. */
+  readonly rowCount: number | null;
+  /** `type`: its OID. */
+  readonly columns: readonly { readonly name: string; readonly type: number }[];
+  readonly rows: readonly (readonly (string | null)[])[];
+}
+
+/** A connection that can also run SQL that is not slotkeeper's own. */
+export interface OpenConnection extends Connection {
+  /** Runs one or more statements, in one transaction unless they say otherwise. Throws ServerError. */
+  answersTo(sql: string, signal: AbortSignal): Promise<readonly SqlAnswer[]>;
+}
+
+/**
+ * Connects, or throws ServerError. Unless `forPerson` is set, the session overrides the defaults of the server, the
+ * database and the role: see `session.ts`.
+ */
+export async function connect(
+  address: Address,
+  credentials: Credentials,
+  options: ConnectOptions,
+  signal: AbortSignal,
+): Promise<OpenConnection> {
+  const login = credentials.login ?? keepLogin(() => credentials);
+  return login
+    .attempt(address, (secrets, limit) => connectWith(secrets, address, credentials, options, limit), signal)
+    .catch((error: unknown) => Promise.reject(serverError(connectVerb(address), error)));
+}
+
+function connectVerb({ host, port, database }: Address): string {
+  return `connect to ${host}:${port}/${database}`;
+}
+
+async function connectWith(
+  secrets: LoginSecrets,
+  address: Address,
+  credentials: Credentials,
+  options: ConnectOptions,
+  signal: AbortSignal,
+): Promise<OpenConnection> {
+  const verb = connectVerb(address);
+  try {
+    // `replication` is known to pg but not to its types.
+    const base: pg.ClientConfig & { replication?: string } = {
+      host: address.host,
+      port: address.port,
+      database: address.database,
+      user: secrets.user,
+      password: () => passwordOf(address, secrets, credentials.passfile),
+      application_name: 'slotkeeper',
+      keepAlive: true,
+      keepAliveInitialDelayMillis: 10_000,
+      connectionTimeoutMillis: options.connectTimeoutMs,
+      ...(options.forPerson === true ? {} : { options: sessionOptions(options.statementTimeoutMs) }),
+      // Not `true`: with `database`, the ordinary lines of pg_hba.conf apply, and no `replication` line is needed.
+      ...(options.replication === true ? { replication: 'database' } : {}),
+      ...(options.replication === 'physical' ? { replication: 'true' } : {}),
+    };
+    const ssl = sslFor(credentials.ssl, secrets);
+    const owner = await ownerForRoot(address);
+    if (owner !== null) base.stream = () => new OwnersSocket(owner);
+    const { onLost } = options;
+    const attempt = (config: pg.ClientConfig): Promise<OpenConnection> =>
+      open({ ...config, ssl }, verb, signal, onLost).catch((error: unknown) => {
+        const mayBePlain = ssl !== false && (credentials.ssl.mode === 'prefer' || credentials.ssl.mode === 'allow');
+        if (mayBePlain && isWithoutTls(error)) return open({ ...config, ssl: false }, verb, signal, onLost);
+        throw error;
+      });
+    return await attempt(base).catch((error: unknown) => {
+      if (!isByLoginTrigger(error)) throw error;
+      // Only superusers may set this, and older servers do not know it. If this attempt fails, too, the trigger's own error is reported.
+      const without = { ...base, options: `${base.options ?? ''} -c event_triggers=off` };
+      return attempt(without).catch(() => Promise.reject(error as Error));
+    });
+  } catch (error) {
+    throw serverError(verb, error);
+  }
+}
+
+/** The server wants a password, and there is none. */
+export class NoPasswordError extends Error {
+  override readonly name = 'NoPasswordError';
+}
+
+function passwordOf(
+  address: Address,
+  { user, password, passfile: text }: LoginSecrets,
+  passfile: string | null,
+): string {
+  if (password !== null) return password;
+  if (text instanceof Error) throw text;
+  const found = passwordIn(text, address, user);
+  if (found !== null) return found;
+  throw new NoPasswordError(
+    passfile === null
+      ? `the server asks for the password of ${user}, and none is configured`
+      : `the server asks for the password of ${user}, and no line of ${passfile} gives it`,
+  );
+}
+
+/** `pg` has no error code for a server without TLS, only this message. */
+function isWithoutTls(error: unknown): boolean {
+  return error instanceof Error && error.message.includes('does not support SSL');
+}
+
+/** From PostgreSQL 17 on, a database can have a login event trigger. One that writes makes every login on a standby fail. */
+function isByLoginTrigger(error: unknown): boolean {
+  const states: readonly unknown[] = [sqlstate.readOnlySqlTransaction, sqlstate.raiseException];
+  return error instanceof ServerError && states.includes(error.sqlstate);
+}
+
+function sslFor({ mode, rootCert }: SslSettings, { tls }: LoginSecrets): false | ConnectionOptions {
+  if (mode === 'disable' || tls === null) return false;
+  // As in libpq, `require` verifies the certificate when a root certificate is given.
+  const verifiesHost = mode === 'verify-full';
+  const verifiesChain = verifiesHost || mode === 'verify-ca' || (mode === 'require' && rootCert !== null);
+  return {
+    ...tls,
+    rejectUnauthorized: verifiesChain,
+    ...(verifiesHost ? {} : { checkServerIdentity: () => undefined }),
+  };
+}
+
+async function open(
+  config: pg.ClientConfig & { replication?: string },
+  verb: string,
+  signal: AbortSignal,
+  onLost: (() => void) | undefined,
+): Promise<OpenConnection> {
+  if (signal.aborted) throw givenUp(verb);
+  const client = new pg.Client(config);
+  let open = true;
+  let isConnected = false;
+  /** The server's message when it closed an idle connection. The next statement would only learn that the connection is gone. */
+  let lastWords: Error | null = null;
+  const lost = (): void => {
+    if (open && isConnected) onLost?.();
+    open = false;
+  };
+  // Without a listener an error between two statements would end the process.
+  client.on('error', (error: Error) => {
+    lastWords = error;
+    lost();
+  });
+  client.on('end', lost);
+  const failureOf = (doing: string, error: unknown): ServerError => {
+    const failure = serverError(doing, error);
+    const isDeaf = failure.sqlstate === null && failure.trouble !== 'timeout';
+    return isDeaf && lastWords !== null ? serverError(doing, lastWords) : failure;
+  };
+  const close = async (): Promise<void> => {
+    open = false;
+    // This also ends a query whose answer is still awaited.
+    await client.end().catch(() => undefined);
+  };
+  try {
+    await abortable(verb, client.connect(), signal, close);
+    // A physical replication connection accepts no SQL.
+    if (config.replication !== 'true') await abortable(verb, client.query(withoutNewerTimeouts().text), signal, close);
+    isConnected = true;
+  } catch (error) {
+    void close();
+    throw failureOf(verb, error);
+  }
+  const asked = async <T>(doing: string, work: () => Promise<T>, asking: AbortSignal): Promise<T> => {
+    if (asking.aborted) throw givenUp(doing);
+    try {
+      return await abortable(doing, work(), asking, close);
+    } catch (error) {
+      const failure = failureOf(doing, error);
+      // Without a SQLSTATE, the connection has failed, or the answer could not be understood.
+      if (failure.sqlstate === null || failure.trouble === 'stopping') void close();
+      throw failure;
+    }
+  };
+  return {
+    run: ({ verb: doing, text, values, prepareAs, read }, asking) => {
+      const query = {
+        text,
+        ...(values.length === 0 ? {} : { values: [...values] }),
+        ...(prepareAs === undefined ? {} : { name: prepareAs }),
+      };
+      return asked(doing, async () => read((await client.query<pg.QueryResultRow>(query)).rows), asking);
+    },
+    answersTo: (text, asking) => asked('run the SQL', () => sqlAnswers(client, text), asking),
+    isOpen: () => open,
+    close,
+  };
+}
+
+async function sqlAnswers(client: pg.Client, text: string): Promise<readonly SqlAnswer[]> {
+  const types = { getTypeParser: () => (value: string) => value } as unknown as pg.CustomTypesConfig;
+  // For several statements `pg` returns a list, which its types do not declare.
+  const given: unknown = await client.query<(string | null)[]>({ text, rowMode: 'array', types });
+  return ([given].flat() as pg.QueryArrayResult<(string | null)[]>[]).map(({ command, rowCount, fields, rows }) => ({
+    ...{ command, rowCount, rows },
+    columns: fields.map(({ name, dataTypeID }) => ({ name, type: dataTypeID })),
+  }));
+}
+
+/** Rejects as soon as the signal is aborted, and then calls `end`, because nobody awaits the work any more. */
+async function abortable<T>(verb: string, work: Promise<T>, signal: AbortSignal, end: () => Promise<void>): Promise<T> {
+  return new Promise<T>((resolve, reject: (error: ServerError | Error) => void) => {
+    const onAbort = (): void => {
+      reject(givenUp(verb));
+      void end();
+    };
+    signal.addEventListener('abort', onAbort, { once: true });
+    work
+      .then(resolve, (error: unknown) => reject(serverError(verb, error)))
+      .finally(() => signal.removeEventListener('abort', onAbort));
+  });
+}

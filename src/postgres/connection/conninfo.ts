@@ -1,0 +1,153 @@
+import type { Address } from '../settings.ts';
+
+/**
+ * Host and port of a connection string in PostgreSQL's `key = 'value'` form or of a URL (`primary_conninfo` may be
+ * either). Null if the string has none, or is invalid. Of several hosts, the first is used. The rest of the string is
+ * ignored, because it may contain a password.
+ */
+export function upstreamOf(conninfo: string): { readonly host: string | null; readonly port: number | null } {
+  const address = isUrl(conninfo) ? parseUrl(conninfo) : undefined;
+  if (address !== undefined) return { host: address.host, port: address.port };
+  const values = keywordsOf(conninfo);
+  const host = first(values.get('host')) ?? first(values.get('hostaddr'));
+  return { host, port: portOf(first(values.get('port'))) };
+}
+
+/** The database that a connection string in either form names; null = it names none. */
+export function databaseOf(conninfo: string): string | null {
+  const named = isUrl(conninfo) ? databaseOfUrl(conninfo) : keywordsOf(conninfo).get('dbname');
+  return named === undefined || named === '' ? null : named;
+}
+
+/** Whether a connection string in either form holds a password, the server's or that of a client key. */
+export function hasPassword(conninfo: string): boolean {
+  if (!isUrl(conninfo))
+    return ['password', 'sslpassword'].some((name) => (keywordsOf(conninfo).get(name) ?? '') !== '');
+  const { user = '', query = '' } = urlParts(conninfo) ?? {};
+  return /:./s.test(user) || /(?:^|&)(?:ssl)?password=[^&]/.test(query);
+}
+
+/** A connection string in either form with `database` at its end, because libpq uses the last `dbname`. */
+export function withDatabase(conninfo: string, database: string): string {
+  if (!isUrl(conninfo)) return `${conninfo} dbname='${database.replaceAll(/[\\']/g, '\\$&')}'`;
+  const query = urlParts(conninfo)?.query;
+  const separator = query === undefined ? '?' : query === '' ? '' : '&';
+  return `${conninfo}${separator}dbname=${encodeURIComponent(database)}`;
+}
+
+function databaseOfUrl(url: string): string | undefined {
+  const { path = '', query = '' } = urlParts(url) ?? {};
+  const settings = query.split('&').filter((setting) => setting.startsWith('dbname='));
+  return decoded(settings.at(-1)?.slice('dbname='.length) ?? path);
+}
+
+/**
+ * Every setting of a connection string in either form, as libpq reads it: the last one of a name wins, and a URL's
+ * `ssl=true` means `sslmode=require`. Undefined if libpq would refuse the string.
+ */
+export function settingsOf(conninfo: string): ReadonlyMap<string, string> | undefined {
+  if (isUrl(conninfo)) return settingsOfUrl(conninfo);
+  const read = [...conninfo.matchAll(keyword)].reduce((length, [text]) => length + text.length, 0);
+  return conninfo.slice(read).trim() === '' ? keywordsOf(conninfo) : undefined;
+}
+
+/** Settings as a connection string, for `settingsOf` and libpq. */
+export function conninfoOf(settings: ReadonlyMap<string, string>): string {
+  const isPlain = (value: string): boolean => /^[^\s'\\]+$/.test(value);
+  return [...settings]
+    .map(([name, value]) => `${name}=${isPlain(value) ? value : `'${value.replaceAll(/[\\']/g, '\\$&')}'`}`)
+    .join(' ');
+}
+
+function settingsOfUrl(url: string): ReadonlyMap<string, string> | undefined {
+  const parts = urlParts(url);
+  if (parts === undefined) return undefined;
+  const { user = '', servers = '', path = '', query = '' } = parts;
+  const [, name = '', password = ''] = /^([^:]*):?(.*)$/s.exec(user) ?? [];
+  const hosts = servers.split(',').map((one) => /^(?:\[([^\]]+)\]|([^:]*))(?::(.*))?$/.exec(one));
+  if (hosts.includes(null)) return undefined;
+  const list = (values: readonly string[]): string => (values.some((value) => value !== '') ? values.join(',') : '');
+  const given: (readonly [string, string])[] = [
+    ['user', name],
+    ['password', password],
+    ['host', list(hosts.map((one) => one?.[1] ?? one?.[2] ?? ''))],
+    ['port', list(hosts.map((one) => one?.[3] ?? ''))],
+    ['dbname', path],
+  ];
+  const settings = new Map(given.filter(([, value]) => value !== ''));
+  for (const setting of query === '' ? [] : query.split('&')) {
+    const [, key = '', value] = /^([^=]*)=(.*)$/s.exec(setting) ?? [];
+    if (value === undefined) return undefined;
+    if (key === 'ssl' && value === 'true') settings.set('sslmode', 'require');
+    else settings.set(key, value);
+  }
+  const read = [...settings].map(([key, value]) => [decoded(key), decoded(value)] as const);
+  return read.some((pair) => pair.includes(undefined)) ? undefined : new Map(read as [string, string][]);
+}
+
+interface UrlParts {
+  /** The user's name and password, as they stand before the `@`. */
+  readonly user?: string;
+  /** Hosts with their ports, separated by commas. */
+  readonly servers?: string;
+  readonly path?: string;
+  readonly query?: string;
+}
+
+/** libpq's rules for a URL: the part before the first `@` may contain anything but a slash. */
+function urlParts(url: string): UrlParts | undefined {
+  return /^postgres(?:ql)?:\/\/(?:(?<user>[^@/]*)@)?(?<servers>[^/?]*)(?:\/(?<path>[^?]*))?(?:\?(?<query>.*))?$/s.exec(
+    url,
+  )?.groups;
+}
+
+function isUrl(conninfo: string): boolean {
+  return /^postgres(ql)?:\/\//.test(conninfo);
+}
+
+/**
+ * Where a member's `conn_url` points. Undefined when it is not a connection URL with a host. User, password and every
+ * setting but `host` and `port` are left out: other members write that key, and the agent uses its own credentials.
+ */
+export function parseUrl(url: string): Address | undefined {
+  const match = /^postgres(?:ql)?:\/\/(?:[^@/?#]*@)?([^/?#]*)(?:\/([^?#]*))?(?:\?([^#]*))?$/.exec(url);
+  if (match === null) return undefined;
+  const [, authority = '', path = '', query = ''] = match;
+  const setting = new URLSearchParams(query);
+  const [, bracketed, plain, port] = /^(?:\[([^\]]+)\]|([^:,[\]]*))(?::(\d+))?(?:,.*)?$/.exec(authority) ?? [];
+  const host = setting.get('host') ?? decoded(bracketed ?? plain ?? '');
+  const database = decoded(path);
+  const portNumber = portOf(setting.get('port') ?? port ?? '5432');
+  if (host === undefined || host === '' || database === undefined || portNumber === null) return undefined;
+  return { host: first(host) ?? host, port: portNumber, database: database === '' ? 'postgres' : database };
+}
+
+function decoded(text: string): string | undefined {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function portOf(text: string | null): number | null {
+  if (text === null || !/^\d{1,5}$/.test(text)) return null;
+  const port = Number(text);
+  return port > 0 && port < 65_536 ? port : null;
+}
+
+function first(list: string | undefined): string | null {
+  const value = list?.split(',')[0]?.trim() ?? '';
+  return value === '' ? null : value;
+}
+
+/** The grammar of libpq's `conninfo_parse`: spaces around `=`, quotes, and backslashes before either. */
+const keyword = /\s*([A-Za-z_]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s'\\]|\\.)*))/gsy;
+
+function keywordsOf(conninfo: string): ReadonlyMap<string, string> {
+  const values = new Map<string, string>();
+  for (const [, key = '', quoted, plain = ''] of conninfo.matchAll(keyword)) {
+    values.set(key, (quoted ?? plain).replaceAll(/\\(.)/gs, '$1'));
+  }
+  return values;
+}

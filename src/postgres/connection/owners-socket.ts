@@ -1,0 +1,36 @@
+import { stat } from 'node:fs/promises';
+import { Socket } from 'node:net';
+import { socketFile } from './local-sockets.ts';
+import type { Address } from '../settings.ts';
+
+/** The uid of the server's user, if the agent runs as root and connects through the server's Unix socket; else null. */
+export async function ownerForRoot({ host, port }: Address): Promise<number | null> {
+  if (!host.startsWith('/') || process.geteuid?.() !== 0) return null;
+  const file = await stat(socketFile({ folder: host, port })).catch(() => null);
+  return file === null || file.uid === 0 ? null : file.uid;
+}
+
+/**
+ * A Unix socket that root opens as another user. With `peer` authentication, the default of most packages, PostgreSQL
+ * accepts its own user and not root. The kernel records the user during the call of `connect`, so the effective uid is
+ * changed only for that call. Other threads of this process then also work on files as the server's user. An agent that
+ * runs as a service has that user anyway.
+ */
+export class OwnersSocket extends Socket {
+  readonly #uid: number;
+
+  constructor(uid: number) {
+    super();
+    this.#uid = uid;
+  }
+
+  override connect(...given: readonly unknown[]): this {
+    process.seteuid?.(this.#uid);
+    try {
+      // Passes the arguments on unchanged, because `connect` has many overloads.
+      return Reflect.apply(super.connect.bind(this), this, given) as this;
+    } finally {
+      process.seteuid?.(0);
+    }
+  }
+}

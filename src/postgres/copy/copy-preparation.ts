@@ -1,0 +1,147 @@
+import { realpath } from 'node:fs/promises';
+import type { CopyRequest } from '../../domain/local.ts';
+import { type Lsn, parseLsn } from '../../domain/lsn.ts';
+import { decodingOf } from '../../domain/server.ts';
+import { majorOf } from '../../domain/version.ts';
+import { foreignTimeline } from '../wal/archive-timeline.ts';
+import type { CopyWork } from './copy.ts';
+import { type CopyTarget, checkSlots } from './copy-check.ts';
+import {
+  type FetchedSlot,
+  type SkippedSlot,
+  connectToPrimary,
+  fetchSlots,
+  lineOf,
+  verifyPrimary,
+} from './copy-source.ts';
+import { type FetchedWal, fetchWal, hasWal, missingWal } from './copy-wal.ts';
+import { type DataDirectory, walFileSuffix, walFileSuffixes } from '../files/data-directory.ts';
+import { ServerError } from '../port.ts';
+import { checkUnattendedRestart } from '../restart/unattended-restart.ts';
+import { serverUserOf } from '../control/server-user.ts';
+import type { LocalServerSettings } from '../settings.ts';
+import { copyTarget } from '../sql/copy-target.ts';
+import type { LookRow } from '../sql/look.ts';
+import { recoveryTarget } from '../sql/recovery-target.ts';
+import type { Statement } from '../connection/statement.ts';
+
+export interface CopyPreparation {
+  readonly settings: LocalServerSettings;
+  readonly directory: DataDirectory;
+  readonly look: (signal: AbortSignal) => Promise<LookRow>;
+  readonly ask: <Result>(statement: Statement<Result>, signal: AbortSignal) => Promise<Result>;
+}
+
+/**
+ * Everything about a copy that can be done while the server runs: reads the primary's slots, and decides which of them
+ * this server can take. Changes nothing anywhere. Throws ServerError.
+ */
+export async function prepareCopy(
+  preparation: CopyPreparation,
+  request: CopyRequest,
+  signal: AbortSignal,
+): Promise<{ readonly work: CopyWork; readonly skipped: readonly SkippedSlot[] }> {
+  const here = await preparation.look(signal);
+  if (!here.inRecovery) throw new ServerError('copy slots: this server is a primary', 'other', null);
+  await refuseForeignTimeline(preparation, signal);
+  const target = await targetOf(preparation, here, signal);
+  const fetched = await fetchAll(preparation, request, here, target, signal);
+  const checked = checkSlots(fetched.slots, request.slots, request.replace, fetched.target);
+  const wanted = new Set(request.slots.map(({ name }) => name));
+  const remove = request.replace.filter((name) => !wanted.has(name) && isIdle(target, name));
+  // Last, because fetching takes time, in which the server may have been promoted or reconfigured.
+  const pinned =
+    checked.accepted.length === 0
+      ? new Map<string, string>()
+      : await checkUnattendedRestart(preparation.directory, majorOf(here.versionNum), (statement) =>
+          preparation.ask(statement, signal),
+        );
+  return {
+    work: { slots: checked.accepted, remove, wal: checked.accepted.length === 0 ? [] : fetched.wal, target, pinned },
+    skipped: [...fetched.skipped, ...checked.skipped],
+  };
+}
+
+/** A working server is not stopped if it would not start again. */
+async function refuseForeignTimeline(
+  { settings, directory, ask }: CopyPreparation,
+  signal: AbortSignal,
+): Promise<void> {
+  const place = { root: directory.root, user: await serverUserOf(directory.root, null), clock: settings.clock };
+  const foreign = await foreignTimeline(await ask(recoveryTarget(), signal), place, signal);
+  if (foreign !== null)
+    throw new ServerError(`copy slots: this server is not stopped, since ${foreign}`, 'other', null);
+}
+
+function isIdle(target: CopyTarget, name: string): boolean {
+  const slot = target.slots.get(name);
+  return slot?.type === 'logical' && !slot.active;
+}
+
+/** The requested slots that the primary has, and the state of this server including the fetched WAL. */
+interface Fetched {
+  readonly slots: readonly FetchedSlot[];
+  readonly skipped: readonly SkippedSlot[];
+  readonly wal: readonly FetchedWal[];
+  readonly target: CopyTarget;
+}
+
+async function fetchAll(
+  { settings }: CopyPreparation,
+  request: CopyRequest,
+  here: LookRow,
+  target: CopyTarget,
+  signal: AbortSignal,
+): Promise<Fetched> {
+  const primary = await connectToPrimary(request.primaryUrl, settings, signal);
+  try {
+    const major = majorOf(here.versionNum);
+    await verifyPrimary(primary, { systemIdentifier: here.systemIdentifier, major }, signal);
+    const { slots, skipped } = await fetchSlots(primary, request.slots, major, signal);
+    const lacking = lackingWal(slots, request, target);
+    if (lacking.length === 0) return { slots, skipped, wal: [], target };
+    const origin = { systemIdentifier: here.systemIdentifier, major, ...(await lineOf(primary, signal)) };
+    const { files, why } = await fetchWal(primary, lacking, target, origin, signal);
+    const walFiles = new Set([...target.walFiles, ...files.map(({ name }) => name.slice(8))]);
+    return { slots, skipped, wal: files, target: { ...target, walFiles, walTrouble: why } };
+  } finally {
+    await primary.close();
+  }
+}
+
+/** The restart positions of the slots that this server could take if it had their WAL. */
+function lackingWal(slots: readonly FetchedSlot[], request: CopyRequest, target: CopyTarget): readonly Lsn[] {
+  const missing = slots.flatMap(({ state }) =>
+    // An invalidated slot has no restart position.
+    state.restartLsn === 0n ? [] : missingWal(state.restartLsn, target),
+  );
+  const withAll = {
+    ...target,
+    walFiles: new Set([...target.walFiles, ...missing.map((start) => walFileSuffix(start, target.walSegmentBytes))]),
+  };
+  return checkSlots(slots, request.slots, request.replace, withAll)
+    .accepted.map(({ state }) => state.restartLsn)
+    .filter((start) => !hasWal(start, target));
+}
+
+async function targetOf({ directory, ask }: CopyPreparation, here: LookRow, signal: AbortSignal): Promise<CopyTarget> {
+  const target = await ask(copyTarget(), signal);
+  if (target.dataDirectory !== null && (await realpath(directory.root)) !== (await realpath(target.dataDirectory))) {
+    const what = `the server's data directory is ${target.dataDirectory}, the configured one ${directory.root}`;
+    throw new ServerError(`copy slots: ${what}`, 'other', null);
+  }
+  return {
+    // PostgreSQL 19 starts with a logical slot when `wal_level` is `replica`, too.
+    walLevel: decodingOf(here) === 'off' ? here.settings.walLevel : 'logical',
+    hotStandby: target.hotStandby,
+    maxReplicationSlots: here.settings.maxReplicationSlots,
+    replayedLsn: here.replayedLsn === null ? null : (parseLsn(here.replayedLsn) ?? null),
+    walSegmentBytes: here.walSegmentBytes,
+    walFiles: await walFileSuffixes(directory),
+    walTrouble: null,
+    databaseOids: new Map(target.databases.map(({ name, oid }) => [name, oid])),
+    slots: new Map(
+      here.slots.filter(({ temporary }) => !temporary).map(({ name, type, active }) => [name, { type, active }]),
+    ),
+  };
+}

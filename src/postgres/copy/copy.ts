@@ -1,0 +1,249 @@
+import type { Clock } from '../../base/clock.ts';
+import { describeError } from '../../base/errors.ts';
+import type { CopyResult } from '../../domain/local.ts';
+import { sendSignal } from '../../process/signals.ts';
+import type { ServerControl } from '../control/control.ts';
+import { keepWal, restoreKeptWal } from './copy-kept-wal.ts';
+import { type FetchedWal, type WalOnDisk, hasWal } from './copy-wal.ts';
+import type { FetchedSlot, SkippedSlot } from './copy-source.ts';
+import {
+  clearStaging,
+  copyIntent,
+  placeSlot,
+  placeSnapshots,
+  placeWal,
+  readIntent,
+  readStartEnvironment,
+  removeSlot,
+  stage,
+  writeIntent,
+  writeStartEnvironment,
+} from './copy-staging.ts';
+import { type DataDirectory, ownershipOf, postmasterPid, walFileSuffixes } from '../files/data-directory.ts';
+import { isStandbyOnDisk, majorOnDisk } from '../managed/recovery-signal.ts';
+import { pinSettings, unpinSettings } from '../restart/pinned-settings.ts';
+import { startEnvironmentOf } from '../control/start-environment.ts';
+
+/** What the steps of a copy need to know about this server. */
+export interface CopyPlace {
+  readonly member: string;
+  readonly directory: DataDirectory;
+  readonly control: ServerControl;
+  readonly clock: Clock;
+  /** Resolves when the server accepts connections, or when it runs but has not accepted them in time; throws when it is down. */
+  readonly untilReady: () => Promise<void>;
+}
+
+/** The slots to put into place. `remove`: slots that are deleted without a replacement. */
+export interface CopyWork {
+  readonly slots: readonly FetchedSlot[];
+  readonly remove: readonly string[];
+  /** WAL that this server lacks. */
+  readonly wal: readonly FetchedWal[];
+  readonly target: Omit<WalOnDisk, 'walFiles'>;
+  /** Settings with a pending change, and the present values that they keep through this restart. */
+  readonly pinned: ReadonlyMap<string, string>;
+}
+
+/** A step of a copy; an agent may die between any two of them. */
+export interface CopyStep {
+  readonly name: string;
+  /** Whether the copy may be aborted before this step. False once the server is down. */
+  readonly mayBeGivenUp: boolean;
+  readonly run: () => Promise<void>;
+}
+
+interface Progress {
+  readonly placed: Set<string>;
+  readonly skipped: SkippedSlot[];
+  stoppedAtMs: number | null;
+}
+
+/** The steps up to the point where the server can be started again, in order. */
+export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress = newProgress()): readonly CopyStep[] {
+  const { directory } = place;
+  const intent = copyIntent(place.member, work.slots, work.remove);
+  return [
+    {
+      name: 'stage',
+      mayBeGivenUp: true,
+      run: async () => stage(directory, work.slots, work.wal, await ownershipOf(directory)),
+    },
+    {
+      name: 'intend',
+      mayBeGivenUp: true,
+      run: async () => writeIntent(directory, intent, await ownershipOf(directory)),
+    },
+    {
+      name: 'keep WAL',
+      mayBeGivenUp: true,
+      run: async () => {
+        const starts = work.slots.map(({ state }) => state.restartLsn);
+        const first = starts.reduce((a, b) => (a < b ? a : b), starts[0] ?? 0n);
+        if (starts.length > 0) await keepWal(directory, first, work.target.walSegmentBytes);
+      },
+    },
+    {
+      name: 'stop',
+      mayBeGivenUp: true,
+      run: async () => {
+        const pid = await postmasterPid(directory);
+        const environment = pid === null ? null : await startEnvironmentOf(pid);
+        if (environment !== null) await writeStartEnvironment(directory, environment, await ownershipOf(directory));
+        await pinSettings(directory, 'copy', work.pinned);
+        if (!(await isStandbyOnDisk(directory, (await majorOnDisk(directory)) ?? 0)))
+          throw new Error('the server is no longer a standby');
+        progress.stoppedAtMs = place.clock.monotonicMs();
+        await place.control.stop();
+      },
+    },
+    {
+      name: 'place WAL',
+      mayBeGivenUp: false,
+      run: whileDown(directory, async () => {
+        const owner = await ownershipOf(directory);
+        await restoreKeptWal(directory, work.target.walSegmentBytes, owner);
+        if (work.wal.length > 0) await placeWal(directory, owner);
+      }),
+    },
+    { name: 'place snapshots', mayBeGivenUp: false, run: whileDown(directory, () => placeSnapshots(directory)) },
+    ...work.slots.map((slot): CopyStep => ({
+      name: `place ${slot.name}`,
+      mayBeGivenUp: false,
+      run: whileDown(directory, async () => {
+        // A standby removes or recycles WAL once more when it stops, and may have written over the kept files.
+        const walFiles = await walFileSuffixes(directory);
+        if (!hasWal(slot.state.restartLsn, { ...work.target, walFiles })) {
+          progress.skipped.push({
+            name: slot.name,
+            why: 'the WAL from its restart position went when this server stopped',
+          });
+          return;
+        }
+        await placeSlot(directory, slot.name);
+        progress.placed.add(slot.name);
+      }),
+    })),
+    ...work.remove.map((name): CopyStep => ({
+      name: `remove ${name}`,
+      mayBeGivenUp: false,
+      run: whileDown(directory, () => removeSlot(directory, name)),
+    })),
+  ];
+}
+
+/**
+ * Stops the server, puts the slots in place, starts it. An abort ends the copy only before the stop: afterwards the
+ * server must come up again. The staging folder stays until the caller has recorded the result and deletes it. Throws
+ * when the slots could not be put in place; then the server runs without them, unless the message says that it does not
+ * run.
+ */
+export async function runCopy(place: CopyPlace, work: CopyWork, signal: AbortSignal): Promise<CopyResult> {
+  const progress = newProgress();
+  try {
+    for (const step of copySteps(place, work, progress)) {
+      if (step.mayBeGivenUp) signal.throwIfAborted();
+      await step.run();
+    }
+  } catch (error) {
+    await giveUp(place, progress, error);
+  }
+  await startWith(place, [...progress.placed]);
+  return {
+    copied: work.slots
+      .filter(({ name }) => progress.placed.has(name))
+      .map(({ name, state, snapshotFile }) => ({
+        name,
+        restartLsn: state.restartLsn,
+        snapshot: snapshotFile === null ? 'none' : 'copied',
+      })),
+    skipped: progress.skipped,
+    downMs: Math.round(place.clock.monotonicMs() - (progress.stoppedAtMs ?? place.clock.monotonicMs())),
+  };
+}
+
+/**
+ * Starts the server that an earlier agent stopped. The slots that agent put in place are complete, and stay if the
+ * server starts with them. The intent, which lists them, stays until they are in the ledger.
+ */
+export async function finishInterrupted(place: CopyPlace): Promise<void> {
+  const intent = await readIntent(place.directory, place.member);
+  await startWith(place, intent?.slots ?? []);
+}
+
+/**
+ * Starts the server. If it does not start, removes the slots, starts it without them, and throws. While the server is
+ * down the intent stays, so that another attempt follows.
+ */
+async function startWith(place: CopyPlace, slots: readonly string[]): Promise<void> {
+  const { directory } = place;
+  let failure: unknown;
+  try {
+    await startUnlessRunning(place);
+    return;
+  } catch (error) {
+    failure = error;
+  }
+  const why = `the server did not start with slots ${slots.join(', ')}: ${describeError(failure)}`;
+  if (slots.length === 0 || (await postmasterPid(directory)) !== null) throw new Error(why, { cause: failure });
+  for (const name of slots) await removeSlot(directory, name);
+  try {
+    await startUnlessRunning(place);
+  } catch (error) {
+    throw new Error(`${why}; without them it does not start either, and is down: ${describeError(error)}`, {
+      cause: error,
+    });
+  }
+  await clearStaging(directory);
+  throw new Error(`${why}; it runs again without them`, { cause: failure });
+}
+
+async function startUnlessRunning({ directory, control, untilReady }: CopyPlace): Promise<void> {
+  if ((await postmasterPid(directory)) === null) {
+    try {
+      await control.start(await readStartEnvironment(directory));
+    } catch (error) {
+      // The command may stop waiting before the server is up, which is not a failed start.
+      if ((await postmasterPid(directory)) === null) throw error;
+    }
+  }
+  await untilReady();
+  await releasePins(directory);
+}
+
+/** After the reload PostgreSQL lists the pinned settings as pending again. */
+export async function releasePins(directory: DataDirectory): Promise<void> {
+  const pid = (await unpinSettings(directory, 'copy')) ? await postmasterPid(directory) : null;
+  if (pid !== null) sendSignal(pid, 'SIGHUP');
+}
+
+/** Undoes a copy after a failed step: deletes its files and starts the server. Always throws. */
+async function giveUp(place: CopyPlace, progress: Progress, cause: unknown): Promise<never> {
+  const { directory } = place;
+  const why = `the slots were not copied: ${describeError(cause)}`;
+  if (progress.stoppedAtMs !== null) {
+    if ((await postmasterPid(directory)) !== null) {
+      // The server may still follow our stop command. The intent stays until a look has shown that the server runs.
+      throw new Error(why, { cause });
+    }
+    for (const name of progress.placed) await removeSlot(directory, name);
+    await startUnlessRunning(place).catch((error: unknown) => {
+      throw new Error(`${why}; and the server does not start: ${describeError(error)}`, { cause: error });
+    });
+  }
+  await clearStaging(directory);
+  throw new Error(why, { cause });
+}
+
+/** Nothing in a data directory is changed while a server runs on it, even if somebody else started that server. */
+function whileDown(directory: DataDirectory, work: () => Promise<void>): () => Promise<void> {
+  return async () => {
+    const pid = await postmasterPid(directory);
+    if (pid !== null) throw new Error(`the server runs (process ${pid}): it did not stop, or something started it`);
+    await work();
+  };
+}
+
+function newProgress(): Progress {
+  return { placed: new Set(), skipped: [], stoppedAtMs: null };
+}

@@ -1,0 +1,149 @@
+import { execFile } from 'node:child_process';
+import { constants } from 'node:fs';
+import { type FileHandle, lstat, mkdir, open, realpath, rename, rm } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { promisify } from 'node:util';
+import { hasCode } from '../../base/errors.ts';
+
+/** The owner and the modes of a file in a data directory: the server and `pg_basebackup` must be able to read everything there. */
+export interface Ownership {
+  readonly uid: number;
+  readonly gid: number;
+  readonly fileMode: number;
+  readonly directoryMode: number;
+}
+
+const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_RDONLY, O_WRONLY } = constants;
+
+/** Writes a new file; its contents are synced when this resolves. Its directory entry is not: see `syncDirectory`. */
+export async function writeSynced(path: string, contents: Uint8Array | string, owner: Ownership): Promise<void> {
+  await inFolderOf(path, owner.uid, async (entry) => {
+    // An existing entry may be a link to another file.
+    await rm(entry, { force: true });
+    await withFile(entry, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, owner.fileMode, async (file) => {
+      await file.writeFile(contents);
+      // The umask may have removed permissions that the data directory's group needs.
+      await file.chmod(owner.fileMode);
+      await own(file, owner);
+      await file.sync();
+    });
+  });
+}
+
+/** Makes a directory that belongs to the data directory's owner. Its entry is not synced yet: see `syncDirectory`. */
+export async function makeDirectory(path: string, owner: Ownership): Promise<void> {
+  await inFolderOf(path, owner.uid, async (entry) => {
+    await mkdir(entry, { mode: owner.directoryMode });
+    await withFile(entry, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, undefined, async (directory) => {
+      await directory.chmod(owner.directoryMode);
+      await own(directory, owner);
+    });
+  });
+}
+
+/**
+ * A root agent works in folders of the server's user. That user could replace any of them by a link to a folder of
+ * root's, even while the agent works there. So the folder is opened first, its owner is checked, and the file is
+ * reached through the open folder. A folder of root's is accepted only if root owns every part of its path.
+ */
+async function inFolderOf<T>(path: string, uid: number, work: (entry: string) => Promise<T>): Promise<T> {
+  if (process.geteuid?.() !== 0 || process.platform !== 'linux') return work(path);
+  const folder = dirname(path);
+  const held = await open(folder, O_RDONLY | O_DIRECTORY);
+  try {
+    const { uid: owner } = await held.stat();
+    if (owner !== uid && !(owner === 0 && (await isRootsPath(folder))))
+      throw new Error(`${folder} is not a folder of the server's user: nothing is written there`);
+    return await work(`/proc/self/fd/${held.fd}/${basename(path)}`);
+  } finally {
+    await held.close();
+  }
+}
+
+/** Whether root owns every part of the path, and of the path that its links lead to. */
+export async function isRootsPath(path: string): Promise<boolean> {
+  for (const way of new Set([resolve(path), await realpath(path)])) {
+    for (let part = way; ; part = dirname(part)) {
+      if ((await lstat(part)).uid !== 0) return false;
+      if (dirname(part) === part) break;
+    }
+  }
+  return true;
+}
+
+/**
+ * Deletes a file or a folder with its contents. In another user's folder this runs as that user. Otherwise a link could
+ * make a root agent delete files of root's.
+ */
+export async function removeTree(path: string): Promise<void> {
+  const folder = await lstat(dirname(path)).catch(() => null);
+  if (process.geteuid?.() !== 0 || folder === null || (folder.uid === 0 && (await isRootsPath(dirname(path))))) {
+    await rm(path, { recursive: true, force: true });
+    return;
+  }
+  if ((await lstat(path).catch(() => null)) === null) return;
+  const { uid, gid } = folder;
+  if (uid === 0) throw new Error(`${path} is reached by a link, or in a folder of another user: it is not deleted`);
+  await promisify(execFile)('rm', ['-rf', '--', path], { uid, gid, cwd: '/' });
+}
+
+/** Syncs creations, renames and removals in a directory. */
+export async function syncDirectory(path: string): Promise<void> {
+  await withFile(path, O_RDONLY, undefined, (directory) => directory.sync());
+}
+
+/** Renames within a file system. After a crash there is either the old entry or the new one; the new one is synced when this resolves. */
+export async function renameDurably(from: string, to: string): Promise<void> {
+  const { uid } = await lstat(from);
+  await inFolderOf(to, uid, (entry) => rename(from, entry));
+  await syncDirectory(dirname(to));
+  if (dirname(from) !== dirname(to)) await syncDirectory(dirname(from));
+}
+
+/**
+ * Base backups skip files with this prefix, which PostgreSQL's own temporary files have. A file that is being written
+ * therefore cannot make a backup fail.
+ */
+const draftPrefix = 'pgsql_tmp.';
+
+/** Replaces a file so that after a crash either the whole old one or the whole new one is there. */
+export async function replaceFile(path: string, contents: Uint8Array | string, owner: Ownership): Promise<void> {
+  const draft = join(dirname(path), `${draftPrefix}${basename(path)}`);
+  try {
+    await writeSynced(draft, contents, owner);
+    await renameDurably(draft, path);
+  } catch (error) {
+    await rm(draft, { force: true }).catch(() => undefined);
+    throw error;
+  }
+}
+
+/** Whether an error of a file operation means that the file does not exist. */
+export function isMissing(error: unknown): boolean {
+  return hasCode(error, 'ENOENT');
+}
+
+/** For `catch`: what is not there is null, and every other error stays one. */
+export function nullWhenMissing(error: unknown): null {
+  if (isMissing(error)) return null;
+  throw error;
+}
+
+async function own(file: FileHandle, owner: Ownership): Promise<void> {
+  // Only root may change a file's owner. Every other user runs as the owner already.
+  if (process.geteuid?.() === 0) await file.chown(owner.uid, owner.gid);
+}
+
+async function withFile(
+  path: string,
+  flags: number,
+  mode: number | undefined,
+  work: (file: FileHandle) => Promise<void>,
+): Promise<void> {
+  const file = await open(path, flags, mode);
+  try {
+    await work(file);
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,128 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { describeError } from '../../base/errors.ts';
+import type { Ledger } from '../../domain/local.ts';
+import { remainsOf } from '../../domain/local.ts';
+import type { AlterableSetting } from '../../domain/server.ts';
+import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
+import type { PlacedSlot } from '../copy/copy-staging.ts';
+import { type DataDirectory, ownershipOf } from './data-directory.ts';
+import { isMissing, replaceFile } from './durable-file.ts';
+import { LedgerError } from '../port.ts';
+
+/** In the data directory, so that replacing the data also replaces what was remembered of it. */
+export const ledgerFileName = 'slotkeeper.state.json';
+
+const lsn = z.string().transform((text, context): Lsn => {
+  const value = parseLsn(text);
+  if (value !== undefined) return value;
+  context.addIssue({ code: 'custom', message: 'not a WAL position' });
+  return z.NEVER;
+});
+
+const alterable = [
+  'sync_replication_slots',
+  'primary_slot_name',
+  'synchronized_standby_slots',
+  'pg_failover_slots.standby_slot_names',
+  'pg_failover_slots.standby_slots_min_confirmed',
+] as const satisfies readonly AlterableSetting[];
+
+/** Fields that earlier versions did not write have a default, so that their files can still be read. */
+const ledgerFile = z.object({
+  member: z.string(),
+  systemIdentifier: z.string(),
+  feedbackSet: z.boolean(),
+  settingsSet: z.array(z.enum(alterable)).default([]),
+  clusterSlots: z.array(z.string()).exactOptional(),
+  slots: z.array(
+    z.object({
+      name: z.string(),
+      made: z.boolean(),
+      decodable: z.boolean(),
+      firstRestartLsn: lsn.nullable(),
+      incarnation: lsn.nullable(),
+      identity: z.string().nullable().default(null),
+    }),
+  ),
+});
+
+/** The member and the cluster whose ledger is read. */
+export type LedgerOwner = Pick<Ledger, 'member' | 'systemIdentifier'>;
+
+export function emptyLedger({ member, systemIdentifier }: LedgerOwner): Ledger {
+  return { member, systemIdentifier, slots: new Map(), feedbackSet: false, settingsSet: [] };
+}
+
+/** Empty when there is no file, or one of another cluster. Throws LedgerError when the file cannot be read. */
+export async function readLedgerFile(directory: DataDirectory, owner: LedgerOwner): Promise<Ledger> {
+  const path = join(directory.root, ledgerFileName);
+  try {
+    return ledgerOf(decodeLedger(await readFile(path, 'utf8')), owner);
+  } catch (error) {
+    if (isMissing(error)) return emptyLedger(owner);
+    throw new LedgerError(`${path} cannot be read: ${describeError(error)}`, emptyLedger(owner), { cause: error });
+  }
+}
+
+/**
+ * What a ledger file says about this server. A file of another member came with a base backup or a rewind. These also
+ * copy the settings made by ALTER SYSTEM, so slotkeeper's changes count as its own here, too. The exception is
+ * primary_slot_name, which the copying tool set for this server. They copy no slots; the file only tells which slots
+ * existed, in case Consul has lost that.
+ */
+export function ledgerOf(file: Ledger, owner: LedgerOwner): Ledger {
+  if (file.systemIdentifier !== owner.systemIdentifier) return emptyLedger(owner);
+  if (file.member === owner.member) return file;
+  const remains = [...file.slots].map(([name, slot]) => [name, remainsOf(slot)] as const);
+  return {
+    ...emptyLedger(owner),
+    slots: new Map(remains.filter(([, { incarnation }]) => incarnation !== null)),
+    settingsSet: file.settingsSet.filter((name) => name !== 'primary_slot_name'),
+  };
+}
+
+/**
+ * Adds slots that came by file copy. Each came with its snapshot, or the primary had none either, so decoding starts
+ * here as it would there.
+ */
+export function withPlacedSlots(ledger: Ledger, placed: readonly PlacedSlot[]): Ledger {
+  const slots = new Map(ledger.slots);
+  for (const { name, restartLsn, ...known } of placed) {
+    const { made = false, incarnation = null } = { ...slots.get(name), ...known };
+    slots.set(name, { made, decodable: true, firstRestartLsn: restartLsn, incarnation, identity: null });
+  }
+  return { ...ledger, slots };
+}
+
+/** Replaces the whole file, which is synced when this resolves. */
+export async function writeLedgerFile(directory: DataDirectory, ledger: Ledger): Promise<void> {
+  await replaceFile(join(directory.root, ledgerFileName), encodeLedger(ledger), await ownershipOf(directory));
+}
+
+export function encodeLedger(ledger: Ledger): string {
+  const slots = [...ledger.slots].map(([name, slot]) => ({
+    name,
+    made: slot.made,
+    decodable: slot.decodable,
+    firstRestartLsn: textOf(slot.firstRestartLsn),
+    incarnation: textOf(slot.incarnation),
+    identity: slot.identity,
+  }));
+  return `${JSON.stringify({ ...ledger, slots }, null, 2)}\n`;
+}
+
+/** Throws when the text is not a ledger; the message names the first place that is wrong. */
+export function decodeLedger(text: string): Ledger {
+  const parsed = ledgerFile.safeParse(JSON.parse(text));
+  if (!parsed.success) {
+    const issue = parsed.error.issues[0];
+    throw new Error(`${issue?.path.join('.') ?? '?'}: ${issue?.message ?? 'not a ledger'}`);
+  }
+  return { ...parsed.data, slots: new Map(parsed.data.slots.map(({ name, ...slot }) => [name, slot])) };
+}
+
+function textOf(position: Lsn | null): string | null {
+  return position === null ? null : formatLsn(position);
+}

@@ -1,0 +1,107 @@
+import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { constants } from 'node:fs';
+import { access, lstat, readFile, stat } from 'node:fs/promises';
+import { tmpdir, userInfo } from 'node:os';
+import { basename, dirname, isAbsolute, join } from 'node:path';
+import { promisify } from 'node:util';
+import { isMissing, isRootsPath, replaceFile, syncDirectory } from './durable-file.ts';
+import { privateOwnership, type ServerUser } from '../control/server-user.ts';
+
+/**
+ * The path of a file that must outlive the data: `<data_dir>.slotkeeper-<name>`, or a file in a private directory of
+ * the server's user if the parent of the data directory is not writable. An existing file is found in either place.
+ */
+export async function sidePath(root: string, name: string, user: ServerUser): Promise<string> {
+  const found = await existingSidePaths(root, name, user);
+  for (const path of found) if (await mayWriteIn(dirname(path), user)) return path;
+  const beside = `${root}.slotkeeper-${name}`;
+  if (await mayWriteIn(dirname(root), user)) return found[0] ?? beside;
+  for (const folder of privateFolders(user)) {
+    if (!(await providePrivate(folder, user))) continue;
+    const path = pathIn(folder, root, name);
+    const [readOnly] = found;
+    if (readOnly === undefined) return path;
+    // A marker or a note that cannot be deleted would come back after its copy is deleted.
+    return neverDeleted.has(name) && (await copied(readOnly, path, user)) ? path : readOnly;
+  }
+  return found[0] ?? beside;
+}
+
+const neverDeleted: ReadonlySet<string> = new Set(['pgpass', 'surroundings', 'agent']);
+
+/** Every place where that file exists. Creates nothing. */
+export async function existingSidePaths(root: string, name: string, user: ServerUser): Promise<readonly string[]> {
+  const beside = `${root}.slotkeeper-${name}`;
+  const found = (await exists(beside)) ? [beside] : [];
+  for (const folder of privateFolders(user)) {
+    const path = pathIn(folder, root, name);
+    if ((await isPrivate(folder, user)) && (await exists(path))) found.push(path);
+  }
+  return found;
+}
+
+/** Whether the agent can create files of the server's user in a directory, which it may have to create first. */
+export async function mayWriteIn(folder: string, user: ServerUser): Promise<boolean> {
+  try {
+    await access(folder, constants.R_OK | constants.W_OK | constants.X_OK);
+    return user === null || (await stat(folder)).uid === user.uid || (await isRootsPath(folder));
+  } catch (error) {
+    return isMissing(error) && mayWriteIn(dirname(folder), null);
+  }
+}
+
+function pathIn(folder: string, root: string, name: string): string {
+  const digest = createHash('sha256').update(root).digest('hex').slice(0, 16);
+  return join(folder, `${basename(root)}-${digest}.slotkeeper-${name}`);
+}
+
+/** In the order of preference. */
+function privateFolders(user: ServerUser): readonly string[] {
+  const homes = [process.env['HOME'] ?? '', user?.home ?? ownHome()].filter((home) => isAbsolute(home));
+  const shared = ['/var/tmp', tmpdir()].map((top) => join(top, `slotkeeper.${privateOwnership(user).uid}`));
+  return [...new Set([...homes.map((home) => join(home, inHome)), ...shared])];
+}
+
+const inHome = '.slotkeeper';
+
+function ownHome(): string {
+  try {
+    return userInfo().homedir;
+  } catch {
+    // A container may run under a user id without an account.
+    return '';
+  }
+}
+
+async function providePrivate(folder: string, user: ServerUser): Promise<boolean> {
+  const owner = privateOwnership(user);
+  const parent = await stat(dirname(folder)).catch(() => null);
+  if (basename(folder) === inHome && parent?.uid !== owner.uid) return false;
+  // Created by its owner: between a mkdir and a chown, a concurrent caller would reject it and choose another place.
+  const account = user === null ? {} : { uid: user.uid, gid: user.gid };
+  if (!(await exists(folder)))
+    await promisify(execFile)('mkdir', ['-m', '700', '--', folder], { ...account, cwd: '/' })
+      .then(() => syncDirectory(dirname(folder)))
+      .catch(() => undefined);
+  return (await isPrivate(folder, user)) && mayWriteIn(folder, user);
+}
+
+/** Any user can create a directory of that name in `/var/tmp`. */
+async function isPrivate(folder: string, user: ServerUser): Promise<boolean> {
+  const found = await lstat(folder).catch(() => null);
+  return found?.isDirectory() === true && found.uid === privateOwnership(user).uid && (found.mode & 0o022) === 0;
+}
+
+async function exists(path: string): Promise<boolean> {
+  return (await lstat(path).catch(() => null)) !== null;
+}
+
+function copied(from: string, to: string, user: ServerUser): Promise<boolean> {
+  return readFile(from, { flag: constants.O_RDONLY | constants.O_NOFOLLOW })
+    .then((contents) => replaceFile(to, contents, privateOwnership(user)))
+    .then(
+      () => true,
+      () => false,
+    );
+}

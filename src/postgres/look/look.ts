@@ -1,0 +1,178 @@
+import { namesIn } from '../../domain/list-setting.ts';
+import { type Lsn, parseLsn } from '../../domain/lsn.ts';
+import {
+  defaultWalSegmentBytes,
+  type OpenTransaction,
+  type ReplicationClient,
+  type ServerLook,
+  type ServerSettings,
+} from '../../domain/server.ts';
+import type { LogicalSlot, PhysicalSlot, Slot } from '../../domain/slot.ts';
+import { databaseOf, hasPassword, upstreamOf } from '../connection/conninfo.ts';
+import type { FilesAt } from './slot-files-on-disk.ts';
+import type { LookRow, SlotRow } from '../sql/look.ts';
+
+/** The state of the slots on disk. */
+export interface SeenOnDisk {
+  readonly filesAt: FilesAt;
+  /** Slot name → identity; the identity of a missing slot could not be read. */
+  readonly identities: ReadonlyMap<string, string>;
+  /** See `ServerLook`. */
+  readonly missingPlugins: readonly string[];
+}
+
+/**
+ * Turns the row of the look's statement into a `ServerLook`. `timeline` and `seen` are not part of that row: a
+ * standby's timeline, and what is on disk.
+ */
+export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): ServerLook {
+  return {
+    systemIdentifier: row.systemIdentifier,
+    versionNum: row.versionNum,
+    role: row.inRecovery ? 'standby' : 'primary',
+    timeline,
+    startedAtWallMs: row.startedAtMs,
+    ...(row.configReadAtMs === undefined ? {} : { configReadAtWallMs: row.configReadAtMs }),
+    currentLsn: lsn(row.currentLsn),
+    receivedLsn: lsn(row.receivedLsn),
+    replayedLsn: lsn(row.replayedLsn),
+    replayPaused: row.replayPaused,
+    replayedAtWallMs: row.replayedAtMs,
+    receiver: row.receiver,
+    settings: {
+      ...settingsOf(row.settings),
+      ...(row.walSegmentBytes === defaultWalSegmentBytes ? {} : { walSegmentBytes: row.walSegmentBytes }),
+    },
+    privileges: row.privileges,
+    slots: row.slots.map((slot) => slotOf(slot, seen)),
+    missingPlugins: seen.missingPlugins,
+    replication: row.replication.map(clientOf),
+    checkpointerListens: row.checkpointerListens,
+    oldestTransaction: openTransaction(row.oldestTransaction),
+    databases: row.databases,
+  };
+}
+
+/** A primary's timeline: the first eight digits of the name of its current WAL file. Null on a standby. */
+export function primaryTimeline(row: LookRow): number | null {
+  return row.walFile === null ? null : Number.parseInt(row.walFile.slice(0, 8), 16);
+}
+
+export function logicalSlotNames(row: LookRow): readonly string[] {
+  return row.slots.filter(({ type }) => type === 'logical').map(({ name }) => name);
+}
+
+/** Where decoding from the logical slots starts. */
+export function restartPositions(row: LookRow): readonly Lsn[] {
+  return row.slots.flatMap(({ type, restartLsn }) => (type === 'logical' ? (lsn(restartLsn) ?? []) : []));
+}
+
+function settingsOf(row: LookRow['settings']): ServerSettings {
+  const { primaryConninfo: conninfo, failoverSlotsExtension: extension, maxSlotWalKeepBytes: keepBytes } = row;
+  const upstream = conninfo === null ? null : upstreamOf(conninfo);
+  return {
+    walLevel: row.walLevel,
+    effectiveWalLevel: row.effectiveWalLevel,
+    maxReplicationSlots: row.maxReplicationSlots,
+    maxWalSenders: row.maxWalSenders,
+    hotStandbyFeedback: row.hotStandbyFeedback,
+    primarySlotName: row.primarySlotName ?? '',
+    closedToWriters: row.closedToWriters,
+    restoresFromArchive: row.restoreCommand,
+    upstreamHost: upstream?.host ?? null,
+    upstreamPort: upstream?.port ?? null,
+    upstreamDatabase: conninfo === null ? null : databaseOf(conninfo),
+    conninfoHasPassword: conninfo !== null && hasPassword(conninfo),
+    syncReplicationSlots: row.syncReplicationSlots,
+    synchronizedStandbySlots: row.synchronizedStandbySlots === null ? null : namesIn(row.synchronizedStandbySlots),
+    failoverSlotsExtension:
+      extension === null ? null : { ...extension, standbySlotNames: namesIn(extension.standbySlotNames) },
+    outputPlugins: row.outputPlugins === null ? null : namesIn(row.outputPlugins),
+    // PostgreSQL's word for "unlimited" is -1.
+    maxSlotWalKeepBytes: keepBytes === null || keepBytes.startsWith('-') ? null : BigInt(keepBytes),
+    synchronousStandbyNames: row.synchronousStandbyNames,
+    synchronousCommit: row.synchronousCommit,
+    fsync: row.fsync,
+    fullPageWrites: row.fullPageWrites,
+    logsHints: row.logsHints,
+    ...(row.idleSlotTimeoutSeconds == null || row.idleSlotTimeoutSeconds === 0
+      ? {}
+      : { idleSlotTimeoutMs: row.idleSlotTimeoutSeconds * 1_000 }),
+  };
+}
+
+function openTransaction(row: LookRow['oldestTransaction']): OpenTransaction | null {
+  if (row === null) return null;
+  const { pid, gid, ageMs } = row;
+  const database = row.database ?? '';
+  if (gid !== null) return { gid, database, ageMs };
+  return pid === null ? null : { pid, database, ageMs };
+}
+
+function slotOf(row: SlotRow, seen: SeenOnDisk): Slot {
+  return row.type === 'logical' ? logicalSlot(row, seen) : physicalSlot(row);
+}
+
+function logicalSlot(row: SlotRow, seen: SeenOnDisk): LogicalSlot {
+  const restartLsn = lsn(row.restartLsn);
+  return {
+    type: 'logical',
+    name: row.name,
+    database: row.database ?? '',
+    plugin: row.plugin ?? '',
+    confirmedFlushLsn: lsn(row.confirmedFlushLsn),
+    restartLsn,
+    catalogXmin: xid(row.catalogXmin),
+    active: row.active,
+    temporary: row.temporary,
+    twoPhase: row.twoPhase ?? false,
+    walStatus: row.walStatus,
+    invalidation: invalidationOf(row),
+    failover: row.failover,
+    synced: row.synced,
+    ...(row.syncSkipped === null ? {} : { syncSkipped: row.syncSkipped }),
+    identity: seen.identities.get(row.name) ?? null,
+    ...seen.filesAt(restartLsn),
+  };
+}
+
+function physicalSlot(row: SlotRow): PhysicalSlot {
+  return {
+    type: 'physical',
+    name: row.name,
+    restartLsn: lsn(row.restartLsn),
+    xmin: xid(row.xmin),
+    catalogXmin: xid(row.catalogXmin),
+    active: row.active,
+    temporary: row.temporary,
+    walStatus: row.walStatus,
+  };
+}
+
+/** `invalidation_reason` from PostgreSQL 17 on; below, the reason follows from other columns. */
+function invalidationOf(row: SlotRow): string | null {
+  if (row.invalidationReason !== null) return row.invalidationReason;
+  if (row.conflicting === true) return 'conflicting';
+  return row.walStatus === 'lost' ? 'wal_removed' : null;
+}
+
+function clientOf(row: LookRow['replication'][number]): ReplicationClient {
+  return {
+    applicationName: row.applicationName ?? '',
+    clientAddress: row.clientAddress,
+    state: row.state ?? '',
+    syncState: row.syncState ?? '',
+    sentLsn: lsn(row.sentLsn),
+    replayLsn: lsn(row.replayLsn),
+    slotName: row.slotName,
+    sinceWallMs: row.sinceWallMs,
+  };
+}
+
+function lsn(text: string | null): Lsn | null {
+  return text === null ? null : (parseLsn(text) ?? null);
+}
+
+function xid(text: string | null): number | null {
+  return text === null ? null : Number(text);
+}

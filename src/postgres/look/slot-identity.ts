@@ -1,0 +1,43 @@
+import { stat } from 'node:fs/promises';
+import { type DataDirectory, slotDirectory } from '../files/data-directory.ts';
+
+export interface SlotIdentities {
+  /** `LogicalSlot.identity` of each slot that had the same identity at the previous call. */
+  readonly sure: ReadonlyMap<string, string>;
+  /**
+   * Whether there are slots with a new identity. What was read between the two calls may then belong to a dropped slot
+   * whose name another slot has now.
+   */
+  readonly anyUnsure: boolean;
+}
+
+/**
+ * Identifies slots by their directories, which exist as long as the slots do. PostgreSQL replaces the state file at
+ * every save, never the directory. Inode numbers are used again, so the directory's birth time is part of the identity.
+ * Where the file system keeps no birth times, the inode number alone has to do.
+ */
+export function watchSlotIdentities(directory: DataDirectory): (names: readonly string[]) => Promise<SlotIdentities> {
+  let last: ReadonlyMap<string, string> = new Map();
+  return async (names) => {
+    const before = last;
+    const withBirth = await keepsBirthTimes(directory.slots);
+    const found = await Promise.all(
+      names.map(async (name) => {
+        const seen = await stat(slotDirectory(directory, name), { bigint: true }).catch(() => null);
+        return seen === null ? [] : [[name, withBirth ? `${seen.ino}-${seen.birthtimeNs}` : `${seen.ino}`] as const];
+      }),
+    );
+    last = new Map(found.flat());
+    const sure = new Map([...last].filter(([name, identity]) => before.get(name) === identity));
+    return { sure, anyUnsure: sure.size < last.size };
+  };
+}
+
+/**
+ * Without birth times, Node.js returns 0, or the time of the last change, which moves with every save. The directory of
+ * all slots shows which: it has changed since its birth, when the first slot was made.
+ */
+async function keepsBirthTimes(slots: string): Promise<boolean> {
+  const seen = await stat(slots, { bigint: true }).catch(() => null);
+  return seen !== null && seen.birthtimeNs !== 0n && seen.birthtimeNs !== seen.ctimeNs;
+}

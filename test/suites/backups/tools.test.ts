@@ -1,0 +1,125 @@
+import { join } from 'node:path';
+import process from 'node:process';
+import { describe, expect, test } from 'vitest';
+import { Consumer } from '../../demo/consumer.ts';
+import { makeOwned, writeOwned } from '../../sandbox/base-backup.ts';
+import { slotkeeperScript } from '../../sandbox/cluster.ts';
+import { findPostgres } from '../../sandbox/locate.ts';
+import { emptyServer } from '../../sandbox/postgres-server.ts';
+import { run } from '../../sandbox/run.ts';
+import { slotkeeper, useCluster } from '../../support/cluster.ts';
+import { timeoutMs, untilLeads } from '../../support/cluster-state.ts';
+import { backupTools, type BackupTool } from '../../support/backups/tools.ts';
+import { archiveAll } from '../../support/backups/restored-server.ts';
+import { eventually } from '../../support/eventually.ts';
+
+/** WAL that a slot needs stays in the archive, although the backups that it belongs to are old. */
+describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (_, setUp) => {
+  const cluster = useCluster({
+    members: [{ name: 'alpha', upstream: null }],
+    major: 15,
+    settings: { archive_mode: true, archive_command: '' },
+  });
+  const alpha = () => cluster().member('alpha');
+  let tool: BackupTool;
+  let rows = 0;
+  /** What the consumer had before the restore. */
+  let received: ReadonlySet<number> = new Set();
+
+  /** So many rows, each number once, and the WAL file that they are in is archived. */
+  async function writeAndArchive(count: number): Promise<void> {
+    const { server } = alpha();
+    await server.query('insert into orders select generate_series($1::int, $2::int)', [rows + 1, rows + count]);
+    rows += count;
+    await archiveAll(server, timeoutMs);
+  }
+
+  const askArchive = (): Promise<string> =>
+    slotkeeper(alpha(), 'backup-info', '--restore-command', tool.restoreCommand(alpha().server.dataDir));
+
+  test('nothing that a slot needs is removed while its consumer is away', async () => {
+    const { server } = alpha();
+    await server.query('create table orders (id bigint primary key); create publication orders for table orders');
+    tool = await setUp(cluster().sandbox, alpha());
+    await server.alterSystem({ archive_command: tool.archiveCommand });
+    // No tool keeps WAL from before its first backup, and Barman makes none before it has some.
+    await writeAndArchive(0);
+    await tool.backup();
+    await cluster().configure({ slots: { orders: { type: 'logical', database: 'postgres', plugin: 'pgoutput' } } });
+    await cluster().startAgents();
+    await untilLeads(cluster(), 'alpha');
+    await eventually(async () => (await cluster().read()).status?.value?.extras?.logical.has('orders'), {
+      what: 'the slot to be published',
+      timeoutMs,
+    });
+    for (let backup = 0; backup < 2; backup += 1) {
+      await writeAndArchive(100);
+      await tool.backup();
+    }
+    await writeAndArchive(100);
+    expect(await tool.expire()).toMatch(/^nothing is removed: a slot needs WAL from 0000000100000000000000/m);
+    expect(await tool.backups()).toBe(3);
+    expect(await askArchive()).toMatch(/A backup that begins now needs WAL from \w+ on, for orders\./);
+  });
+
+  test('old backups go once the consumer has got on', async () => {
+    const consumer = new Consumer({ slot: 'orders', publication: 'orders', findPrimary: cluster().primaryUrl });
+    consumer.start();
+    await eventually(() => consumer.distinct === rows, { what: 'all rows to arrive', timeoutMs });
+    expect(consumer.duplicated).toBe(0);
+    await tool.backup();
+    await eventually(
+      async () => {
+        await alpha().server.query('checkpoint');
+        return !(await tool.expire()).includes('nothing is removed');
+      },
+      { what: 'the slot to need nothing from before the newest backup', timeoutMs, intervalMs: 500 },
+    );
+    await consumer.stop();
+    received = consumer.rows;
+    expect(await tool.backups()).toBe(1);
+  });
+
+  test('a restored backup has its slot, and the consumer misses nothing', async () => {
+    await writeAndArchive(100);
+    await tool.backup();
+    await writeAndArchive(100);
+    const { sandbox } = cluster();
+    const postgres = await findPostgres(15);
+    const server = await emptyServer(sandbox, { name: 'restored', postgres });
+    await makeOwned(server.dataDir);
+    await tool.restore(server.dataDir);
+    await server.writeConfig();
+    await writeOwned(
+      join(server.dataDir, 'postgresql.auto.conf'),
+      `restore_command = '${tool.restoreCommand(server.dataDir).replaceAll("'", "''")}'\n`,
+    );
+    // Barman takes seconds for each file.
+    const command = [slotkeeperScript(), 'restore-slots', '-D', server.dataDir];
+    console.info(await run(process.execPath, command, { timeoutMs: 3 * timeoutMs }));
+    await server.start();
+    const findPrimary = (): Promise<string> => Promise.resolve(server.connUrl());
+    const consumer = new Consumer({ slot: 'orders', publication: 'orders', findPrimary });
+    consumer.start();
+    await server.query('insert into orders values (1000000)');
+    await eventually(() => consumer.rows.has(1_000_000), { what: 'the newest row to arrive', timeoutMs });
+    await consumer.stop();
+    const data = (await server.query<{ id: string }>('select id from orders')).map(({ id }) => Number(id));
+    const missing = data.filter((row) => !consumer.rows.has(row) && !received.has(row));
+    const again = [...consumer.rows].filter((row) => received.has(row));
+    console.info(`${tool.name}: ${data.length} rows, ${missing.length} missing, ${again.length} again`);
+    expect(missing).toEqual([]);
+    expect(data.length).toBe(rows + 1);
+    await server.stop();
+  });
+
+  test('without asking slotkeeper the WAL is gone, and backup-info says so', async () => {
+    await writeAndArchive(100);
+    await writeAndArchive(100);
+    await tool.backup();
+    await tool.expireBlindly();
+    await expect(askArchive()).rejects.toThrow(
+      /The archive does not give that file: .*After a restore orders would be/s,
+    );
+  });
+});

@@ -1,0 +1,105 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { Consumer } from '../../demo/consumer.ts';
+import { longestGapMs, Writer } from '../../demo/writer.ts';
+import { startedAt, timeoutMs, untilReady } from '../../support/cluster-state.ts';
+import { slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
+import { completePostgres } from '../../support/majors.ts';
+import { untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
+import { rowsThrough } from '../../support/rows-through.ts';
+import { agentOf } from './agent-of.ts';
+
+/** The version that people have: a commit. */
+const from = process.env['SLOTKEEPER_UPGRADE_FROM'] ?? 'HEAD~50';
+const slot = 'orders';
+const [postgres] = await completePostgres();
+
+describe(`from ${from} to this version, one host after the other`, { timeout: 6 * timeoutMs }, () => {
+  const cluster = useCluster({
+    members: twoStandbys,
+    ha: 'manage',
+    ...(postgres && { major: postgres.major }),
+    dynamicConfig: {
+      synchronous_mode: true,
+      slots: { [slot]: { type: 'logical', database: 'postgres', plugin: 'pgoutput' } },
+    },
+  });
+  const findPrimary = (): Promise<string | null> => cluster().primaryUrl();
+  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 100 });
+  const consumer = new Consumer({ slot, publication: 'orders', findPrimary });
+  const rows = rowsThrough(writer, consumer);
+  let older: string;
+
+  beforeAll(async () => {
+    older = await agentOf(from);
+  }, 600_000);
+  afterAll(async () => {
+    await Promise.all([writer.stop(), consumer.stop()]);
+  });
+
+  const othersThan = (leader: string): readonly string[] =>
+    [...cluster().members.keys()].filter((name) => name !== leader);
+
+  /** `program`: that of an older version; by default this one. PostgreSQL runs on meanwhile. */
+  async function replaceAgent(name: string, program?: string): Promise<void> {
+    const { agent, server } = cluster().member(name);
+    const before = await startedAt(server);
+    agent.process().signal('SIGUSR2');
+    expect(await agent.process().exited).toEqual({ code: 0, signal: null });
+    await agent.start(program);
+    await untilWhole(cluster());
+    expect(await startedAt(server)).toBe(before);
+  }
+
+  /** All of it works, whichever versions are there. */
+  async function untilAllIsWell(): Promise<void> {
+    const leader = await untilWhole(cluster());
+    await untilReady(cluster(), [slot], othersThan(leader), leader);
+    await rows.untilMore(100);
+    await rows.untilAllArrived();
+  }
+
+  test('the older version leads a cluster', async () => {
+    for (const { agent } of cluster().members.values()) await agent.start(older);
+    const leader = await untilWhole(cluster());
+    const { server } = cluster().member(leader);
+    await server.query('create table orders (id bigint primary key)');
+    await server.query('create publication orders for table orders');
+    writer.start();
+    consumer.start();
+    await untilAllIsWell();
+  });
+
+  test('one standby is upgraded, then the leader dies: a member of either version takes over', async () => {
+    const leader = await untilWhole(cluster());
+    const [first = '', ...others] = othersThan(leader);
+    await replaceAgent(first);
+    await untilAllIsWell();
+    await untilStandbysAreSynchronous(cluster());
+    const { agent, server } = cluster().member(leader);
+    await Promise.all([agent.kill(), server.kill()]);
+    await untilWhole(cluster(), [first, ...others]);
+    await agent.start(older);
+    await untilAllIsWell();
+  });
+
+  test('the rest follows, the leader last: no server is restarted', async () => {
+    const leader = await untilWhole(cluster());
+    const beganAt = performance.now();
+    for (const name of [...othersThan(leader), leader]) await replaceAgent(name);
+    console.info(`no row for ${Math.round(longestGapMs(writer.acknowledged, beganAt))} ms at most`);
+    expect(await untilWhole(cluster())).toBe(leader);
+    await untilAllIsWell();
+  });
+
+  test('back to the older version, with a switchover between the two', async () => {
+    const leader = await untilWhole(cluster());
+    const [candidate = ''] = await untilStandbysAreSynchronous(cluster());
+    await replaceAgent(candidate, older);
+    await untilAllIsWell();
+    await untilStandbysAreSynchronous(cluster());
+    await slotkeeper(cluster().member(leader), 'switchover', '--candidate', candidate, '--force');
+    expect(await untilWhole(cluster())).toBe(candidate);
+    for (const name of othersThan(candidate)) await replaceAgent(name, older);
+    await untilAllIsWell();
+  });
+});
