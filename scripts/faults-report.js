@@ -15,7 +15,7 @@ export default class FaultsReport {
         const why = errors?.[0]?.message.split('\n')[0] ?? null;
         return { phase: test.parent.name, fault: test.name, state, gapMs, wholeMs, writers, why };
       });
-    const file = process.env.SLOTKEEPER_FAULTS_REPORT;
+    const file = process.env.SLOTKEEPER_FAULTS_REPORT ?? 'faults-report.json';
     if (file !== undefined) writeFileSync(file, `${JSON.stringify(rows, null, 2)}\n`);
     for (const line of ['', ...table(rows)]) console.log(line);
   }

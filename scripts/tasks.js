@@ -71,33 +71,29 @@ const tasks = {
     if (failed > 0) process.exitCode = 1;
   },
 
-  /**
-   * Without arguments a tour of everything that tells within ten minutes that it works here; on a build server, which sets CI,
-   * what can be had in thirty, checks included. Arguments go to vitest.
-   */
+  /** Without arguments the tour, or where CI is set, CI's selection and all checks. Arguments: see test-selection.ts. */
   async test(args) {
     await installDependencies();
-    if (args.length === 0 && !process.env.CI) process.env.SLOTKEEPER_TEST_QUICK ??= '1';
-    if (needsServers(args)) await runTypeScript('scripts/setup.ts', []);
-    const nothing = { passed: 0, failed: 0 };
+    const { tsImport } = await import('tsx/esm/api');
+    const { selectionOf, usage } = await tsImport('./test-selection.ts', import.meta.url);
+    if (args.includes('--help')) return console.log(usage());
+    const { extent, suites, vitest } = selectionOf(args, Boolean(process.env.CI));
+    if (extent !== 'suite') process.env.SLOTKEEPER_TEST_EXTENT = extent;
+    if (suites.some((suite) => !suite.serverless)) await runTypeScript('scripts/setup.ts', []);
+    const packages = new Set(suites.flatMap((suite) => suite.packages ?? []));
+    if (packages.size > 0) await tasks.package([...packages]);
+    const isWholeRun = args.every((arg) => arg === '--ci' || arg === '--long');
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
     const [checks, tests] = await Promise.all([
-      args.length === 0 ? check(isQuick() ? ['types', 'page'] : undefined) : nothing,
-      runTests(args),
+      isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined) : { passed: 0, failed: 0 },
+      runTests(vitest),
     ]);
     const passed = checks.passed + tests.passed;
     const failed = checks.failed + tests.failed;
-    if (isQuick()) say('this was the tour; `npm run test:all` runs everything');
+    if (extent === 'tour') say('this was the tour; `npm test -- --help` lists all suites');
     if (tests.skipped > 0) say(`${tests.skipped} skipped`);
     console.log(`\n${passed} passed, ${failed} failed`);
     if (failed > 0 || tests.exitCode !== 0) process.exitCode = tests.exitCode || 1;
-  },
-
-  /** All but the suites with commands of their own. */
-  async 'test-all'() {
-    process.env.SLOTKEEPER_TEST_QUICK = '';
-    process.env.SLOTKEEPER_TEST_LONG ??= '1';
-    await tasks.test([]);
   },
 
   /** The newest minor release of every major, whatever releases.ts names. What is on this machine already counts, too. */
@@ -109,94 +105,33 @@ const tasks = {
   /** What touches servers, on every major of PostgreSQL, and what takes minutes; one report over all of it. */
   async 'test-versions'(args) {
     process.env.SLOTKEEPER_TEST_PG_MAJORS ??= '13,14,15,16,17,18,19';
-    process.env.SLOTKEEPER_TEST_LONG ??= '1';
     const report = join(root, 'versions-report.json');
     process.env.SLOTKEEPER_VERSION_REPORT = report;
     rmSync(report, { force: true });
-    const projects = args.includes('--project') ? [] : ['--project', 'integration', '--project', 'cluster'];
-    await tasks.test([...projects, '--reporter=./scripts/version-report.js', ...args]);
+    const suites = args.includes('--project') ? [] : ['integration', 'cluster'];
+    await tasks.test([...suites, '--long', '--reporter=./scripts/version-report.js', ...args]);
     if (!existsSync(report)) return;
     const rows = JSON.parse(readFileSync(report, 'utf8'));
     for (const line of ['', ...versionTable(rows), '', `Also in ${relative(root, report)}.`]) console.log(line);
   },
 
-  /** Situations that people met, on servers as Debian's packages set them up. Arguments go to vitest. */
-  async 'test-cases'(args) {
-    process.env.SLOTKEEPER_TEST_CASES ??= '1';
-    await tasks.test(['--project', 'cases', ...args]);
-  },
-
-  /** Clusters that slotkeeper and Patroni lead together. Python's pip fetches Patroni. Arguments go to vitest. */
-  async 'test-patroni'(args) {
-    process.env.SLOTKEEPER_TEST_PATRONI ??= '1';
-    await tasks.test(['--project', 'patroni', ...args]);
-  },
-
-  /** The recipes of docs/consumers.md, through failovers. apt fetches HAProxy and psycopg2. Arguments go to vitest. */
-  async 'test-consumers'(args) {
-    process.env.SLOTKEEPER_TEST_CONSUMERS ??= '1';
-    await tasks.test(['--project', 'consumers', ...args]);
-  },
-
-  /** Into slotkeeper from Patroni, and back; beside repmgr and pg_auto_failover, where they are installed. Arguments go to vitest. */
-  async 'test-adoption'(args) {
-    process.env.SLOTKEEPER_TEST_ADOPTION ??= '1';
-    await tasks.test(['--project', 'adoption', ...args]);
-  },
-
-  /** Slots through backups and restores. apt fetches pgBackRest and Barman. Arguments go to vitest. */
-  async 'test-backups'(args) {
-    process.env.SLOTKEEPER_TEST_BACKUPS ??= '1';
-    await tasks.test(['--project', 'backups', ...args]);
-  },
-
-  /** A rolling upgrade and back. Arguments: the older version, a commit (by default 50 ago); the rest goes to vitest. */
+  /** A rolling upgrade and back. Arguments: the older version, a commit (by default the last release); the rest goes to vitest. */
   async 'test-upgrade'([from, ...args]) {
-    process.env.SLOTKEEPER_TEST_UPGRADE ??= '1';
     if (from !== undefined) process.env.SLOTKEEPER_UPGRADE_FROM = from;
-    await tasks.test(['--project', 'upgrade', ...args]);
+    await tasks.test(['upgrade', ...args]);
   },
 
   /** What each event costs a consumer, by version and method, as a table. Arguments go to vitest. */
   async 'test-events'(args) {
     process.env.SLOTKEEPER_TEST_PG_MAJORS ??= '13,14,15,16,17,18';
-    for (const suite of ['EVENTS', 'MAJORS', 'LONG']) process.env[`SLOTKEEPER_TEST_${suite}`] ??= '1';
-    const projects = ['events', 'majors', 'integration', 'cluster'].flatMap((project) => ['--project', project]);
-    const files = ['events/', 'majors/upgrade', 'integration/long/restore-slots', 'cluster/long/lost-site'];
-    await tasks.test([...projects, '--reporter=./scripts/events-report.js', ...(args.length > 0 ? args : files)]);
-  },
-
-  /** From one major version of PostgreSQL to 18, where complete installations are found. Arguments go to vitest. */
-  async 'test-majors'(args) {
-    process.env.SLOTKEEPER_TEST_MAJORS ??= '1';
-    await tasks.test(['--project', 'majors', ...args]);
-  },
-
-  /** The page for people in Chromium, with pictures of it in page-pictures/. Arguments go to vitest. */
-  async 'test-page'(args) {
-    process.env.SLOTKEEPER_TEST_PAGE ??= '1';
-    await tasks.test(['--project', 'page', ...args]);
-  },
-
-  /** Installs, uses, upgrades and removes the packages in fresh roots. Needs root, debootstrap and rpm. Arguments go to vitest. */
-  async 'test-packages'(args) {
-    await tasks.package(['deb', 'rpm']);
-    process.env.SLOTKEEPER_TEST_PACKAGES ??= '1';
-    await tasks.test(['--project', 'packages', ...args]);
-  },
-
-  /** Types every command of the documents, on hosts as people have them. Needs root and debootstrap. Arguments go to vitest. */
-  async 'test-docs'(args) {
-    await tasks.package(['deb']);
-    process.env.SLOTKEEPER_TEST_DOCS ??= '1';
-    await tasks.test(['--project', 'docs', ...args]);
-  },
-
-  /** Every fault in every phase of a managed cluster's life, and one report of what came of it. Arguments go to vitest. */
-  async 'test-faults'(args) {
-    process.env.SLOTKEEPER_TEST_FAULTS ??= '1';
-    process.env.SLOTKEEPER_FAULTS_REPORT ??= join(root, 'faults-report.json');
-    await tasks.test(['--project', 'faults', '--reporter=./scripts/faults-report.js', ...args]);
+    const suites = ['events', 'majors', 'integration', 'cluster'];
+    const files = ['events/', 'majors/upgrade', 'integration/long/restore-slots', 'lost-site'];
+    await tasks.test([
+      ...suites,
+      '--long',
+      '--reporter=./scripts/events-report.js',
+      ...(args.length > 0 ? args : files),
+    ]);
   },
 };
 
@@ -308,10 +243,6 @@ const checks = {
   format: ['prettier/bin/prettier.cjs', '--check', '--log-level', 'warn', '.'],
 };
 
-function isQuick() {
-  return (process.env.SLOTKEEPER_TEST_QUICK ?? '') !== '';
-}
-
 /** At the same time: each of them uses one core for the most part. */
 async function check(names = Object.keys(checks)) {
   const exitCodes = await Promise.all(
@@ -324,14 +255,6 @@ async function check(names = Object.keys(checks)) {
   );
   const passed = exitCodes.filter((exitCode) => exitCode === 0).length;
   return { passed, failed: exitCodes.length - passed };
-}
-
-/** Only unit tests and the simulator do without. */
-function needsServers(args) {
-  const projects = args.flatMap((arg, at) =>
-    arg.startsWith('--project=') ? [arg.slice('--project='.length)] : arg === '--project' ? [args[at + 1]] : [],
-  );
-  return projects.length === 0 || projects.some((project) => project !== 'unit' && project !== 'sim');
 }
 
 async function runTests(args) {

@@ -1,8 +1,21 @@
 import process from 'node:process';
 
-/**
- * `npm test` for somebody who has just cloned this is a tour of less than ten minutes: one PostgreSQL, few histories, what the
- * servers of this machine have to do, and a cluster that fails over. A cluster that slotkeeper leads is shown by `npm run demo`.
- * Build servers run more, and `npm run test:all` everything.
- */
-export const isQuick = (process.env['SLOTKEEPER_TEST_QUICK'] ?? '') !== '';
+/** `tour` and `ci` are the selections in test/suites.ts, `suite` is a whole suite, and `long` adds its long/ folder. */
+export type Extent = 'tour' | 'ci' | 'suite' | 'long';
+
+const extents: readonly Extent[] = ['tour', 'ci', 'suite', 'long'];
+
+function extentOfRun(): Extent {
+  const named = process.env['SLOTKEEPER_TEST_EXTENT'] ?? (process.env['SLOTKEEPER_TEST_LONG'] ? 'long' : 'suite');
+  const found = extents.find((each) => each === named);
+  if (found === undefined) throw new Error(`SLOTKEEPER_TEST_EXTENT is "${named}"; allowed are ${extents.join(', ')}`);
+  return found;
+}
+
+export const extent: Extent = extentOfRun();
+
+/** The tour takes less than ten minutes and needs no root: one PostgreSQL, few histories, one cluster. */
+export const isQuick: boolean = extent === 'tour';
+
+/** CI runs one variant of a scenario that its suite repeats for several versions or seeds. */
+export const isCiSelection: boolean = extent === 'ci';

@@ -1,0 +1,45 @@
+// Translates the arguments of `npm test` into suites, an extent and vitest's arguments.
+
+import { suites, type Suite } from '../test/suites.ts';
+import type { Extent } from '../test/support/extent.ts';
+
+export interface Selection {
+  readonly extent: Extent;
+  readonly suites: readonly Suite[];
+  readonly vitest: readonly string[];
+}
+
+/** What a file filter without a suite searches. */
+const basic = ['unit', 'sim', 'integration', 'cluster'];
+
+/** The arguments are `[suite...] [--ci|--long] [arguments of vitest...]`. */
+export function selectionOf(args: readonly string[], isCi: boolean): Selection {
+  const words = args.flatMap((arg) => (arg.startsWith('--project=') ? arg.split('=') : [arg]));
+  const named: string[] = [];
+  const rest: string[] = [];
+  let extent: Extent = args.length > 0 ? 'suite' : isCi ? 'ci' : 'tour';
+  for (const [at, word] of words.entries()) {
+    if (word === '--ci') extent = 'ci';
+    else if (word === '--long') extent = 'long';
+    else if (words[at - 1] === '--project' || (rest.length === 0 && Object.hasOwn(suites, word))) named.push(word);
+    else if (word !== '--project') rest.push(word);
+  }
+  const names = named.length > 0 ? named : suitesIn(extent);
+  const chosen = names.flatMap((name) => suites[name] ?? []);
+  const reporters = extent === 'ci' ? [] : chosen.flatMap(({ reporter }) => reporter ?? []);
+  return {
+    extent,
+    suites: chosen,
+    vitest: [...names.map((name) => `--project=${name}`), ...reporters.map((file) => `--reporter=${file}`), ...rest],
+  };
+}
+
+function suitesIn(extent: Extent): readonly string[] {
+  if (extent === 'suite' || extent === 'long') return basic;
+  return Object.keys(suites).filter((name) => (suites[name]?.[extent] ?? []).length > 0);
+}
+
+export function usage(): string {
+  const rows = Object.entries(suites).map(([name, { about }]) => `  ${name.padEnd(14)}${about}`);
+  return ['usage: npm test -- [suite...] [--ci|--long] [arguments of vitest...]', '', ...rows].join('\n');
+}

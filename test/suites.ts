@@ -1,0 +1,112 @@
+// The table of test suites. The task runner, vitest's projects and .ci/run are all derived from it.
+
+export interface Suite {
+  readonly about: string;
+  /** Relative to test/. Its subfolder long/ runs only with --long. */
+  readonly folder: string;
+  /** The files that plain `npm test` runs: patterns relative to the folder, without `.test.ts`. */
+  readonly tour?: readonly string[];
+  /** The files that CI runs. */
+  readonly ci: readonly string[];
+  /** Set if the suite starts no Consul or PostgreSQL. */
+  readonly serverless?: true;
+  /** The default limit for one test. */
+  readonly timeoutMinutes: number;
+  /** Debian packages that must be installed. */
+  readonly needs?: readonly string[];
+  /** Our own packages, which are built first. */
+  readonly packages?: readonly ('deb' | 'rpm')[];
+  /** A vitest reporter that summarizes a run of the whole suite. */
+  readonly reporter?: string;
+}
+
+const all = ['**/*'];
+
+export const suites: Readonly<Record<string, Suite>> = {
+  unit: { about: 'single modules', folder: 'unit', tour: all, ci: all, serverless: true, timeoutMinutes: 1 },
+  sim: {
+    about: 'simulated clusters, and mutants that the simulator must catch',
+    folder: 'sim',
+    tour: ['**/!(mutants|lead-seeds|liveness|no-harm|scenes)'],
+    ci: ['**/!(scenes)'],
+    serverless: true,
+    timeoutMinutes: 2,
+  },
+  integration: {
+    about: 'adapters and commands against one Consul or PostgreSQL',
+    folder: 'integration',
+    tour: ['consul/*', 'servers', 'postgres/{connection,control,look,managed-life,native,settings,slots,template}'],
+    ci: all,
+    timeoutMinutes: 2,
+    needs: ['openssl', 'systemd'],
+  },
+  cluster: { about: 'whole clusters on loopback', folder: 'cluster', tour: ['failovers'], ci: all, timeoutMinutes: 3 },
+  network: {
+    about: 'clusters in network namespaces, with silent packet loss (root)',
+    folder: 'suites/network',
+    ci: all,
+    timeoutMinutes: 10,
+    needs: ['iproute2', 'nftables'],
+  },
+  differential: {
+    about: 'the decoded output of every ready copy against that of the original slot',
+    folder: 'suites/differential',
+    ci: all,
+    timeoutMinutes: 5,
+  },
+  cases: { about: "servers in Debian's layout", folder: 'suites/cases', ci: ['tls'], timeoutMinutes: 5 },
+  patroni: {
+    about: 'beside Patroni, and in one cluster with it',
+    folder: 'suites/patroni',
+    ci: ['beside'],
+    timeoutMinutes: 10,
+    needs: ['python3-pip'],
+  },
+  adoption: {
+    about: 'from Patroni and back under load; beside repmgr and pg_auto_failover',
+    folder: 'suites/adoption',
+    ci: ['patroni'],
+    timeoutMinutes: 5,
+    needs: ['python3-pip'],
+  },
+  consumers: {
+    about: 'the consumer recipes through failovers',
+    folder: 'suites/consumers',
+    ci: all,
+    timeoutMinutes: 5,
+  },
+  backups: { about: 'restores by pgBackRest and Barman', folder: 'suites/backups', ci: all, timeoutMinutes: 5 },
+  upgrade: {
+    about: 'a rolling upgrade from the last release, and back',
+    folder: 'suites/upgrade',
+    ci: all,
+    timeoutMinutes: 5,
+    needs: ['git'],
+  },
+  majors: { about: 'major upgrades of PostgreSQL', folder: 'suites/majors', ci: ['upgrade'], timeoutMinutes: 5 },
+  events: { about: 'what each event costs a consumer', folder: 'suites/events', ci: all, timeoutMinutes: 5 },
+  faults: {
+    about: "every fault in every phase of a cluster's life (hours)",
+    folder: 'suites/faults',
+    ci: ['random'],
+    timeoutMinutes: 10,
+    reporter: './scripts/faults-report.js',
+  },
+  page: { about: 'the web page in Chromium', folder: 'suites/page', ci: all, timeoutMinutes: 2, needs: ['chromium'] },
+  packages: {
+    about: 'the .deb and the .rpm in fresh roots (root)',
+    folder: 'suites/packages',
+    ci: [],
+    timeoutMinutes: 10,
+    needs: ['debootstrap', 'rpm'],
+    packages: ['deb', 'rpm'],
+  },
+  docs: {
+    about: 'every command in the manual, on fresh hosts (root)',
+    folder: 'suites/docs',
+    ci: [],
+    timeoutMinutes: 10,
+    needs: ['debootstrap'],
+    packages: ['deb'],
+  },
+};
