@@ -16,7 +16,7 @@ export default class FaultsReport {
         return { phase: test.parent.name, fault: test.name, state, gapMs, wholeMs, writers, why };
       });
     const file = process.env.SLOTKEEPER_FAULTS_REPORT ?? 'faults-report.json';
-    if (file !== undefined) writeFileSync(file, `${JSON.stringify(rows, null, 2)}\n`);
+    writeFileSync(file, `${JSON.stringify(rows, null, 2)}\n`);
     for (const line of ['', ...table(rows)]) console.log(line);
   }
 }

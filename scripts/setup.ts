@@ -3,22 +3,24 @@
 import process from 'node:process';
 import { BinaryNotFound } from '../test/sandbox/binaries.ts';
 import { findConsul, findPostgres } from '../test/sandbox/locate.ts';
-import { postgresMajors } from '../test/support/majors.ts';
+import { isCiSelection } from '../test/support/extent.ts';
+import { managedMajors, postgresMajors } from '../test/support/majors.ts';
 
 const say = (line: string): void => console.log(`slotkeeper: ${line}`);
 
 const given = process.argv.slice(2).map(Number);
-const majors = given.length > 0 ? given : postgresMajors();
+const majors = given.length > 0 ? given : new Set([...postgresMajors(), ...(isCiSelection ? managedMajors() : [])]);
 try {
   const consul = await findConsul(say);
   say(`Consul ${consul.version}: ${consul.file} (${consul.source})`);
   for (const major of majors) {
     const postgres = await findPostgres(major, say);
     say(`PostgreSQL ${postgres.version}: ${postgres.binDir} (${postgres.source})`);
-    if (postgres.source === 'npm')
-      say(
-        'this is a third-party build without pg_basebackup and pg_rewind; install PostgreSQL or micromamba for a complete one',
-      );
+    if (postgres.source !== 'npm') continue;
+    say(
+      'this is a third-party build without pg_basebackup and pg_rewind; install PostgreSQL or micromamba for a complete one',
+    );
+    if (isCiSelection) process.exitCode = 1;
   }
 } catch (error) {
   if (!(error instanceof BinaryNotFound)) throw error;

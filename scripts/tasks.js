@@ -79,6 +79,8 @@ const tasks = {
     if (args.includes('--help')) return console.log(usage());
     const { extent, suites, vitest } = selectionOf(args, Boolean(process.env.CI));
     if (extent !== 'suite') process.env.SLOTKEEPER_TEST_EXTENT = extent;
+    const needs = new Set(suites.flatMap((suite) => suite.needs ?? []));
+    if (extent === 'ci') await runTypeScript('scripts/prerequisites.ts', [...needs]);
     if (suites.some((suite) => !suite.serverless)) await runTypeScript('scripts/setup.ts', []);
     const packages = new Set(suites.flatMap((suite) => suite.packages ?? []));
     if (packages.size > 0) await tasks.package([...packages]);
@@ -89,9 +91,10 @@ const tasks = {
       runTests(vitest),
     ]);
     const passed = checks.passed + tests.passed;
-    const failed = checks.failed + tests.failed;
+    // A test that skips itself lacks a prerequisite.
+    const failed = checks.failed + tests.failed + (extent === 'ci' ? tests.skipped : 0);
     if (extent === 'tour') say('this was the tour; `npm test -- --help` lists all suites');
-    if (tests.skipped > 0) say(`${tests.skipped} skipped`);
+    if (tests.skipped > 0) say(`${tests.skipped} skipped${extent === 'ci' ? ', which fails CI' : ''}`);
     console.log(`\n${passed} passed, ${failed} failed`);
     if (failed > 0 || tests.exitCode !== 0) process.exitCode = tests.exitCode || 1;
   },

@@ -40,6 +40,8 @@ function suitesIn(extent: Extent): readonly string[] {
 }
 
 export function usage(): string {
-  const rows = Object.entries(suites).map(([name, { about }]) => `  ${name.padEnd(14)}${about}`);
+  const rows = Object.entries(suites).map(
+    ([name, { about, needs }]) => `  ${name.padEnd(14)}${about}${needs ? `; needs ${needs.join(', ')}` : ''}`,
+  );
   return ['usage: npm test -- [suite...] [--ci|--long] [arguments of vitest...]', '', ...rows].join('\n');
 }

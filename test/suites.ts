@@ -1,4 +1,4 @@
-// The table of test suites. The task runner, vitest's projects and .ci/run are all derived from it.
+// The table of test suites. The task runner and vitest's projects are derived from it.
 
 export interface Suite {
   readonly about: string;
@@ -12,7 +12,7 @@ export interface Suite {
   readonly serverless?: true;
   /** The default limit for one test. */
   readonly timeoutMinutes: number;
-  /** Debian packages that must be installed. */
+  /** Debian packages that it needs. CI installs them. */
   readonly needs?: readonly string[];
   /** Our own packages, which are built first. */
   readonly packages?: readonly ('deb' | 'rpm')[];
@@ -35,12 +35,19 @@ export const suites: Readonly<Record<string, Suite>> = {
   integration: {
     about: 'adapters and commands against one Consul or PostgreSQL',
     folder: 'integration',
-    tour: ['consul/*', 'servers', 'postgres/{connection,control,look,managed-life,native,settings,slots,template}'],
+    tour: ['consul/*', 'servers', 'postgres/{connection,control,look,native,settings,slots,template}'],
     ci: all,
     timeoutMinutes: 2,
     needs: ['openssl', 'systemd'],
   },
-  cluster: { about: 'whole clusters on loopback', folder: 'cluster', tour: ['failovers'], ci: all, timeoutMinutes: 3 },
+  cluster: {
+    about: 'whole clusters on loopback',
+    folder: 'cluster',
+    tour: ['failovers'],
+    ci: all,
+    timeoutMinutes: 3,
+    needs: ['git', 'openssl', 'python3-pip'],
+  },
   network: {
     about: 'clusters in network namespaces, with silent packet loss (root)',
     folder: 'suites/network',
@@ -72,6 +79,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   consumers: {
     about: 'the consumer recipes through failovers',
     folder: 'suites/consumers',
+    needs: ['maven', 'default-jdk-headless'],
     ci: all,
     timeoutMinutes: 5,
   },
@@ -94,9 +102,9 @@ export const suites: Readonly<Record<string, Suite>> = {
   },
   page: { about: 'the web page in Chromium', folder: 'suites/page', ci: all, timeoutMinutes: 2, needs: ['chromium'] },
   packages: {
-    about: 'the .deb and the .rpm in fresh roots (root)',
+    about: 'the tarball, and the .deb and .rpm in fresh roots (root)',
     folder: 'suites/packages',
-    ci: [],
+    ci: all,
     timeoutMinutes: 10,
     needs: ['debootstrap', 'rpm'],
     packages: ['deb', 'rpm'],
@@ -104,7 +112,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   docs: {
     about: 'every command in the manual, on fresh hosts (root)',
     folder: 'suites/docs',
-    ci: [],
+    ci: all,
     timeoutMinutes: 10,
     needs: ['debootstrap'],
     packages: ['deb'],

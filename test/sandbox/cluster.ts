@@ -42,6 +42,8 @@ export interface ClusterOptions {
   readonly consulClients?: boolean;
   /** Over what an agent's YAML says by default. */
   readonly agentConfig?: Readonly<Record<string, unknown>>;
+  /** The Node.js program that runs the agents; by default the one that runs the test. */
+  readonly node?: string;
   /** Whether agents run as we do, as root say, or as the user who runs PostgreSQL. */
   readonly agentUser?: 'self' | 'server';
   /** Where the agent of a member reaches Consul; Consul itself by default. */
@@ -216,7 +218,7 @@ async function setUpAgent(
     start: async (program = slotkeeperScript()) => {
       running = await sandbox.spawn({
         name: `agent-${spec.name}`,
-        command: process.execPath,
+        command: options.node ?? process.execPath,
         args: [program, 'agent', configFile],
         logFile,
         ...(user === 'server' ? { user, reads: [program] } : {}),

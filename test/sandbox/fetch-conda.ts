@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { chmod, mkdtemp, realpath, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Progress } from './binaries.ts';
@@ -5,9 +6,17 @@ import { cached, cacheFolder } from './cache.ts';
 import { run } from './run.ts';
 import { resolveCommand } from './server-user.ts';
 
+const nameOf = (major: number): string => `postgres-conda-${major}`;
+
+/** The programs that an earlier run installed, if any. */
+export async function cachedPostgresFromConda(major: number): Promise<string | undefined> {
+  const folder = join(cacheFolder(), nameOf(major), 'bin');
+  return existsSync(folder) ? realpath(folder) : undefined;
+}
+
 /** Installs a complete PostgreSQL from conda-forge into the cache, and resolves to the directory of its programs. */
 export async function fetchPostgresFromConda(major: number, progress: Progress): Promise<string> {
-  const name = `postgres-conda-${major}`;
+  const name = nameOf(major);
   const folder = await cached(name, async (draft) => {
     const micromamba = resolveCommand('micromamba');
     if (micromamba === undefined) throw new Error('micromamba is not on PATH');

@@ -3,7 +3,7 @@ import type { Method } from '../../src/domain/slot.ts';
 import { missingToManage, type PostgresBinaries } from '../sandbox/binaries.ts';
 import { findPostgres, oldestMajor } from '../sandbox/locate.ts';
 import { nativeSince, templatesSince } from '../../src/view/slots/method.ts';
-import { isQuick } from './extent.ts';
+import { isCiSelection, isQuick } from './extent.ts';
 
 // One for each way of following a slot: 15 has file copies only, 17 has templates and native failover slots.
 const usual = isQuick ? [17] : [15, 17];
@@ -30,20 +30,26 @@ export function clusterMajors(): readonly number[] {
   return namedMajors() ?? [15];
 }
 
+/** The majors that `ha: manage` is tested on: one whose standbys need file copies of slots, and the newest. */
+export function managedMajors(): readonly number[] {
+  return namedMajors() ?? [15, 18];
+}
+
 /**
- * The servers that `ha: manage` is tested on: those of `clusterMajors` that are complete. What was fetched from npm is not:
- * `PG_BIN_DIR_17` names a complete installation of 17. Which ones were left out is told; throws when none is left.
+ * The complete installations of `managedMajors`. The build from npm is not complete. Such a major is reported and left out;
+ * in CI, or if none remains, that is an error.
  */
 export async function completePostgres(): Promise<readonly PostgresBinaries[]> {
   const complete: PostgresBinaries[] = [];
   const lacking: string[] = [];
-  for (const major of clusterMajors()) {
+  for (const major of managedMajors()) {
     const found = await findPostgres(major);
     const missing = missingToManage(found.binDir);
     if (missing.length === 0) complete.push(found);
     else lacking.push(`PostgreSQL ${major} in ${found.binDir} has no ${missing.join(', no ')}`);
   }
-  if (complete.length === 0) throw new Error(`${lacking.join('; ')}: install it, or set PG_BIN_DIR_<major>`);
+  if (complete.length === 0 || (isCiSelection && lacking.length > 0))
+    throw new Error(`${lacking.join('; ')}: install it, or set PG_BIN_DIR_<major>`);
   for (const each of lacking) console.info(`not tested with ha: manage: ${each}`);
   return complete;
 }

@@ -25,3 +25,10 @@ export async function npmInstall(source: string, folder: string, place: 'global'
   });
   return join(folder, place === 'global' ? 'bin' : 'node_modules/.bin', 'slotkeeper');
 }
+
+/** Packs the built working copy into `folder`; resolves to the tarball. */
+export async function tarballOfWorkingCopy(folder: string): Promise<string> {
+  const options = ['--silent', '--ignore-scripts', '--pack-destination', folder];
+  const name = await run('npm', ['pack', ...options], { cwd: root, timeoutMs: 500_000 });
+  return join(folder, name.trim());
+}

@@ -100,24 +100,25 @@ describe.each(postgresMajors())('slotkeeper subscriptions, PostgreSQL %i', (majo
     await subscriber.query('drop subscription "Orders"', [], 'Shop');
   });
 
-  it.runIf(major >= serversSince)('redirects the foreign server that a subscription uses', async () => {
-    await publisher.query("select pg_create_logical_replication_slot('orders', 'pgoutput')");
-    await subscriber.query(
-      `create extension postgres_fdw;
+  if (major >= serversSince)
+    it('redirects the foreign server that a subscription uses', async () => {
+      await publisher.query("select pg_create_logical_replication_slot('orders', 'pgoutput')");
+      await subscriber.query(
+        `create extension postgres_fdw;
        create server shop foreign data wrapper postgres_fdw options (host '127.0.0.1', port '${gone}', dbname 'postgres');
        create user mapping for postgres server shop options (user 'postgres', password 'top secret');
        create subscription served server shop publication orders with (connect = false, slot_name = orders)`,
-      [],
-      'Shop',
-    );
-    await subscriber.query('alter subscription served enable', [], 'Shop');
-    expect((await command({})).said).toMatch(/\| served +\| alpha, not the primary/);
-    const mended = await command({ redirect: true, force: true });
-    expect(mended.said).toContain('Success: served in Shop');
-    await subscriber.query('truncate orders', [], 'Shop');
-    await subscriber.query('alter subscription served refresh publication', [], 'Shop');
-    await rowArrives(2);
-  });
+        [],
+        'Shop',
+      );
+      await subscriber.query('alter subscription served enable', [], 'Shop');
+      expect((await command({})).said).toMatch(/\| served +\| alpha, not the primary/);
+      const mended = await command({ redirect: true, force: true });
+      expect(mended.said).toContain('Success: served in Shop');
+      await subscriber.query('truncate orders', [], 'Shop');
+      await subscriber.query('alter subscription served refresh publication', [], 'Shop');
+      await rowArrives(2);
+    });
 
   it('one that does not answer is told, and is a failure', async () => {
     const { code, said } = await command({ subscribers: [`host=127.0.0.1 port=${gone}`] });

@@ -12,6 +12,7 @@ import { untilReady } from '../../support/cluster-state.ts';
 import { listedProblems, slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
 import { countEvent } from '../../support/event-cost.ts';
 import { eventually } from '../../support/eventually.ts';
+import { isCiSelection } from '../../support/extent.ts';
 import {
   copyOptions,
   nameNewServer,
@@ -23,7 +24,9 @@ import {
 import { untilWhole } from '../../support/managed-cluster.ts';
 import { rowsThrough } from '../../support/rows-through.ts';
 
-const asked = (process.env['SLOTKEEPER_TEST_PG_MAJORS'] ?? '13,15,16,17').split(',').map(Number);
+const asked = (process.env['SLOTKEEPER_TEST_PG_MAJORS'] ?? (isCiSelection ? '15' : '13,15,16,17'))
+  .split(',')
+  .map(Number);
 const older = asked.filter((major) => major < targetMajor);
 const binDir = await targetPrograms();
 

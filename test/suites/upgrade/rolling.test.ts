@@ -9,7 +9,7 @@ import { rowsThrough } from '../../support/rows-through.ts';
 import { agentOf } from './agent-of.ts';
 
 /** The version that people have: a commit. */
-const from = process.env['SLOTKEEPER_UPGRADE_FROM'] ?? 'HEAD~50';
+const from = process.env['SLOTKEEPER_UPGRADE_FROM'] ?? '8279f3e';
 const slot = 'orders';
 const [postgres] = await completePostgres();
 
