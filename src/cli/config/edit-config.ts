@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
 import { isMap } from '../../config/field.ts';
-import { patchConfig, setInConfig } from '../../config/patch.ts';
+import { setInConfig } from '../../config/patch.ts';
 import {
   isEmptyConfig,
   removalsWith,
@@ -24,6 +24,7 @@ import { removalNotices } from './removal-notice.ts';
 import { configText } from './show-config.ts';
 import { paint } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
+import { patchConfigDocument } from '../../domain/config-document.ts';
 
 export interface EditOptions extends AccessOptions {
   /** `path=value`, the value in YAML; null takes a setting away. */
@@ -120,7 +121,7 @@ async function scripted(before: Config, keys: ClusterKeys, options: EditOptions,
   let config =
     options.replace === null
       ? before
-      : patchConfig(
+      : patchConfigDocument(
           {},
           replacement(await fileOf(options.replace), options.replace === '-' ? 'the input' : options.replace),
         );
@@ -128,7 +129,7 @@ async function scripted(before: Config, keys: ClusterKeys, options: EditOptions,
   if (options.apply !== null) {
     const patch = await fileOf(options.apply);
     nulled.push(...slotsRemovedBy(config, patch));
-    config = withoutNullDeclarations(patchConfig(config, patch), nulled, keys);
+    config = withoutNullDeclarations(patchConfigDocument(config, patch), nulled, keys);
   }
   for (const pair of [...options.set, ...options.pg.map((it) => `postgresql.parameters.${it.trimStart()}`)]) {
     const { path, value } = settingOf(pair);

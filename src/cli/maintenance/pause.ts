@@ -1,6 +1,5 @@
 import { configIn, isPausedIn, timesIn } from '../../cluster/config.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
-import { patchConfig } from '../../config/patch.ts';
 import { scopeKeys } from '../../consul/keys.ts';
 import { withCluster, type ClusterReading } from '../cluster.ts';
 import { presentConfig, writeConfig } from '../config/edit-config.ts';
@@ -8,6 +7,7 @@ import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { ConfigurationError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted, waitForKeys } from '../waiting.ts';
+import { patchConfigDocument } from '../../domain/config-document.ts';
 
 export interface PauseOptions extends AccessOptions {
   /** Wait until every member says that it knows. */
@@ -36,7 +36,7 @@ function setPause(options: PauseOptions, wanted: boolean, terminal: Terminal): P
     if (!wanted) refuseUnconfigured(reading);
     // In an invalid configuration, only an explicit value takes effect.
     const value = wanted || (configIn(keys) === null ? false : null);
-    await writeConfig(reading, JSON.stringify(patchConfig(present, { pause: value })), terminal.stop);
+    await writeConfig(reading, JSON.stringify(patchConfigDocument(present, { pause: value })), terminal.stop);
     const timeoutMs = timesIn(keys).loopWait * 1_000 + timeToSayMs;
     if (options.wait && !(await isKnown(reading, wanted, timeoutMs, terminal))) return exitCodes.failure;
     terminal.out(`Success: cluster management is ${wanted ? 'paused' : 'resumed'}`);

@@ -3,7 +3,6 @@ import { configIn, isPausedIn } from '../../cluster/config.ts';
 import { addressOf, currentStatus } from '../../cluster/members.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
-import { patchConfig } from '../../config/patch.ts';
 import {
   lackedOfSite,
   leaderName,
@@ -25,6 +24,7 @@ import { askOtherServer } from './other-site.ts';
 import { tableLines } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted, waitForKeys } from '../waiting.ts';
+import { patchConfigDocument } from '../../domain/config-document.ts';
 
 export interface PromoteClusterOptions extends AccessOptions {
   /** Without asking. */
@@ -186,7 +186,7 @@ async function change(
     for (const line of tableLines(candidateTable(reading.keys), terminal)) terminal.out(line);
     if (!(await confirmed(terminal, question))) return exitCodes.failure;
   }
-  const after = JSON.stringify(patchConfig(presentConfig(reading), patch));
+  const after = JSON.stringify(patchConfigDocument(presentConfig(reading), patch));
   const errors = decodeDynamicConfig(after, reading.reader).problems.filter(({ severity }) => severity === 'error');
   if (errors.length > 0) throw new ConfigurationError('nothing was written', errors);
   await writeConfig(reading, after, terminal.stop);

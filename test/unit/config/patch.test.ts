@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { patchConfig, setInConfig } from '../../../src/config/patch.ts';
+import { setInConfig } from '../../../src/config/patch.ts';
+import { patchConfigDocument } from '../../../src/domain/config-document.ts';
 
 describe("Patroni's patch", () => {
   it.each([
@@ -13,13 +14,13 @@ describe("Patroni's patch", () => {
     [{ a: 1 }, { a: { b: null } }, { a: { b: null } }],
     [{ a: {} }, { a: { b: null } }, { a: {} }],
   ])('%j + %j', (config, patch, result) => {
-    expect(patchConfig(config, patch)).toEqual(result);
+    expect(patchConfigDocument(config, patch)).toEqual(result);
   });
 
   it('changes neither side and no prototype', () => {
     const config = Object.freeze({ a: Object.freeze({ b: 1 }) });
     const patch = JSON.parse('{"__proto__": {"polluted": true}}') as Record<string, unknown>;
-    const patched = patchConfig(config, patch);
+    const patched = patchConfigDocument(config, patch);
     expect(Object.keys(patched)).toEqual(['a', '__proto__']);
     expect(({} as Record<string, unknown>)['polluted']).toBeUndefined();
   });
