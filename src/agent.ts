@@ -6,6 +6,7 @@ import {
   filter,
   map,
   merge,
+  mergeMap,
   NEVER,
   observeOn,
   queueScheduler,
@@ -42,7 +43,8 @@ import { lanes } from './rx/lanes.ts';
 import { confirmed } from './view/confirmed.ts';
 import { fold, initialView } from './view/fold.ts';
 import { guardOf, leadingTerm, leaseDeadlineMs, fenceMarginMs, usualLeaseMs } from './view/lead/lease.ts';
-import type { Observation } from './view/observation.ts';
+import { type Observation, partsOf } from './view/observation.ts';
+import { isAdvance } from './view/slots/advances.ts';
 import { movedSlot } from './view/slots/moved-slots.ts';
 import { reportsPromptly } from './view/select.ts';
 import type { Self, View } from './view/view.ts';
@@ -121,8 +123,16 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
       run: (action, signal) => execute(action, executors, clock, signal, guard.ready),
       started: (action): Observation => ({ kind: 'started', action, ...now() }),
       mayLast,
+      batches: {
+        groupOf: (action) => (isAdvance(action) ? 'advance' : 'slot' in action ? action.kind : null),
+        join: (parts): Observation => ({ kind: 'batch', parts, ...now() }),
+        ...{ least: leastBatch, waitMs: batchWaitMs, scheduler: clock.scheduler },
+      },
     }).pipe(share());
-    const outcomes$ = done$.pipe(filter((event) => event.kind === 'outcome'));
+    const outcomes$ = done$.pipe(
+      mergeMap(partsOf),
+      filter((event) => event.kind === 'outcome'),
+    );
 
     // All observations from outside, until the agent is told to stop.
     const watched$ = merge(
@@ -214,6 +224,9 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
   });
 }
 
+/** A turn visits every slot. From this many actions of one kind on, their starts share a turn, and so do their outcomes. */
+const leastBatch = 4;
+const batchWaitMs = 500;
 /** How long a leader that is asked to exit waits for a standby. By default, one tries to reconnect every 5 s. */
 const successorMs = 12_000;
 /** The longest time without an observation. Usually looks come more often; this covers a look that hangs. */

@@ -43,6 +43,7 @@ import { serviceManager } from './report/service-manager.ts';
 import { statusOf } from './report/service-status.ts';
 import { tellTurns } from './report/telling.ts';
 import { withTimeout } from './base/with-timeout.ts';
+import { partsOf } from './view/observation.ts';
 
 export interface RunOptions {
   readonly agentVersion: string;
@@ -188,7 +189,10 @@ export async function runAgent(
       rest.show(turn);
       manager.tell({ status: statusOf(turn) });
     }),
-    tap(({ learnt }) => (learnt.kind === 'outcome' ? tally.count(learnt.outcome) : undefined)),
+    tap(({ learnt }) => {
+      if (learnt.kind === 'left') return;
+      for (const part of partsOf(learnt)) if (part.kind === 'outcome') tally.count(part.outcome);
+    }),
     finalize(() => {
       said$.complete();
     }),

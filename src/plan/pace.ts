@@ -54,9 +54,19 @@ const confirmationMs = 15_000;
 /** `stands`: how long the plan stays valid, in milliseconds. */
 export function lookAgain(view: View, stands: number): LookAgain {
   const next = nextLook(view);
-  const { afterMs, glance } = typeof next === 'number' ? { afterMs: next, glance: null } : next;
+  const { afterMs: wantedMs, glance } = typeof next === 'number' ? { afterMs: next, glance: null } : next;
+  const afterMs = Math.max(wantedMs, shortestPauseMs(view));
   const isResting = stands === longestRestMs && hasComeToRest(view);
   return { afterMs, atLatestMs: isResting ? longestRestMs : afterMs, glance };
+}
+
+const pausePerSlotMs = 0.5;
+
+/** The cost of a look grows with the number of slots, and so does the pause after it. A change of leader is not slowed down. */
+function shortestPauseMs(view: View): number {
+  const { keys } = view.consul;
+  if (keys === null || leaderName(keys) === null || keys.failover !== null || competesWithPatroni(view)) return 0;
+  return Math.min(glanceMs, Math.floor((view.local.look?.slots.length ?? 0) * pausePerSlotMs));
 }
 
 function hasComeToRest({ local: { look }, memory: { movedAtMs, walMovedAtMs }, nowMs }: View): boolean {

@@ -1,10 +1,11 @@
 import { equal } from '../base/equal.ts';
-import type { Action, Outcome } from '../domain/action.ts';
+import type { Action, ActionKind } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
 import type { Member } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { VerdictKind } from '../domain/slot.ts';
-import type { Observation } from '../view/observation.ts';
+import { partsOf, type Observation } from '../view/observation.ts';
+import { isAdvance } from '../view/slots/advances.ts';
 import { movedSlot } from '../view/slots/moved-slots.ts';
 import type { View } from '../view/view.ts';
 import { mayStart } from './may-start.ts';
@@ -84,20 +85,26 @@ export function plan(view: View): Plan {
  */
 export function planAfter(before: Turn, view: View, learnt: Observation): Plan {
   // After the start of an action there is nothing to plan until it ends or something else is learnt.
-  if (learnt.kind === 'started') return { ...before.plan, actions: [], standsForMs: 0 };
-  if (learnt.kind !== 'outcome' || !isAsExpected(before, view, learnt.outcome)) return plan(view);
+  const parts = partsOf(learnt);
+  if (parts.every(({ kind }) => kind === 'started')) return { ...before.plan, actions: [], standsForMs: 0 };
+  if (!parts.every(isRoutine) || !isAsExpected(before, view)) return plan(view);
   const stands = standsForMs(view, [], before.plan.holds);
   return { ...before.plan, lookAgain: lookAgain(view, stands), standsForMs: stands };
 }
 
-/** Whether the action only moved positions as planned: no verdict has changed, and no other action waited for its end. */
-function isAsExpected(before: Turn, view: View, outcome: Outcome): boolean {
+/** Whether an action only moved positions, as planned. */
+function isRoutine(learnt: Observation): boolean {
+  if (learnt.kind !== 'outcome' || learnt.outcome.kind === 'failed') return false;
+  const moved = movedSlot(learnt.outcome.done);
+  return moved === null ? learnt.outcome.done.action.kind === 'publish_status' : moved.now.position >= moved.target;
+}
+
+/** Whether no verdict has changed, and no action waited for the end of another. */
+function isAsExpected(before: Turn, view: View): boolean {
   const { isComplete, actions } = before.plan;
-  if (outcome.kind === 'failed' || !isComplete || actions.length > 0 || before.view.failures.size > 0) return false;
-  const moved = movedSlot(outcome.done);
-  const isRoutine = moved === null ? outcome.done.action.kind === 'publish_status' : moved.now.position >= moved.target;
+  if (!isComplete || actions.length > 0 || before.view.failures.size > 0) return false;
   const kinds = ({ verdicts }: View): readonly VerdictKind[] => verdicts.map(({ verdict }) => verdict.kind);
-  return isRoutine && equal(kinds(before.view), kinds(view));
+  return equal(kinds(before.view), kinds(view));
 }
 
 /** Plans who leads, and what the server must do for it. */
@@ -161,11 +168,24 @@ function planLedger(view: View): readonly Intent[] {
   return [act({ kind: 'save_ledger', ledger: view.ledger })];
 }
 
+/**
+ * Actions on slots wait for a connection, and must not be outdated when they get one. Advances are exempt: they share
+ * statements, and an old target is harmless.
+ */
+const mostOfOneKind = 32;
+
 /** The actions that may start now, one per lane except the leader's (C2), and the holds of those that may not. */
 function passed(view: View, intents: readonly Intent[]): Pick<Plan, 'actions' | 'holds' | 'isComplete'> {
   const actions = new Map<string, Action>();
   const holds: Hold[] = [];
   let isComplete = true;
+  const counts = new Map<ActionKind, number>();
+  const admit = (action: Action): boolean => {
+    const count = (counts.get(action.kind) ?? 0) + 1;
+    counts.set(action.kind, count);
+    return count <= mostOfOneKind || isAdvance(action);
+  };
+  for (const { action } of view.running.values()) admit(action);
   for (const intent of intents) {
     if (intent.kind === 'hold') {
       holds.push(intent.hold);
@@ -175,7 +195,7 @@ function passed(view: View, intents: readonly Intent[]): Pick<Plan, 'actions' | 
     // Several parts of the plan change settings. The first one gets the lane, and the next turn plans the others again.
     const lane = laneOf(intent.action);
     const place = lane === 'consul:leader' ? keyOf(intent.action) : lane;
-    if (answer.kind === 'pass' && !actions.has(place)) actions.set(place, intent.action);
+    if (answer.kind === 'pass' && !actions.has(place) && admit(intent.action)) actions.set(place, intent.action);
     else isComplete = false;
     if (answer.kind === 'wait') holds.push({ subject: keyOf(intent.action).replaceAll('_', ' '), why: answer.why });
   }

@@ -78,6 +78,8 @@ function stillFailing(before: ReadonlySet<string>, events: readonly AgentEvent[]
 
 function ownEvents(learnt: Observation | Left): readonly AgentEvent[] {
   switch (learnt.kind) {
+    case 'batch':
+      return learnt.parts.flatMap(ownEvents);
     case 'started':
       return announcementOf(learnt.action);
     case 'outcome':

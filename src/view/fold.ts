@@ -34,10 +34,11 @@ import {
 import type { Observation } from './observation.ts';
 import { afterRestore, restoredAfterWrite } from './restored.ts';
 import { findSlot, sessionId } from './select.ts';
+import { isAdvance, withFinishedAdvances, withStartedAdvances } from './slots/advances.ts';
 import { rememberClusterSlots } from './slots/cluster-slots.ts';
 import { ledgerAfterLook, ledgerAfterOutcome } from './slots/ledger.ts';
 import { nativeAfterOutcome, rememberNative } from './slots/native-memory.ts';
-import { movedSlot, withLaterMoves, withMovedSlot } from './slots/moved-slots.ts';
+import { withLaterMoves } from './slots/moved-slots.ts';
 import { rememberGate } from './slots/standby-gate.ts';
 import { verdictsOf } from './slots/verdict.ts';
 import type { Contact, Failure, RequestMemory, Self, Unconfirmed, View, Running } from './view.ts';
@@ -134,6 +135,8 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
         savedLedger: observation.ledger,
         memory: memoryAfterLedger(view, observation.ledger),
       };
+    case 'batch':
+      return withBatch(view, observation.parts, decodeConfig);
     case 'started':
       return withStarted(view, observation.action);
     case 'outcome':
@@ -328,7 +331,21 @@ function withStarted(view: View, action: Action): View {
   return withoutDisk({ ...view, running, memory }, laneOf(action));
 }
 
+function withBatch(view: View, parts: readonly Observation[], decodeConfig: ConfigDecoder | null): View {
+  const started: Action[] = [];
+  const finished: Extract<Outcome, { kind: 'done' }>[] = [];
+  let next = view;
+  for (const part of parts) {
+    if (part.kind === 'started' && isAdvance(part.action)) started.push(part.action);
+    else if (part.kind === 'outcome' && part.outcome.kind === 'done' && isAdvance(part.outcome.done.action))
+      finished.push(part.outcome);
+    else next = learn(next, part, decodeConfig);
+  }
+  return withFinishedAdvances(withStartedAdvances(next, started), finished);
+}
+
 function withOutcome(view: View, outcome: Outcome): View {
+  if (outcome.kind === 'done' && isAdvance(outcome.done.action)) return withFinishedAdvances(view, [outcome]);
   const action = outcome.kind === 'done' ? outcome.done.action : outcome.action;
   const lane = laneOf(action);
   const running = new Map(view.running);
@@ -353,13 +370,8 @@ function withOutcome(view: View, outcome: Outcome): View {
     };
   }
   failures.delete(keyOf(action));
-  const moved = movedSlot(outcome.done);
-  const { look } = view.local;
   return {
     ...next,
-    ...(moved === null || look === null
-      ? {}
-      : { local: { ...next.local, look: withMovedSlot(look, moved.name, moved.now) } }),
     memory: {
       ...memoryAfterOutcome(view, outcome),
       native: nativeAfterOutcome(view, outcome),
@@ -388,8 +400,7 @@ const leavesNoTrace: ReadonlySet<ActionKind> = new Set(['ask_failsafe', 'read_re
 
 /** What must be observed before the action's lane is free again; null = nothing, or it was observed already. */
 function effectOf(view: View, outcome: Outcome): Unconfirmed | null {
-  if (outcome.kind === 'done' && (leavesNoTrace.has(outcome.done.action.kind) || movedSlot(outcome.done) !== null))
-    return null;
+  if (outcome.kind === 'done' && leavesNoTrace.has(outcome.done.action.kind)) return null;
   const sinceMs = view.nowMs;
   const seenIndex = view.consul.keys?.index ?? 0;
   if (outcome.kind === 'failed' && outcome.failure.refused) {

@@ -24,8 +24,7 @@ import { excludedBecause } from './slots/exclusion.ts';
 import { standingUnderNobody, withMissedPromotion } from './slots/missed-promotion.ts';
 import { noNativeMemory } from './slots/native-memory.ts';
 import { noPositions, positionsAfterLook, positionsAfterOutcome } from './slots/positions.ts';
-import { type MovedSlot, movedSlot } from './slots/moved-slots.ts';
-import { memoryOf, unknownSlot } from './slots/slot-memory.ts';
+import { memoryOf } from './slots/slot-memory.ts';
 import { gateAfterChange } from './slots/standby-gate.ts';
 import { isTemplateWanted } from './slots/templates.ts';
 import type { CopyMemory, Memory, View } from './view.ts';
@@ -176,21 +175,26 @@ export function memoryAfterStart(view: View, action: Action): Memory {
   return memory;
 }
 
+/** Each write makes every standby advance all slots that moved. Above this number of slots, writes become rarer in proportion. */
+const slotsAtFullRate = 500;
+
+function refillPerSecond({ memory }: View): number {
+  return statusRefillPerSecond / Math.max(1, (memory.lastStatus?.slots.size ?? 0) / slotsAtFullRate);
+}
+
 /** Writes of `status` that are left now. */
 export function statusTokens(view: View): number {
   const { tokens, atMs } = view.memory.statusBudget;
-  return Math.min(statusBurst, tokens + ((view.nowMs - atMs) / 1_000) * statusRefillPerSecond);
+  return Math.min(statusBurst, tokens + ((view.nowMs - atMs) / 1_000) * refillPerSecond(view));
 }
 
 /** Milliseconds until the next write of `status` is allowed; 0 = now. */
 export function untilTokenMs(view: View): number {
-  return Math.ceil((Math.max(0, 1 - statusTokens(view)) / statusRefillPerSecond) * 1_000);
+  return Math.ceil((Math.max(0, 1 - statusTokens(view)) / refillPerSecond(view)) * 1_000);
 }
 
 export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind: 'done' }>): Memory {
   const { memory } = view;
-  const moved = movedSlot(outcome.done);
-  if (moved !== null) return memoryAfterMove(view, outcome, moved);
   const { action, result } = outcome.done;
   switch (action.kind) {
     case 'copy_slots': {
@@ -259,22 +263,6 @@ export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
 export function memoryAfterFailure(memory: Memory, { kind }: Action): Memory {
   if (kind === 'set_feedback') return { ...memory, feedback: null };
   return kind === 'alter_settings' ? { ...memory, gate: { ...memory.gate, lastChange: null } } : memory;
-}
-
-function memoryAfterMove(
-  { memory, local, nowMs }: View,
-  { startedAtMs, endedAtMs }: Outcome,
-  { name, target, now }: MovedSlot,
-): Memory {
-  const before = memory.slots.get(name) ?? unknownSlot;
-  const lastAdvance = { endedAtMs, tookMs: endedAtMs - startedAtMs, target, reached: now.position };
-  const slot = local.look === null ? undefined : findSlot(local.look, name);
-  const hasMoved = slot?.type === 'logical' && slot.confirmedFlushLsn !== now.position;
-  return {
-    ...memory,
-    movedAtMs: hasMoved ? nowMs : memory.movedAtMs,
-    slots: new Map(memory.slots).set(name, { ...before, lastAdvance }),
-  };
 }
 
 function copyAfter(

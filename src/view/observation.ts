@@ -38,6 +38,8 @@ export type Observation = { readonly atMs: number; readonly wallMs: number } & (
   | { readonly kind: 'notes'; readonly notes: NotesOnDisk; readonly config: DynamicConfig | null }
   | { readonly kind: 'started'; readonly action: Action }
   | { readonly kind: 'outcome'; readonly outcome: Outcome }
+  /** The starts, or the outcomes, of many actions on different slots. They take one turn together. */
+  | { readonly kind: 'batch'; readonly parts: readonly Observation[] }
   /** `key` distinguishes several problems with one code; absent = the code. */
   | { readonly kind: 'problem'; readonly problem: Problem; readonly present: boolean; readonly key?: string }
   /** An operator asked something of this member, by REST (`ha: manage`). */
@@ -50,3 +52,8 @@ export type Observation = { readonly atMs: number; readonly wallMs: number } & (
   /** Only time has passed. */
   | { readonly kind: 'tick' }
 );
+
+/** The observations in a batch, or the observation itself. */
+export function partsOf(observation: Observation): readonly Observation[] {
+  return observation.kind === 'batch' ? observation.parts : [observation];
+}

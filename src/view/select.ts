@@ -1,7 +1,7 @@
-import { onceForEach } from '../base/once.ts';
+import { onceForEach, onceForLastTwo } from '../base/once.ts';
 import { configIn, isPausedIn, timesIn, type ClusterTimes, type ConfigSources } from '../cluster/config.ts';
 import { addressOf, currentStatus, isRunningPrimary } from '../cluster/members.ts';
-import type { LogicalSlotReport } from '../domain/cluster.ts';
+import type { LogicalSlotReport, Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
 import type { ServerLook } from '../domain/server.ts';
@@ -77,16 +77,26 @@ export function lostFrom(position: Lsn, beginning: Lsn | null): Lsn {
   return beginning === null ? position : minLsn(position, beginning);
 }
 
+const slotIndex = onceForLastTwo((slots: readonly Slot[]) => {
+  const byName = new Map<string, Slot>();
+  for (const slot of slots) if (!byName.has(slot.name)) byName.set(slot.name, slot);
+  return {
+    byName,
+    logical: slots.filter((slot) => slot.type === 'logical'),
+    physical: slots.filter((slot) => slot.type === 'physical'),
+  };
+});
+
 export function logicalSlots(look: ServerLook): readonly LogicalSlot[] {
-  return look.slots.filter((slot) => slot.type === 'logical');
+  return slotIndex(look.slots).logical;
 }
 
 export function physicalSlots(look: ServerLook): readonly PhysicalSlot[] {
-  return look.slots.filter((slot) => slot.type === 'physical');
+  return slotIndex(look.slots).physical;
 }
 
 export function findSlot(look: ServerLook, name: string): Slot | undefined {
-  return look.slots.find((slot) => slot.name === name);
+  return slotIndex(look.slots).byName.get(name);
 }
 
 /**
@@ -126,14 +136,22 @@ export const followedSlots = onceForEach((view: View): readonly FollowedSlot[] |
   const status = currentStatus(view.consul.keys);
   // The remote primary has not answered yet, so its slots are not known.
   if (status?.extras == null || status.extras.remote?.atWallMs === 0) return null;
+  const published = publishedSlots(status);
+  if (view.memory.lead.failsafe.acceptance === null) return published;
+  // In failsafe mode the leader's question contains the positions of its slots.
+  return published.map((slot) => {
+    const told = toldPosition(view, slot.name);
+    return told !== null && told > slot.position ? { ...slot, position: told } : slot;
+  });
+});
+
+const publishedSlots = onceForEach((status: Status): readonly FollowedSlot[] => {
   const followed: FollowedSlot[] = [];
-  for (const [name, report] of status.extras.logical) {
-    const published = status.slots.get(name);
+  for (const [name, report] of status.extras?.logical ?? []) {
+    const position = status.slots.get(name);
     // Such slots are never followed, even if somebody has written them into `status`.
-    if (published === undefined || isTemplateName(name) || tableSyncSlotPattern.test(name)) continue;
-    // In failsafe mode the leader's question contains the positions of its slots.
-    const told = toldPosition(view, name);
-    followed.push({ name, report, position: told !== null && told > published ? told : published });
+    if (position === undefined || isTemplateName(name) || tableSyncSlotPattern.test(name)) continue;
+    followed.push({ name, report, position });
   }
   return followed.sort((a, b) => (a.name < b.name ? -1 : 1));
 });

@@ -1,4 +1,5 @@
 import { keyOf } from '../../src/domain/action.ts';
+import { partsOf } from '../../src/view/observation.ts';
 import type { AgentRun } from './sim-agent.ts';
 import { Violation } from './violation.ts';
 
@@ -18,9 +19,13 @@ export class RepetitionChecks {
   }
 
   turned(run: AgentRun): void {
-    if (run.turn?.learnt.kind !== 'started') return;
+    const learnt = run.turn?.learnt;
+    if (learnt === undefined || learnt.kind === 'left') return;
+    for (const part of partsOf(learnt)) if (part.kind === 'started') this.#count(run, keyOf(part.action));
+  }
+
+  #count(run: AgentRun, what: string): void {
     const nowMs = this.#nowMs();
-    const what = keyOf(run.turn.learnt.action);
     const key = `${run.name} ${what}`;
     const before = this.#begun.get(key);
     // Another run of the agent has another clock.

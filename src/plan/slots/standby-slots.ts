@@ -65,10 +65,10 @@ export function planStandbySlots(view: View): readonly Intent[] {
   };
   const left = followed.filter(isOwn);
   const by = (method: Method): readonly FollowedSlot[] =>
-    followed.filter((slot) => !left.includes(slot) && methodOf(view, look, slot) === method);
-  const ours = followed.filter((slot) => !left.includes(slot) && methodOf(view, look, slot) !== 'native');
-  const damaged = ours.filter((slot) => needsReplacement(view, look, slot));
-  const fromTemplate = by('template').filter((slot) => isMissing(slot) || damaged.includes(slot));
+    followed.filter((slot) => !isOwn(slot) && methodOf(view, look, slot) === method);
+  const ours = followed.filter((slot) => !isOwn(slot) && methodOf(view, look, slot) !== 'native');
+  const damaged = new Set(ours.filter((slot) => needsReplacement(view, look, slot)));
+  const fromTemplate = by('template').filter((slot) => isMissing(slot) || damaged.has(slot));
   const toFileCopy = [...by('file_copy'), ...fromTemplate.filter((slot) => isFileCopyDue(view, look, slot))];
   return [
     ...left.map(({ name }) => hold(`slot ${name}`, { code: 'name_taken_by_consumer' })),
@@ -77,14 +77,14 @@ export function planStandbySlots(view: View): readonly Intent[] {
       view,
       look,
       toFileCopy.filter(isMissing),
-      toFileCopy.filter((slot) => damaged.includes(slot)),
+      toFileCopy.filter((slot) => damaged.has(slot)),
     ),
     ...planTemplates(view, look, fromTemplate),
     ...planTemplateCopies(
       view,
       look,
-      fromTemplate.filter((slot) => isMissing(slot) && !toFileCopy.includes(slot)),
-      fromTemplate.filter((slot) => damaged.includes(slot) && !toFileCopy.includes(slot)),
+      fromTemplate.filter((slot) => isMissing(slot) && !isFileCopyDue(view, look, slot)),
+      fromTemplate.filter((slot) => damaged.has(slot) && !isFileCopyDue(view, look, slot)),
     ),
     ...dropLeftovers(view, look, followed),
   ];

@@ -1,4 +1,5 @@
 import { equal } from '../../base/equal.ts';
+import { onceForEach } from '../../base/once.ts';
 import type { Ledger } from '../../domain/local.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
@@ -11,6 +12,8 @@ import { templatesSince } from './method.ts';
 
 // From PostgreSQL 16 on, consumers can create their own slots on a standby. Such a slot belongs to that consumer only, so
 // slotkeeper must never take it for a copy.
+
+const asSet = onceForEach((names: readonly string[]): ReadonlySet<string> => new Set(names));
 
 /** Updates `Ledger.clusterSlots`. `before`: the view before this observation. */
 export function rememberClusterSlots(before: View, view: View): View {
@@ -30,7 +33,7 @@ function onPrimary(before: View, view: View, look: ServerLook, ledger: Ledger): 
   const followed = new Set(followedSlots(view)?.map(({ name }) => name));
   const isOwn = ({ name, identity }: LogicalSlot): boolean => {
     const known = slots.get(name);
-    if (clusterSlots === undefined || known === undefined || clusterSlots.includes(name)) return false;
+    if (clusterSlots === undefined || known === undefined || asSet(clusterSlots).has(name)) return false;
     return !isOtherIdentity(known.identity, identity);
   };
   return slotsOn(look)
@@ -49,7 +52,7 @@ function onStandby(
   { clusterSlots, slots }: Ledger,
 ): readonly string[] | null {
   const followed = followedSlots(view)?.map(({ name }) => name);
-  const here = slotsOn(look).map(({ name }) => name);
+  const here = new Set(slotsOn(look).map(({ name }) => name));
   // The server was the primary until now, so all its slots are the cluster's.
   if (local.look?.role === 'primary') return [...(followed ?? []), ...here];
   if (followed === undefined) return null;
@@ -58,11 +61,11 @@ function onStandby(
   if (clusterSlots === undefined) return followed;
   // If the agent died right after it created a slot on the former primary, the ledger has the slot as `made`, or not at all. A
   // consumer's own slot is in the ledger before one of its name is followed.
-  const wanted = followed.filter((name) => !here.includes(name) || slots.get(name)?.made !== false);
+  const wanted = followed.filter((name) => !here.has(name) || slots.get(name)?.made !== false);
   // A copy in creation may not be visible yet.
   const isTouched = (name: string): boolean =>
     [`slot:${name}`, 'server'].some((lane) => view.running.has(lane) || view.unconfirmed.has(lane));
-  return [...wanted, ...clusterSlots.filter((name) => here.includes(name) || isTouched(name))];
+  return [...wanted, ...clusterSlots.filter((name) => here.has(name) || isTouched(name))];
 }
 
 function slotsOn(look: ServerLook): readonly LogicalSlot[] {
@@ -79,5 +82,5 @@ export function isConsumersOwn(ledger: Ledger | null, look: ServerLook, slot: Lo
     isTransient(slot)
   )
     return false;
-  return ledger?.clusterSlots?.includes(slot.name) === false;
+  return ledger?.clusterSlots !== undefined && !asSet(ledger.clusterSlots).has(slot.name);
 }

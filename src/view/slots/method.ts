@@ -1,3 +1,4 @@
+import { onceForEachPair } from '../../base/once.ts';
 import type { LogicalSlotReport } from '../../domain/cluster.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -29,7 +30,7 @@ export function methodOf(view: View, look: ServerLook, followed: FollowedSlot): 
 }
 
 /** The same for many slots, so that what they share is computed once. */
-export function methodsOf(view: View, look: ServerLook): (followed: FollowedSlot) => Method {
+export const methodsOf = onceForEachPair((view: View, look: ServerLook): ((followed: FollowedSlot) => Method) => {
   const wanted = configOf(view)?.failoverSlots.method;
   if (wanted === 'file_copy' || majorOf(look.versionNum) < templatesSince) return () => 'file_copy';
   const isNative = isNativePossible(view, look) && (wanted !== 'template' || isSyncOn(look));
@@ -38,7 +39,7 @@ export function methodsOf(view: View, look: ServerLook): (followed: FollowedSlot
     // PostgreSQL drops two_phase when it copies a slot, so the copy would be a different slot.
     return report.twoPhase ? 'file_copy' : 'template';
   };
-}
+});
 
 /**
  * Whether PostgreSQL can synchronise slots to this standby. It synchronises from the primary only, never to cascading standbys.

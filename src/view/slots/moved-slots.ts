@@ -20,13 +20,18 @@ export function movedSlot(done: Done): MovedSlot | null {
   return { name: slot, target, now: done.result };
 }
 
-/** The look with the slot's new position. The action's result contains that position, so no new look is needed. */
-export function withMovedSlot(look: ServerLook, name: string, now: SlotPosition): ServerLook {
+/** The look with the slots' new positions. The actions' results contain these, so no new look is needed. */
+export function withMovedSlots(look: ServerLook, positions: ReadonlyMap<string, SlotPosition>): ServerLook {
+  if (positions.size === 0) return look;
+  const furthest = [...positions.values()].reduce((most, { position }) => maxLsn(most, position), 0n);
   return {
     ...look,
     // A standby moves no slot beyond what it has replayed.
-    replayedLsn: look.role === 'standby' ? maxLsn(look.replayedLsn ?? 0n, now.position) : look.replayedLsn,
-    slots: look.slots.map((slot) => (slot.name === name ? movedTo(slot, now) : slot)),
+    replayedLsn: look.role === 'standby' ? maxLsn(look.replayedLsn ?? 0n, furthest) : look.replayedLsn,
+    slots: look.slots.map((slot) => {
+      const now = positions.get(slot.name);
+      return now === undefined ? slot : movedTo(slot, now);
+    }),
   };
 }
 
@@ -44,15 +49,15 @@ export function withLaterMoves(
   moves: Memory['slots'],
   startedAtMs: number,
 ): ServerLook {
-  let known = look;
+  const later = new Map<string, SlotPosition>();
   for (const [name, { lastAdvance }] of moves) {
     if (before === null || lastAdvance === null || lastAdvance.endedAtMs < startedAtMs) continue;
     const [older, newer] = [findSlot(look, name), findSlot(before, name)];
     const position = newer === undefined ? null : positionOf(newer);
     if (newer === undefined || position === null || older?.type !== newer.type) continue;
-    if (position > (positionOf(older) ?? position)) known = withMovedSlot(known, name, { ...newer, position });
+    if (position > (positionOf(older) ?? position)) later.set(name, { ...newer, position });
   }
-  return known;
+  return withMovedSlots(look, later);
 }
 
 function positionOf(slot: Slot): Lsn | null {

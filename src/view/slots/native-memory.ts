@@ -220,5 +220,9 @@ function markedBefore(memory: Memory, look: ServerLook): readonly string[] {
   const names = isPromoted
     ? [...last.logical].filter(([, report]) => report.failover).map(([name]) => name)
     : memory.native.marked;
-  return names.filter((name) => logicalSlots(look).some((slot) => slot.name === name && !slot.failover)).sort();
+  const lacksMark = (name: string): boolean => {
+    const slot = findSlot(look, name);
+    return slot?.type === 'logical' && !slot.failover;
+  };
+  return names.filter(lacksMark).sort();
 }

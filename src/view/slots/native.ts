@@ -1,3 +1,4 @@
+import { onceForEachPair } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
@@ -147,11 +148,11 @@ function provenVerdict(view: View, followed: FollowedSlot, local: LogicalSlot): 
 }
 
 /** What stops PostgreSQL from synchronising any slot to this standby; null = nothing that is known. */
-function stoppedBecause(view: View, look: ServerLook): Reason | null {
+const stoppedBecause = onceForEachPair((view: View, look: ServerLook): Reason | null => {
   const lacking = missingNativeSettings(look);
   const orphans = nativeOrphans(view, look).map((slot) => slot.name);
   return lacking.length + orphans.length === 0 ? null : { code: 'synchronisation_stopped', lacking, orphans };
-}
+});
 
 /** A slot stays temporary while the primary's slot begins before the first position from which this standby can decode. */
 function temporaryBecause({ report }: FollowedSlot, local: LogicalSlot): Reason {

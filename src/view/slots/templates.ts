@@ -1,3 +1,4 @@
+import { onceForEach } from '../../base/once.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Reason, ReasonOf } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -58,9 +59,9 @@ export function templateIn(look: ServerLook, database: string): LogicalSlot | nu
   return slot?.type === 'logical' && slot.database === database && !slot.temporary ? slot : null;
 }
 
-export function templateSlots(look: ServerLook): readonly LogicalSlot[] {
-  return logicalSlots(look).filter((slot) => isTemplateName(slot.name) && !slot.temporary);
-}
+export const templateSlots = onceForEach((look: ServerLook): readonly LogicalSlot[] =>
+  logicalSlots(look).filter((slot) => isTemplateName(slot.name) && !slot.temporary),
+);
 
 /** Why a template is unusable and must be created anew; null = it is usable. */
 export function templateDamage(template: LogicalSlot): Reason | null {

@@ -1,0 +1,52 @@
+import { type Action, keyOf, laneOf, type Outcome } from '../../domain/action.ts';
+import type { SlotPosition } from '../../domain/slot.ts';
+import { findSlot } from '../select.ts';
+import type { View } from '../view.ts';
+import { movedSlot, withMovedSlots } from './moved-slots.ts';
+import { unknownSlot } from './slot-memory.ts';
+
+// All slots may advance in one turn. These functions copy each map of the View once, not once per slot.
+
+export function isAdvance({ kind }: Action): boolean {
+  return kind === 'advance_logical_slot' || kind === 'advance_physical_slot';
+}
+
+/** The view after these advances have started. */
+export function withStartedAdvances(view: View, actions: readonly Action[]): View {
+  if (actions.length === 0) return view;
+  const running = new Map(view.running);
+  for (const action of actions) running.set(laneOf(action), { action, sinceMs: view.nowMs });
+  return { ...view, running };
+}
+
+/** The view after these advances have succeeded. */
+export function withFinishedAdvances(view: View, outcomes: readonly Extract<Outcome, { kind: 'done' }>[]): View {
+  if (outcomes.length === 0) return view;
+  const { look } = view.local;
+  const running = new Map(view.running);
+  const failures = new Map(view.failures);
+  const unconfirmed = new Map(view.unconfirmed);
+  const slots = new Map(view.memory.slots);
+  const positions = new Map<string, SlotPosition>();
+  let { movedAtMs } = view.memory;
+  for (const { done, startedAtMs, endedAtMs } of outcomes) {
+    const moved = movedSlot(done);
+    if (moved === null) continue;
+    const { name, target, now } = moved;
+    const lane = laneOf(done.action);
+    running.delete(lane);
+    unconfirmed.delete(lane);
+    failures.delete(keyOf(done.action));
+    positions.set(name, now);
+    const lastAdvance = { endedAtMs, tookMs: endedAtMs - startedAtMs, target, reached: now.position };
+    slots.set(name, { ...(slots.get(name) ?? unknownSlot), lastAdvance });
+    const slot = look === null ? undefined : findSlot(look, name);
+    if (slot?.type === 'logical' && slot.confirmedFlushLsn !== now.position) movedAtMs = view.nowMs;
+  }
+  return {
+    ...view,
+    ...{ running, failures, unconfirmed },
+    local: { ...view.local, look: look === null ? null : withMovedSlots(look, positions) },
+    memory: { ...view.memory, slots, movedAtMs },
+  };
+}
