@@ -7,11 +7,13 @@ import type { Problem } from './domain/problem.ts';
 import type { Turn } from './plan/plan.ts';
 import { plan } from './plan/plan.ts';
 import { agentSettings, openPorts } from './ports.ts';
+import { nullWhenNewer } from './postgres/files/stored-file.ts';
 import { ServerError } from './postgres/port.ts';
 import { fold, initialView } from './view/fold.ts';
 import type { Observation } from './view/observation.ts';
 import type { View } from './view/view.ts';
 import { notesObservation } from './watch/local-look.ts';
+import { newerFilesNews } from './watch/newer-files.ts';
 import { clampProblem, createSession, nodeProblem } from './watch/session-creation.ts';
 import { sessionSpec } from './watch/session-spec.ts';
 import { describeError } from './base/errors.ts';
@@ -57,7 +59,8 @@ export async function dryTurn(
     try {
       const startedAtMs = clock.monotonicMs();
       learn({ kind: 'look', startedAtMs, look: await server.look(signal) });
-      learn({ kind: 'ledger', ledger: await server.readLedger() });
+      const ledger = await server.readLedger().catch(nullWhenNewer);
+      if (ledger !== null) learn({ kind: 'ledger', ledger });
       const obstacle = (await managed?.startObstacle(signal)) ?? null;
       if (obstacle !== null) learn({ kind: 'problem', problem: wouldNotStart(obstacle), present: true });
     } catch (error) {
@@ -68,6 +71,7 @@ export async function dryTurn(
         learn({ kind: 'disk', startedAtMs: clock.monotonicMs(), disk: await managed.inspect(signal) });
       }
     }
+    for (const news of newerFilesNews([], (await server.newerFiles?.()) ?? [])) learn(news);
     const credentials = agentCredentials(() => config, { ports });
     await credentials.refresh();
     for (const problem of credentialProblems(credentials.state(), clock.wallMs()))

@@ -1,9 +1,10 @@
 import { noKeys, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import type { Problem } from '../domain/problem.ts';
+import { describeNewer, newerFormatIn, type StoredFormat } from '../domain/stored-format.ts';
 import { decodeHistory, decodeSlotHistory } from './codec/history.ts';
 import { decodeFailover, decodeFailsafe, decodeSync, decodeTerms } from './codec/lead.ts';
-import { decodeMember } from './codec/member.ts';
+import { decodeMember, decodeNewerMember } from './codec/member.ts';
 import { describe, readWith, type Complain } from './codec/reading.ts';
 import { decodeRemovals } from './codec/slot-drops.ts';
 import { decodeOptime, decodeStatus } from './codec/status.ts';
@@ -85,11 +86,19 @@ function decodeValue(
   entry: KvEntry,
   place: KeyPlace,
   decodeConfig: DecodeConfig,
-): Pick<Key<unknown>, 'value' | 'problem'> {
+): Pick<Key<unknown>, 'value' | 'problem' | 'newer'> {
   const { kind } = place;
   if (kind === 'config') return decodeConfigValue(entry, decodeConfig);
-  return readWith<unknown>(entry.key, (complain) => decoders[kind](entry.value ?? '', complain));
+  const raw = entry.value ?? '';
+  const format = versioned.find((name) => name === kind);
+  const newer = format === undefined ? null : newerFormatIn(format, raw, `key ${entry.key}`);
+  if (newer === null) return readWith<unknown>(entry.key, (complain) => decoders[kind](raw, complain));
+  const shared = kind === 'member' ? readWith(entry.key, (complain) => decodeNewerMember(raw, complain)) : null;
+  return { value: shared?.value ?? null, problem: describeNewer(newer), newer };
 }
+
+/** The keys with a format of slotkeeper's own. The others have Patroni's. */
+const versioned: readonly StoredFormat[] = ['member', 'status', 'slotHistory', 'terms', 'removals'];
 
 type Document<K> = K extends Key<infer T> | null ? T : never;
 type Documents = { [K in keyof ClusterKeys]: Document<ClusterKeys[K]> } & { member: Member };

@@ -5,6 +5,7 @@ import type { PendingRestart } from './managed.ts';
 import type { FormerSite, RemoteReport } from './remote-slots.ts';
 import type { Removals, RetiringSlot, SlotDrop } from './slot-drop.ts';
 import type { Gap, SlotVerdict, Undone } from './slot.ts';
+import type { NewerFormat } from './stored-format.ts';
 import type { Xid } from './xid.ts';
 
 /** Consul's metadata of a key. The indexes are Raft indexes; they serve for fencing, and to tell new values from old. */
@@ -22,6 +23,8 @@ export interface KeyStamp {
 export interface Key<T> extends KeyStamp {
   readonly value: T | null;
   readonly problem: string | null;
+  /** Present if the key has a newer format. It then has no value, except for Patroni's fields in a member key. */
+  readonly newer?: NewerFormat;
 }
 
 /** A member's report on one of its physical slots, which is a link in the chain that protects catalog rows. */

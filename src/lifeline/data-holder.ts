@@ -1,5 +1,6 @@
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { join, resolve, dirname } from 'node:path';
+import { stamped } from '../domain/stored-format.ts';
 import { bounded } from '../process/bounded.ts';
 import { bootId, isAlive, isSame, type ProcessIdentity, processWith } from '../process/process-table.ts';
 import { openOwned } from './guard-file.ts';
@@ -49,7 +50,7 @@ export async function holdData(dataDir: string, member: string): Promise<void> {
   const root = await rootOf(dataDir);
   const agent = processWith(process.pid);
   if (agent === null) return;
-  const text = `${JSON.stringify({ bootId: bootId(), root, member, agent } satisfies Holder)}\n`;
+  const text = `${JSON.stringify(stamped('holder', { bootId: bootId(), root, member, agent } satisfies Holder))}\n`;
   await writeHolder(root, text);
   // If two agents started at the same time, one has overwritten the other's file.
   await refuseSharedData(dataDir);
@@ -66,7 +67,7 @@ async function writeHolder(root: string, text: string): Promise<void> {
 
 /** False = it cannot be opened. */
 async function writeTo(path: string, root: string, text: string): Promise<boolean> {
-  const file = await openOwned(path, root).catch(() => null);
+  const file = await openOwned('holder', path, root).catch(() => null);
   try {
     await file?.truncate();
     await file?.write(text, 0);

@@ -1,7 +1,9 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { stamped, type StoredFormat } from '../domain/stored-format.ts';
 import { isMissing } from '../postgres/files/durable-file.ts';
+import { refuseNewerFile, removeStored } from '../postgres/files/stored-file.ts';
 import { bootId, type ProcessIdentity } from '../process/process-table.ts';
 import { existingSidePaths, sidePath } from '../postgres/files/side-files.ts';
 
@@ -44,6 +46,7 @@ export async function readGuard(root: string): Promise<GuardRecord | null> {
 async function readFirst(paths: readonly string[], root: string): Promise<GuardRecord | null> {
   for (const path of paths) {
     try {
+      // Every version keeps these fields, because fencing cannot wait for an upgrade.
       const record = JSON.parse(await readFile(path, 'utf8')) as GuardRecord;
       if (record.bootId === bootId() && record.root === root) return record;
     } catch {
@@ -87,7 +90,7 @@ export function guardFile(onTrouble: (why: Error | null) => void): GuardFile {
         if (former !== undefined) await removeGuard(former);
         open = { root: record.root, file: await openBeside(record.root) };
       }
-      const text = Buffer.from(`${JSON.stringify(record).padEnd(fileBytes - 1)}\n`);
+      const text = Buffer.from(`${JSON.stringify(stamped('guard', record)).padEnd(fileBytes - 1)}\n`);
       await open.file.write(text, 0, text.length, 0);
       onTrouble(null);
     } catch (error) {
@@ -120,15 +123,15 @@ export function guardFile(onTrouble: (why: Error | null) => void): GuardFile {
 
 async function removeGuard(root: string): Promise<void> {
   for (const path of [...(await existingSidePaths(root, 'guard', null)), innerPath(root)])
-    await rm(path, { force: true }).catch(() => undefined);
+    await removeStored('guard', path).catch(() => undefined);
 }
 
 async function openBeside(root: string): Promise<FileHandle> {
   try {
-    return await openOwned(guardPath(root), root);
+    return await openOwned('guard', guardPath(root), root);
   } catch {
     const holdsData = (await stat(join(root, 'PG_VERSION')).catch(() => null)) !== null;
-    return openOwned(holdsData ? innerPath(root) : await sidePath(root, 'guard', null), root);
+    return openOwned('guard', holdsData ? innerPath(root) : await sidePath(root, 'guard', null), root);
   }
 }
 
@@ -136,7 +139,8 @@ async function openBeside(root: string): Promise<FileHandle> {
  * Opens or makes a file that belongs to the data directory's owner. An agent may run as root today and as that user
  * tomorrow, and a base backup reads all files.
  */
-export async function openOwned(path: string, root: string): Promise<FileHandle> {
+export async function openOwned(format: StoredFormat, path: string, root: string): Promise<FileHandle> {
+  await refuseNewerFile(format, path);
   // Does not follow a link, with which that owner could make root open another file.
   const { O_RDWR, O_NOFOLLOW, O_CREAT, O_EXCL } = constants;
   const file = await open(path, O_RDWR | O_NOFOLLOW).catch(async (error: unknown) => {

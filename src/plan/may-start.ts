@@ -5,6 +5,7 @@ import { keyOf, laneOf } from '../domain/action.ts';
 import type { Reason } from '../domain/reason.ts';
 import { isUnconfirmed } from '../view/select.ts';
 import type { View } from '../view/view.ts';
+import { heldByFormat } from './newer-formats.ts';
 
 const consulBackoff: BackoffPolicy = { firstMs: 500, factor: 2, maxMs: 10_000 };
 const slotBackoff: BackoffPolicy = { firstMs: 500, factor: 2, maxMs: 30_000 };
@@ -94,6 +95,8 @@ export type StartAnswer =
  * failures the back-off must be over.
  */
 export function mayStart(view: View, action: Action): StartAnswer {
+  const newer = heldByFormat(view, action.kind);
+  if (newer !== null) return { kind: 'wait', why: newer };
   const lane = laneOf(action);
   if (view.running.has(lane) || isUnconfirmed(view, lane)) return { kind: 'silent' };
   const failure = view.failures.get(keyOf(action));

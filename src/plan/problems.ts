@@ -1,8 +1,10 @@
+import { newerKeysIn } from '../cluster/newer-keys.ts';
 import { provenPrimaries, whichToStop } from '../cluster/split.ts';
+import { newerFormatProblem } from '../domain/stored-format.ts';
 import { configProblems } from './config-problems.ts';
 import { healthProblems } from './health-problems.ts';
 import { patroniProblems } from './patroni-problems.ts';
-import type { ClusterKeys } from '../domain/cluster.ts';
+import type { ClusterKeys, Key } from '../domain/cluster.ts';
 import { heartbeat } from '../domain/heartbeat.ts';
 import type { Problem } from '../domain/problem.ts';
 import { sentenceOf } from '../domain/reason.ts';
@@ -113,16 +115,16 @@ function areAllThere({ consul: { keys }, self, local }: View, names: readonly st
 }
 
 function unreadableKeys(keys: ClusterKeys): Problem[] {
-  const problems: Problem[] = [];
-  const note = (name: string, problem: string | null | undefined): void => {
-    if (problem == null) return;
-    problems.push({ code: 'key_unreadable', severity: 'error', what: `the key ${name}: ${problem}`, fix: null });
+  const problems = newerKeysIn(keys).map((newer) => newerFormatProblem(newer));
+  const note = (name: string, key: Key<unknown> | null): void => {
+    if (key?.problem == null || key.newer !== undefined) return;
+    problems.push({ code: 'key_unreadable', severity: 'error', what: `the key ${name}: ${key.problem}`, fix: null });
   };
-  note('leader', keys.leader?.problem);
-  note('status', keys.status?.problem);
-  note('history', keys.history?.problem);
-  note('slot_history', keys.slotHistory?.problem);
-  for (const [name, { problem }] of keys.members) if (problem !== null) note(`members/${name}`, problem);
+  note('leader', keys.leader);
+  note('status', keys.status);
+  note('history', keys.history);
+  note('slot_history', keys.slotHistory);
+  for (const [name, key] of keys.members) note(`members/${name}`, key);
   return problems;
 }
 

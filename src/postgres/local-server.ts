@@ -6,6 +6,7 @@ import type { PlacedSlot } from './copy/copy-staging.ts';
 import { dataDirectory } from './files/data-directory.ts';
 import { createFileCopy } from './copy/file-copy.ts';
 import { emptyLedger, readLedgerFile, withPlacedSlots, writeLedgerFile } from './files/ledger.ts';
+import { newerFilesOf } from './files/newer-files.ts';
 import { type SeenOnDisk, logicalSlotNames, primaryTimeline, restartPositions, serverLook } from './look/look.ts';
 import { createLooker } from './look/looker.ts';
 import { createMonitor } from './monitor/monitor.ts';
@@ -121,7 +122,9 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   };
 
   return {
-    ...(directory === null ? {} : { monitor: createMonitor(directory.root, settings) }),
+    ...(directory === null
+      ? {}
+      : { monitor: createMonitor(directory.root, settings), newerFiles: () => newerFilesOf(directory) }),
     look: async (signal) => {
       const { row, seen } = await lookWithFiles(signal);
       systemIdentifier = row.systemIdentifier;

@@ -2,6 +2,7 @@ import type { CopyRequest, CopyResult, Ledger, TimelineSwitch } from '../domain/
 import type { Lsn } from '../domain/lsn.ts';
 import type { FeedbackMode, Glance, Role, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
 import type { SlotPosition } from '../domain/slot.ts';
+import type { NewerFormat } from '../domain/stored-format.ts';
 import type { ServerMonitor } from './monitor-port.ts';
 import type { WriteListener } from './look/write-watch.ts';
 
@@ -12,6 +13,8 @@ import type { WriteListener } from './look/write-watch.ts';
 export interface LocalServer {
   /** Absent = the server can only be observed through a login. */
   readonly monitor?: ServerMonitor;
+  /** The local files that have a newer format. Absent = the data directory is unknown. */
+  readonly newerFiles?: () => Promise<readonly NewerFormat[]>;
   /** Reads the whole state of the server. Throws ServerError when the server does not answer. */
   look(signal: AbortSignal): Promise<ServerLook>;
   /** The few values that cannot wait for the next look. Throws ServerError, on a standby always. */

@@ -7,11 +7,13 @@ import type { Ledger } from '../domain/local.ts';
 import { type Lsn, maxLsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
+import type { NewerFormat } from '../domain/stored-format.ts';
 import type { ManagedServer } from '../postgres/managed-port.ts';
 import { LedgerError, type LocalServer, ServerError } from '../postgres/port.ts';
 import type { Observation } from '../view/observation.ts';
 import { newsBytes } from '../view/confirmed.ts';
 import { logicalSlots } from '../view/select.ts';
+import { newerFilesNews } from './newer-files.ts';
 import { within } from './timeout.ts';
 
 /** An observation before it is known when it was made. */
@@ -41,6 +43,8 @@ export interface Remembered {
   /** After a failed attempt, the history is not read again before this time. */
   historyNotBeforeMs: number | null;
   diskIsUnreadable: boolean;
+  /** The last check for files in a newer format. */
+  formats: { readonly atMs: number; readonly newer: readonly NewerFormat[] };
   /** See `Probe.recoveredLsn`. It is read once for each run of the server, because that runs pg_controldata. */
   recovered: { readonly startedAtWallMs: number; readonly lsn: Lsn } | null;
 }
@@ -52,6 +56,7 @@ export function nothingRemembered(): Remembered {
     historyOf: null,
     historyNotBeforeMs: null,
     diskIsUnreadable: false,
+    formats: { atMs: -Infinity, newer: [] },
     recovered: null,
   };
 }
@@ -80,6 +85,7 @@ export async function lookOnce(
     const trouble = await troubleOf(server, clock, seen.error, stop);
     if (trouble.probed?.probe.identity != null) await readNotes(place, remembered, emit, stop);
     emit(await withRecoveredLsn(place, remembered, trouble, stop));
+    if (trouble.trouble === 'not_running') await checkFormats(place, remembered, emit, stop);
     if (managed === null || trouble.trouble !== 'not_running') return null;
     await readNotes(place, remembered, emit, stop);
     await inspect(managed, clock, remembered, emit, stop);
@@ -91,7 +97,24 @@ export async function lookOnce(
   emit({ kind: 'look', startedAtMs, look });
   if (!remembered.ledgerIsRead) await readLedger(server, clock, remembered, emit, stop);
   await readHistory(server, clock, remembered, look, emit, stop);
+  await checkFormats(place, remembered, emit, stop);
   return look;
+}
+
+/** Newer files appear after a downgrade or with a copy of another member, so a rare check is enough. */
+const formatsEveryMs = 30_000;
+
+async function checkFormats(
+  { server: { newerFiles }, clock }: LocalPlace,
+  remembered: Remembered,
+  emit: Emit,
+  stop: AbortSignal,
+): Promise<void> {
+  const { atMs, newer } = remembered.formats;
+  if (newerFiles === undefined || (newer.length === 0 && clock.monotonicMs() - atMs < formatsEveryMs)) return;
+  const read = await answerOf(clock, stop, 'check the versions of stored files', newerFiles);
+  remembered.formats = { atMs: clock.monotonicMs(), newer: read.ok ? read.value : newer };
+  for (const news of newerFilesNews(newer, remembered.formats.newer)) emit(news);
 }
 
 /** Whether something has changed on a primary since that look that cannot wait for the next one. */

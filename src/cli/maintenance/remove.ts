@@ -1,3 +1,4 @@
+import { refuseNewerKeys } from '../../cluster/newer-keys.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
 import { decodeKeys } from '../../consul/codec.ts';
@@ -68,6 +69,7 @@ async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal):
   const own = scopeKeys(namespace, scope);
   const read = await consul.readPrefix(own.prefix, { index: 0, waitMs: 0, signal });
   const { keys } = decodeKeys(own, read, decodeDynamicConfig);
+  refuseNewerKeys(keys);
   const names = read.entries.map(({ key }) => key);
   const besideNames = names.filter((key) => key.startsWith(`${own.prefix}slotkeeper/`));
   // An agent that leads lists its terms, and every primary's agent has a part of its own in `status`.
@@ -77,6 +79,7 @@ async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal):
   if (besideNames.length === 0)
     throw new Error(`a Patroni leads ${scope}, and none of its keys are slotkeeper's: patronictl remove ${scope}`);
   const beside = decodeKeys(scopeKeys(namespace, scope, 'beside_patroni'), read, decodeDynamicConfig);
+  refuseNewerKeys(beside.keys);
   return { isBesidePatroni: true, keys: beside.keys, names: besideNames };
 }
 

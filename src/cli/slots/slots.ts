@@ -4,6 +4,7 @@ import { verdictWords } from '../../domain/check.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { Method } from '../../domain/slot.ts';
+import { NewerFormatError } from '../../domain/stored-format.ts';
 import { describeGate, templateRows, type TemplateRow } from '../../report/explain.ts';
 import { gateToJson, historyToJson, lostToJson, templateToJson } from '../../report/slots-json.ts';
 import { withCluster } from '../cluster.ts';
@@ -41,6 +42,7 @@ interface Form {
 }
 
 function historyOf(keys: ClusterKeys, { json, format }: Form, fitting: Fitting): readonly string[] {
+  if (keys.slotHistory?.newer !== undefined) throw new NewerFormatError(keys.slotHistory.newer);
   const entries = keys.slotHistory?.value ?? [];
   if (json) return [toJson(historyToJson(entries))];
   return format === 'pretty'

@@ -114,7 +114,7 @@ export function lagBytes(position: Lsn | null, published: Lsn | null): number | 
 
 function problemsOf(keys: ClusterKeys): readonly string[] {
   const problems: string[] = [];
-  const fixed = [keys.initialize, keys.leader, keys.status, keys.history, keys.slotHistory];
+  const fixed = [keys.initialize, keys.leader, keys.status, keys.history, keys.slotHistory, keys.terms, keys.removals];
   for (const key of fixed) if (key !== null && key.problem !== null) problems.push(key.problem);
   if (leaderName(keys) === null) problems.push('no member holds the leader lock');
   const primaries = byName(keys)

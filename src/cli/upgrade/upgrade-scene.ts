@@ -1,6 +1,9 @@
 import { resolve } from 'node:path';
+import { refuseNewerKeys } from '../../cluster/newer-keys.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { agentSettings, holdManagedData, managedServerSettings } from '../../ports.ts';
+import { dataDirectory } from '../../postgres/files/data-directory.ts';
+import { refuseNewerFiles } from '../../postgres/files/newer-files.ts';
 import type { ManagedContext } from '../../postgres/managed/managed-context.ts';
 import { workOn } from '../../postgres/managed/work-on.ts';
 import { noteOfScope, type Stage, stageOf, type UpgradeNote } from '../../postgres/upgrade/upgrade-note.ts';
@@ -32,6 +35,8 @@ export async function onUpgradeScene(
     throw new ConfigurationError('slotkeeper leaves the servers of this cluster alone: it needs ha: manage', []);
   const access = { configFile: options.configFile, consul: null, scope: null, namespace: null, tokenFile: null };
   return withCluster(access, terminal, async (reading) => {
+    refuseNewerKeys(reading.keys);
+    await refuseNewerFiles(dataDirectory(resolve(config.postgresql.dataDir)));
     const initialize = reading.keys.initialize?.value ?? null;
     const note = await noteOfScope(resolve(config.postgresql.dataDir), initialize);
     return act({ config, reading, note, stage: stageOf(note, initialize) });

@@ -1,5 +1,6 @@
 import type { HistoryEntry, SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Gap, SlotVerdict, Undone } from '../../domain/slot.ts';
+import { stamped } from '../../domain/stored-format.ts';
 import {
   arrayField,
   describe,
@@ -201,7 +202,7 @@ function promotionText(entry: SlotHistoryEntry): string {
   const undone = (entry.undone ?? []).map(({ slot, from, to }) => ({ slot, from: lsnToJson(from), to: lsnToJson(to) }));
   const site = entry.formerSite;
   return JSON.stringify({
-    ...{ timeline, leader, timestamp, slots, gaps },
+    ...stamped('slotHistory', { timeline, leader, timestamp, slots, gaps }),
     ...(undone.length === 0 ? {} : { undone }),
     ...(entry.drops === undefined ? {} : { drops: entry.drops.map(dropToJson) }),
     ...(site === undefined

@@ -1,4 +1,5 @@
 import type { Bid, Candidacy, FailoverRequest, SyncState, Term } from '../../domain/lead.ts';
+import { stamped } from '../../domain/stored-format.ts';
 import { readTimestamp } from '../../domain/timestamp.ts';
 import {
   countField,
@@ -121,8 +122,7 @@ export function decodeTerms(raw: string, complain: Complain): readonly Term[] | 
 export function encodeTerms(terms: readonly Term[]): string {
   return JSON.stringify(
     terms.slice(-maxTerms).map(({ term, leader, timeline, from }) => ({
-      term,
-      leader,
+      ...stamped('terms', { term, leader }),
       ...withoutNulls({ timeline, from: optionalLsnToJson(from) }),
     })),
   );

@@ -1,5 +1,6 @@
 import type { Member, MemberExtras, MemberRole } from '../../domain/cluster.ts';
 import { noTags, type Tags } from '../../domain/config.ts';
+import { stamped } from '../../domain/stored-format.ts';
 import { tagsFrom } from '../../domain/tags.ts';
 import { splitLegacyUrl, withoutCredentials } from './connection-url.ts';
 import { bidToJson, candidacyToJson, readBid, readCandidacy } from './lead.ts';
@@ -77,6 +78,17 @@ export function decodeMember(raw: string, complain: Complain): Member | null {
   };
 }
 
+/**
+ * A member key in a newer format. Patroni's fields keep their meaning, so replication from and to that member continues.
+ * Its own part is empty rather than null, which would make it a Patroni.
+ */
+export function decodeNewerMember(raw: string, complain: Complain): Member | null {
+  const member = decodeMember(raw, complain);
+  if (member?.connUrl == null) return null;
+  const extras = readExtras({ agent_version: member.extras?.agentVersion ?? null }, complain);
+  return { ...member, slots: new Map(), extras };
+}
+
 export function encodeMember(member: Member): string {
   return JSON.stringify({
     ...withoutNulls({
@@ -100,7 +112,7 @@ export function encodeMember(member: Member): string {
     ...(member.scheduledRestart === null ? {} : { scheduled_restart: scheduledRestartToJson(member.scheduledRestart) }),
     ...(member.pause ? { pause: true } : {}),
     slots: mapToJson(member.slots, slotVerdictToJson),
-    ...(member.extras === null ? {} : { slotkeeper: extrasToJson(member.extras) }),
+    ...(member.extras === null ? {} : { slotkeeper: stamped('member', extrasToJson(member.extras)) }),
   });
 }
 

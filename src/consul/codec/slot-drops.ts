@@ -1,5 +1,6 @@
 import type { Lsn } from '../../domain/lsn.ts';
 import { latestWallMs, type Removals, type RetiringSlot, type SlotDrop } from '../../domain/slot-drop.ts';
+import { stamped } from '../../domain/stored-format.ts';
 import {
   countField,
   describe,
@@ -80,5 +81,5 @@ export function decodeRemovals(raw: string, complain: Complain): Removals | null
 
 /** `readAt`: the index of the writer's last read. It makes each value new, since Consul keeps the index of an unchanged one. */
 export function encodeRemovals(removals: Removals, readAt: number): string {
-  return JSON.stringify({ read_at: readAt, slots: mapToJson(removals, optionalLsnToJson) });
+  return JSON.stringify(stamped('removals', { read_at: readAt, slots: mapToJson(removals, optionalLsnToJson) }));
 }

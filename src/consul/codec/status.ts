@@ -1,6 +1,7 @@
 import type { LogicalSlotReport, LostSlot, Status, StatusExtras } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { RemoteReport } from '../../domain/remote-slots.ts';
+import { stamped } from '../../domain/stored-format.ts';
 import {
   arrayField,
   countField,
@@ -61,7 +62,7 @@ export function encodeStatus(status: Status): string {
     slots: mapToJson(status.slots, lsnToJson),
     retain_slots: status.retainSlots,
     ...(status.currentSite === undefined ? {} : { current_site: status.currentSite }),
-    ...(status.extras === null ? {} : { slotkeeper: extrasToJson(status.extras) }),
+    ...(status.extras === null ? {} : { slotkeeper: stamped('status', extrasToJson(status.extras)) }),
   });
 }
 

@@ -51,6 +51,7 @@ export const heldReasons = {
   drained: () => 'it is no longer in the configuration and has no undelivered changes',
   drop_not_recorded: () => 'the drop of a slot is not recorded in slot_history yet',
   drop_needs_key: ({ key }: { readonly key: string }) => `the key ${key} is missing or cannot be read completely`,
+  needs_newer_agent: ({ message }: { readonly message: string }) => message,
   no_template_on_primary: () => 'a primary needs no template',
   template_unneeded: () => 'no slot needs this template any more',
   not_followed: () => 'nobody follows it',

@@ -118,6 +118,12 @@ export const clusterProblems = {
       "The agent's session ends whenever the Consul agent on this host is stopped, also for an upgrade. Then this member loses its keys.",
     toDo: 'Give the token the rights in `consul/policy.hcl`, or set `leave_on_terminate = false` for the Consul agent.',
   },
+  format_too_new: {
+    means: 'A key in Consul or a local file has a newer format than this slotkeeper supports.',
+    byItself:
+      'The agent leaves it unchanged and keeps PostgreSQL running. Steps that need it wait, which can include a failover.',
+    toDo: 'Install the release that wrote it, or a later one. `docs/formats.md` lists what waits for each format.',
+  },
   key_unreadable: {
     means: 'A key in Consul holds something that the agent can not read. What it says does not count.',
     toDo: 'Look at it with `consul kv get`, and correct it. What belongs there is in `consul/KEYS.md`.',

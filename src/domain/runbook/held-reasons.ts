@@ -69,6 +69,10 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
     means: 'Without this key the agent cannot know which slots are still needed, so it drops none.',
     toDo: 'Correct the key `config` with `slotkeeper edit-config`. The leader rewrites the key `status` by itself.',
   },
+  needs_newer_agent: {
+    means: 'The step needs a key or a file that a newer slotkeeper wrote in a format unknown to this one.',
+    toDo: 'Upgrade slotkeeper on this member.',
+  },
   no_template_on_primary: { means: 'This server has become the primary, and drops its template slot.' },
   template_unneeded: { means: 'No slot is copied from this template any more, so it is dropped.' },
   not_followed: {

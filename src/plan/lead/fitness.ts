@@ -14,6 +14,7 @@ import { notTakenOverBecause } from '../../view/lead/takeover.ts';
 import { configOf, freshLook, isPaused } from '../../view/select.ts';
 import type { View, ConsulView } from '../../view/view.ts';
 import { isTakenByAnother } from '../leadership.ts';
+import { unfitByFormat } from '../newer-formats.ts';
 import { refusalOf } from '../refusal.ts';
 import { haveAllDeclined } from './failed-handover.ts';
 import { newestTimeline } from './leader-timelines.ts';
@@ -37,6 +38,7 @@ export function unfitBecause(view: View): Reason | null {
   const why =
     refusalOf(view) ??
     unconfigured(view) ??
+    unfitByFormat(view) ??
     (isLast ? null : (conflictOfStandby(view) ?? unprovenWalBecause(view))) ??
     notTakenOverBecause(view) ??
     unlistedBecause(view) ??

@@ -7,6 +7,7 @@ import { usualLeaseMs } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { freshLook } from '../../view/select.ts';
 import type { View, ConsulView, Self, LocalView } from '../../view/view.ts';
+import { newerBecause } from '../newer-formats.ts';
 import type { LeaderTimelines } from './leader-timelines.ts';
 import { areKnownTimelines, leaderTimelines, newestTimeline } from './leader-timelines.ts';
 import { awaitsRemoteLine, remoteLine, takenTwice } from './remote-line.ts';
@@ -32,6 +33,9 @@ export function relationOnDisk(view: View, disk: Cluster): HistoryRelation {
     }
     return awaitsRemoteLine(view) ? unknown({ code: 'remote_not_compared' }) : { kind: 'on_it' };
   }
+  // Only the list of terms shows whether another leader has written on a former primary's timeline.
+  const unlisted = disk.isStandby ? null : newerBecause(view, ['terms']);
+  if (unlisted !== null) return unknown(unlisted);
   const own = listedTerm(view, disk.term, disk.control.systemIdentifier);
   const conflict = own === null ? null : supersededBecause(view.self, own, listedTerms(view.consul));
   if (conflict !== null) return { kind: 'diverged', why: conflict, isAmbiguous: true };

@@ -1,4 +1,5 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { NewerFormatError } from '../../domain/stored-format.ts';
 
 /**
  * The name of a restore point is up to 63 bytes of text in the WAL: it is archived and replayed like everything else, and no consumer
@@ -42,7 +43,9 @@ export function lastText<T>(names: readonly string[], read: (text: string) => T)
   for (const packed of whole.reverse()) {
     try {
       return read(inflateRawSync(Buffer.from(packed, 'base64')).toString('utf8'));
-    } catch {
+    } catch (error) {
+      // An earlier note would lack the slots that were created since.
+      if (error instanceof NewerFormatError) throw error;
       // These are parts of two texts. The text before them is tried next.
     }
   }

@@ -5,6 +5,7 @@ import { backupStart, stopInManifest } from '../files/backup-label.ts';
 import { clearStaging, placeSlot, placeSnapshots, removeSlot, stage } from '../copy/copy-staging.ts';
 import { type DataDirectory, ownershipOf, postmasterPid } from '../files/data-directory.ts';
 import { freeBytesAt } from '../files/free-space.ts';
+import { refuseNewerFiles } from '../files/newer-files.ts';
 import { allowStart, forbidStart } from '../managed/start-permission.ts';
 import { systemIdentifierIn } from '../managed/control-data.ts';
 import { controlData } from '../managed/inspect.ts';
@@ -69,6 +70,7 @@ export async function restoreSlots(
   const major = await majorOf(work);
   const isRecovered = await isMarkedRecovered(directory);
   await refuseOthers(directory, major, isRecovered);
+  await refuseNewerFiles(directory);
   const walLevel = await settingOf(work, 'wal_level', signal);
   if (walLevel !== 'logical' && major < decodesAtReplicaSince)
     throw new Error(`wal_level is ${walLevel}: with logical slots the server starts only with logical`);

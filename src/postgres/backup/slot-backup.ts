@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
+import { NewerFormatError, parseStored, stamped } from '../../domain/stored-format.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { isMissing } from '../files/durable-file.ts';
 import { type SlotState, checkSnapshotFile, parseSlotFile } from '../files/slot-file.ts';
@@ -50,14 +51,15 @@ const file = z.object({
   systemIdentifier: z.string(),
   major: z.number(),
   lsn,
-  inWal: z.boolean(),
+  // The earliest notes lack these two fields. They may have omitted slots, so they never count as complete.
+  inWal: z.boolean().default(false),
   slots: z.array(z.object({ state: bytes, snapshot: bytes.nullable() })),
-  lost: z.array(z.object({ name: z.string(), position: lsn, why: z.string() })),
+  lost: z.array(z.object({ name: z.string(), position: lsn, why: z.string() })).default([]),
 });
 
 export function encodeSlotBackup({ slots, lost, ...of }: SlotBackup): string {
   return JSON.stringify({
-    ...of,
+    ...stamped('slotNotes', of),
     lsn: formatLsn(of.lsn),
     lost: lost.map((slot) => ({ ...slot, position: formatLsn(slot.position) })),
     slots: slots.map(({ stateFile, snapshotFile }) => ({
@@ -68,8 +70,8 @@ export function encodeSlotBackup({ slots, lost, ...of }: SlotBackup): string {
 }
 
 /** Throws when the text is not a backup of slots, or one of its files is not whole. */
-export function decodeSlotBackup(text: string): SlotBackup {
-  const { slots, ...of } = file.parse(JSON.parse(text));
+export function decodeSlotBackup(text: string, place: string = 'the last slot note in the WAL'): SlotBackup {
+  const { slots, ...of } = file.parse(parseStored('slotNotes', text, place));
   return {
     ...of,
     slots: slots.map(({ state: stateFile, snapshot: snapshotFile }) => {
@@ -80,11 +82,12 @@ export function decodeSlotBackup(text: string): SlotBackup {
   };
 }
 
-/** Null = there is none, or it cannot be read: the WAL may have a later one. */
+/** Null = there is none, or it cannot be read: the WAL may have a later one. Throws NewerFormatError. */
 export async function readSlotBackup({ root }: DataDirectory): Promise<SlotBackup | null> {
   try {
-    return decodeSlotBackup(await readFile(join(root, slotBackupName), 'utf8'));
+    return decodeSlotBackup(await readFile(join(root, slotBackupName), 'utf8'), join(root, slotBackupName));
   } catch (error) {
+    if (error instanceof NewerFormatError) throw error;
     if (isMissing(error) || error instanceof Error) return null;
     throw error;
   }

@@ -6,8 +6,9 @@ import { describeError } from '../../base/errors.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { majorOf } from '../../domain/version.ts';
 import { type DataDirectory, ownershipOf, slotDirectory, snapshotPath } from '../files/data-directory.ts';
-import { isMissing, replaceFile } from '../files/durable-file.ts';
+import { isMissing } from '../files/durable-file.ts';
 import { checkSnapshotFile, parseSlotFile, withConfirmed, withoutSyncedMark } from '../files/slot-file.ts';
+import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
 import { createRestorePoints } from '../sql/create-restore-points.ts';
 import type { LookRow, SlotRow } from '../sql/look.ts';
 import type { Statement } from '../connection/statement.ts';
@@ -97,7 +98,9 @@ export function createSlotKeeper({ directory, clock, ask, report }: SlotKeeperAc
       lsn = await ask(createRestorePoints(names), AbortSignal.timeout(writeWithinMs));
       bytes = names.length * restorePointBytes;
     }
-    await replaceFile(join(directory.root, slotBackupName), text, await ownershipOf(directory));
+    await replaceStored('slotNotes', join(directory.root, slotBackupName), text, await ownershipOf(directory)).catch(
+      nullWhenNewer,
+    );
     last = troubles.length === 0 ? { ...next, lsn, bytes } : null;
     if (troubles.length > 0) throw new Error(troubles.join('; '));
     failures = 0;

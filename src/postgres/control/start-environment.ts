@@ -1,5 +1,6 @@
 import { readFile, readlink, stat } from 'node:fs/promises';
 import { z } from 'zod';
+import { parseStored, stamped } from '../../domain/stored-format.ts';
 import { unitIn } from './server-unit.ts';
 
 const schema = z.object({
@@ -17,10 +18,14 @@ const schema = z.object({
 /** What a server was started with. A unit file may set variables and limits that the server's archive commands need. */
 export type StartEnvironment = Readonly<z.infer<typeof schema>>;
 
-/** Null = the text is not valid. */
+export function encodeStartEnvironment(environment: StartEnvironment): string {
+  return JSON.stringify(stamped('startEnvironment', environment));
+}
+
+/** Null = the text is invalid or has a newer format. Neither keeps a server from starting. */
 export function parseStartEnvironment(text: string): StartEnvironment | null {
   try {
-    return schema.safeParse(JSON.parse(text)).data ?? null;
+    return schema.safeParse(parseStored('startEnvironment', text, 'the start environment')).data ?? null;
   } catch {
     return null;
   }

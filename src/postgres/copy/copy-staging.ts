@@ -4,11 +4,13 @@ import { z } from 'zod';
 import { hasCode } from '../../base/errors.ts';
 import { type Lsn, formatLsn, parseLsn, snapshotFileName } from '../../domain/lsn.ts';
 import { slotNamePattern } from '../../domain/slot.ts';
+import { parseStored, stamped } from '../../domain/stored-format.ts';
+import { refuseNewerFile } from '../files/stored-file.ts';
 import { forgetKeptWal } from './copy-kept-wal.ts';
 import type { FetchedSlot } from './copy-source.ts';
 import type { FetchedWal } from './copy-wal.ts';
 import { type DataDirectory, slotDirectory } from '../files/data-directory.ts';
-import { parseStartEnvironment, type StartEnvironment } from '../control/start-environment.ts';
+import { encodeStartEnvironment, parseStartEnvironment, type StartEnvironment } from '../control/start-environment.ts';
 import {
   type Ownership,
   isMissing,
@@ -72,6 +74,7 @@ export async function stage(
   owner: Ownership,
 ): Promise<void> {
   const staging = stagingOf(directory);
+  await refuseNewerFile('copyIntent', join(staging, intentName));
   await removeTree(staging);
   try {
     await makeDirectory(staging, owner);
@@ -94,7 +97,7 @@ export async function stage(
 /** From here on, a later agent that finds the server stopped knows that this copy stopped it. */
 export async function writeIntent(directory: DataDirectory, intent: CopyIntent, owner: Ownership): Promise<void> {
   const staging = stagingOf(directory);
-  await writeSynced(join(staging, `${intentName}.tmp`), JSON.stringify(intent), owner);
+  await writeSynced(join(staging, `${intentName}.tmp`), JSON.stringify(stamped('copyIntent', intent)), owner);
   await renameDurably(join(staging, `${intentName}.tmp`), join(staging, intentName));
 }
 
@@ -108,7 +111,7 @@ export async function writeStartEnvironment(
   owner: Ownership,
 ): Promise<void> {
   const path = join(stagingOf(directory), environmentName);
-  await writeSynced(path, JSON.stringify(environment), { ...owner, fileMode: 0o600 });
+  await writeSynced(path, encodeStartEnvironment(environment), { ...owner, fileMode: 0o600 });
 }
 
 /** Null = they are not known. */
@@ -122,7 +125,8 @@ export async function readStartEnvironment(directory: DataDirectory): Promise<St
  */
 export async function readIntent(directory: DataDirectory, member: string): Promise<CopyIntent | null> {
   try {
-    const intent = intentFile.parse(JSON.parse(await readFile(join(stagingOf(directory), intentName), 'utf8')));
+    const path = join(stagingOf(directory), intentName);
+    const intent = intentFile.parse(parseStored('copyIntent', await readFile(path, 'utf8'), path));
     return intent.member === member ? intent : null;
   } catch (error) {
     if (isMissing(error) || error instanceof SyntaxError || error instanceof z.ZodError) return null;
@@ -150,6 +154,7 @@ async function exists(path: string): Promise<boolean> {
 export async function clearStaging(directory: DataDirectory): Promise<void> {
   const staging = stagingOf(directory);
   if (!(await exists(staging))) return;
+  await refuseNewerFile('copyIntent', join(staging, intentName));
   await rm(join(staging, intentName), { force: true });
   await syncDirectory(staging);
   await forgetKeptWal(directory);

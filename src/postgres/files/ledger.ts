@@ -6,10 +6,12 @@ import type { Ledger } from '../../domain/local.ts';
 import { remainsOf } from '../../domain/local.ts';
 import type { AlterableSetting } from '../../domain/server.ts';
 import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
+import { NewerFormatError, parseStored, stamped } from '../../domain/stored-format.ts';
 import type { PlacedSlot } from '../copy/copy-staging.ts';
 import { type DataDirectory, ownershipOf } from './data-directory.ts';
-import { isMissing, replaceFile } from './durable-file.ts';
+import { isMissing } from './durable-file.ts';
 import { LedgerError } from '../port.ts';
+import { replaceStored } from './stored-file.ts';
 
 /** In the data directory, so that replacing the data also replaces what was remembered of it. */
 export const ledgerFileName = 'slotkeeper.state.json';
@@ -55,13 +57,14 @@ export function emptyLedger({ member, systemIdentifier }: LedgerOwner): Ledger {
   return { member, systemIdentifier, slots: new Map(), feedbackSet: false, settingsSet: [] };
 }
 
-/** Empty when there is no file, or one of another cluster. Throws LedgerError when the file cannot be read. */
+/** Empty when there is no file, or one of another cluster. Throws LedgerError when the file is damaged, or NewerFormatError. */
 export async function readLedgerFile(directory: DataDirectory, owner: LedgerOwner): Promise<Ledger> {
   const path = join(directory.root, ledgerFileName);
   try {
-    return ledgerOf(decodeLedger(await readFile(path, 'utf8')), owner);
+    return ledgerOf(decodeLedger(await readFile(path, 'utf8'), path), owner);
   } catch (error) {
     if (isMissing(error)) return emptyLedger(owner);
+    if (error instanceof NewerFormatError) throw error;
     throw new LedgerError(`${path} cannot be read: ${describeError(error)}`, emptyLedger(owner), { cause: error });
   }
 }
@@ -98,7 +101,12 @@ export function withPlacedSlots(ledger: Ledger, placed: readonly PlacedSlot[]): 
 
 /** Replaces the whole file, which is synced when this resolves. */
 export async function writeLedgerFile(directory: DataDirectory, ledger: Ledger): Promise<void> {
-  await replaceFile(join(directory.root, ledgerFileName), encodeLedger(ledger), await ownershipOf(directory));
+  await replaceStored(
+    'ledger',
+    join(directory.root, ledgerFileName),
+    encodeLedger(ledger),
+    await ownershipOf(directory),
+  );
 }
 
 export function encodeLedger(ledger: Ledger): string {
@@ -110,12 +118,12 @@ export function encodeLedger(ledger: Ledger): string {
     incarnation: textOf(slot.incarnation),
     identity: slot.identity,
   }));
-  return `${JSON.stringify({ ...ledger, slots }, null, 2)}\n`;
+  return `${JSON.stringify(stamped('ledger', { ...ledger, slots }), null, 2)}\n`;
 }
 
 /** Throws when the text is not a ledger; the message names the first place that is wrong. */
-export function decodeLedger(text: string): Ledger {
-  const parsed = ledgerFile.safeParse(JSON.parse(text));
+export function decodeLedger(text: string, place: string = ledgerFileName): Ledger {
+  const parsed = ledgerFile.safeParse(parseStored('ledger', text, place));
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
     throw new Error(`${issue?.path.join('.') ?? '?'}: ${issue?.message ?? 'not a ledger'}`);

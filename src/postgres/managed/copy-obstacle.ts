@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describeError } from '../../base/errors.ts';
 import type { Upstream } from '../../domain/lead.ts';
+import { refuseNewerFiles } from '../files/newer-files.ts';
 import { mayWriteIn } from '../files/side-files.ts';
 import { lostAndFound, contentsOf } from './data-entries.ts';
 import { expectRemovable } from './empty-directory.ts';
@@ -22,6 +23,7 @@ export async function copyObstacle(
   signal: AbortSignal,
 ): Promise<string | null> {
   try {
+    await refuseNewerFiles(work.place.directory);
     await expectWritable(work, signal);
   } catch (error) {
     return describeError(error);

@@ -1,6 +1,11 @@
-import { replaceFile } from '../files/durable-file.ts';
 import { privateOwnership } from '../control/server-user.ts';
-import { parseStartEnvironment, type StartEnvironment, startEnvironmentOf } from '../control/start-environment.ts';
+import {
+  encodeStartEnvironment,
+  parseStartEnvironment,
+  startEnvironmentOf,
+  type StartEnvironment,
+} from '../control/start-environment.ts';
+import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { textOf } from './server-conf.ts';
 
@@ -14,8 +19,9 @@ export const startedByAgent = { STARTED_BY: 'slotkeeper' } as const;
 export async function saveStartEnvironment({ place, user }: ManagedContext, pid: number): Promise<void> {
   const found = await startEnvironmentOf(pid);
   if (found === null || found.environment['STARTED_BY'] === startedByAgent.STARTED_BY) return;
-  const text = JSON.stringify(found);
-  if ((await textOf(place.environment)) !== text) await replaceFile(place.environment, text, privateOwnership(user));
+  const text = encodeStartEnvironment(found);
+  if ((await textOf(place.environment)) !== text)
+    await replaceStored('startEnvironment', place.environment, text, privateOwnership(user)).catch(nullWhenNewer);
 }
 
 /** Null = only the agent has started the server. */
@@ -31,5 +37,5 @@ export async function copyStartEnvironment(
   { place, user }: ManagedContext,
 ): Promise<void> {
   const text = await textOf(from.place.environment);
-  if (text !== null) await replaceFile(place.environment, text, privateOwnership(user));
+  if (text !== null) await replaceStored('startEnvironment', place.environment, text, privateOwnership(user));
 }

@@ -1,8 +1,10 @@
-import { lstat, readFile, realpath, rm, stat } from 'node:fs/promises';
+import { lstat, readFile, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { nullWhenMissing, replaceFile } from '../files/durable-file.ts';
+import { stamped } from '../../domain/stored-format.ts';
+import { nullWhenMissing } from '../files/durable-file.ts';
 import { privateOwnership } from '../control/server-user.ts';
+import { refuseNewerFile, removeStored, replaceStored } from '../files/stored-file.ts';
 import { authenticationFilesIn, readKept, restoreFiles, textIn } from './kept-files.ts';
 import { isTablespace, leadsToData, linksIn } from './links.ts';
 import type { ManagedContext } from './managed-context.ts';
@@ -34,12 +36,18 @@ export async function layoutOnDisk(work: ManagedContext): Promise<KeptLayout> {
 
 export async function keepLayout(work: ManagedContext): Promise<KeptLayout> {
   const layout = await layoutOnDisk(work);
-  await replaceFile(work.place.keptLayout, JSON.stringify(layout), privateOwnership(work.user));
+  await replaceStored(
+    'layout',
+    work.place.keptLayout,
+    JSON.stringify(stamped('layout', layout)),
+    privateOwnership(work.user),
+  );
   return layout;
 }
 
 /** Null = no replacement is under way. */
 export async function keptLayout({ place }: ManagedContext): Promise<KeptLayout | null> {
+  await refuseNewerFile('layout', place.keptLayout);
   const text = await readFile(place.keptLayout, 'utf8').catch(nullWhenMissing);
   try {
     return text === null ? null : schema.parse(JSON.parse(text));
@@ -58,7 +66,7 @@ export async function keptConfig(work: ManagedContext): Promise<string | null> {
 }
 
 export async function forgetLayout({ place }: ManagedContext): Promise<void> {
-  await rm(place.keptLayout, { force: true });
+  await removeStored('layout', place.keptLayout);
 }
 
 /** pg_rewind would delete these links, or write the source's files through them. */

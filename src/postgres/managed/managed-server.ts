@@ -1,3 +1,4 @@
+import { refuseNewerFiles } from '../files/newer-files.ts';
 import { readWorkingSettings, type WorkingSettings, writeWorkingSettings } from '../restart/working-settings.ts';
 import { givenUp, serverError } from '../connection/trouble.ts';
 import type { ManagedServer } from '../managed-port.ts';
@@ -76,6 +77,7 @@ export function createManagedServer(
     const ending = new AbortController();
     copy = ending;
     await doing(verb, async (work) => {
+      await refuseNewerFiles(place.directory);
       working = (await readWorkingSettings(work)) ?? working;
       await act(work, AbortSignal.any([signal, ending.signal]));
       if (working !== null) await writeWorkingSettings(work, working);
@@ -108,6 +110,7 @@ export function createManagedServer(
     archiveWal: (signal) => doing('archive WAL', (work) => archiver.run(work, signal)),
     removeData: (signal, options) =>
       doing('remove the data', async (work) => {
+        await refuseNewerFiles(place.directory);
         working = (await readWorkingSettings(work)) ?? working;
         await archiver.without(() => removeData(work, options?.hasStrayWal === true ? 'stray' : 'own', signal));
       }),

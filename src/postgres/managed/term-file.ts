@@ -1,9 +1,11 @@
-import { readFile, rm } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import type { NotesOnDisk } from '../../domain/disk.ts';
+import { parseStored, stamped } from '../../domain/stored-format.ts';
 import { type DataDirectory, ownershipOf, postmasterPid } from '../files/data-directory.ts';
-import { isMissing, replaceFile } from '../files/durable-file.ts';
+import { isMissing } from '../files/durable-file.ts';
+import { refuseNewerFile, removeStored, replaceStored } from '../files/stored-file.ts';
 import { ServerError } from '../port.ts';
 import { systemIdentifierIn } from './control-data.ts';
 import { ownFiles } from './place.ts';
@@ -32,6 +34,7 @@ export async function readLastTerm(
     throw error;
   });
   if (text === null) return { term: null, isUnled: false };
+  await refuseNewerFile('term', path);
   const file = parse(text);
   if (file === null) throw new Error(`${path} is not what slotkeeper writes there`);
   const { term, ...place } = file;
@@ -43,7 +46,7 @@ export async function readLastTerm(
 export async function writeTerm(directory: DataDirectory, member: string, term: number | null): Promise<void> {
   const contents: TermFile = { member, systemIdentifier: await systemIdentifierIn(directory), term };
   const path = join(directory.root, ownFiles.term);
-  await replaceFile(path, `${JSON.stringify(contents)}\n`, await ownershipOf(directory));
+  await replaceStored('term', path, `${JSON.stringify(stamped('term', contents))}\n`, await ownershipOf(directory));
 }
 
 /** Unlike a term, the scope is also valid for copies of the data. */
@@ -52,7 +55,8 @@ const scopeFile = z.object({ systemIdentifier: z.string(), scope: z.string() });
 /** The scope under which the data was last led; null = none is known. */
 export async function readScope(directory: DataDirectory): Promise<string | null> {
   try {
-    const file = scopeFile.parse(JSON.parse(await readFile(join(directory.root, ownFiles.scope), 'utf8')));
+    const path = join(directory.root, ownFiles.scope);
+    const file = scopeFile.parse(parseStored('scope', await readFile(path, 'utf8'), path));
     return file.systemIdentifier === (await systemIdentifierIn(directory)) ? file.scope : null;
   } catch (error) {
     if (isMissing(error)) return null;
@@ -66,16 +70,17 @@ export async function writeScope(directory: DataDirectory, scope: string): Promi
     throw new ServerError('write the scope down: no server runs there', 'not_running', null);
   if ((await readScope(directory).catch(() => null)) === scope) return;
   const contents = { systemIdentifier: await systemIdentifierIn(directory), scope };
-  await replaceFile(
+  await replaceStored(
+    'scope',
     join(directory.root, ownFiles.scope),
-    `${JSON.stringify(contents)}\n`,
+    `${JSON.stringify(stamped('scope', contents))}\n`,
     await ownershipOf(directory),
   );
 }
 
 /** A cluster that is made from another one's backup belongs to no scope yet. */
 export async function forgetScope({ root }: DataDirectory): Promise<void> {
-  await rm(join(root, ownFiles.scope), { force: true });
+  await removeStored('scope', join(root, ownFiles.scope));
 }
 
 function parse(text: string): TermFile | null {

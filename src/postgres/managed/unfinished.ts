@@ -4,10 +4,12 @@ import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import type { Clock } from '../../base/clock.ts';
 import type { UnfinishedWork } from '../../domain/disk.ts';
+import { NewerFormatError, parseStored, stamped } from '../../domain/stored-format.ts';
 import { membersOf, startedAtWallMs } from '../../process/process-table.ts';
 import { sendSignal, untilGone } from '../../process/signals.ts';
 import { isMissing, renameDurably, syncDirectory, writeSynced, nullWhenMissing } from '../files/durable-file.ts';
 import { privateOwnership, type ServerUser } from '../control/server-user.ts';
+import { refuseNewerFile, removeStored } from '../files/stored-file.ts';
 import { systemIdentifierIn } from './control-data.ts';
 import type { ManagedContext } from './managed-context.ts';
 import type { Place } from './place.ts';
@@ -79,8 +81,9 @@ async function readMarker(place: Place): Promise<z.infer<typeof marker> | null> 
   });
   if (text === null) return null;
   try {
-    return marker.parse(JSON.parse(text));
-  } catch {
+    return marker.parse(parseStored('unfinished', text, place.unfinished));
+  } catch (error) {
+    if (error instanceof NewerFormatError) throw error;
     return { work: 'rewind' };
   }
 }
@@ -126,16 +129,21 @@ async function isGone({ directory }: Place): Promise<boolean> {
 }
 
 export async function mark(place: Place, user: ServerUser, what: UnfinishedWork, left?: number | null): Promise<void> {
+  await refuseNewerFile('unfinished', place.unfinished);
   // The draft always has the same name, so that one left by a crash is overwritten.
   const draft = `${place.unfinished}.tmp`;
   const marked = await stampOf(place);
-  await writeSynced(draft, `${JSON.stringify({ work: what, left, marked })}\n`, privateOwnership(user));
+  await writeSynced(
+    draft,
+    `${JSON.stringify(stamped('unfinished', { work: what, left, marked }))}\n`,
+    privateOwnership(user),
+  );
   await renameDurably(draft, place.unfinished);
 }
 
 export async function unmark(place: Place): Promise<void> {
   await rm(place.program, { force: true });
-  await rm(place.unfinished, { force: true });
+  await removeStored('unfinished', place.unfinished);
   await syncDirectory(dirname(place.unfinished));
 }
 

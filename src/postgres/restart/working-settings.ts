@@ -1,7 +1,8 @@
 import { basename, join } from 'node:path';
 import { z } from 'zod';
+import { parseStored, stamped } from '../../domain/stored-format.ts';
 import { ownershipOf } from '../files/data-directory.ts';
-import { replaceFile } from '../files/durable-file.ts';
+import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
 import { isOfRecovery, settingsOfSafety } from '../managed/conf-text.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { connectLocally, majorOf } from '../managed/own-server.ts';
@@ -29,7 +30,7 @@ const noteOf = ({ place }: ManagedContext): string => join(place.directory.root,
 /** Null = nothing usable is recorded for this member and major version. */
 export async function readWorkingSettings(work: ManagedContext): Promise<WorkingSettings | null> {
   try {
-    const note = schema.parse(JSON.parse((await textOf(noteOf(work))) ?? ''));
+    const note = schema.parse(parseStored('workingSettings', (await textOf(noteOf(work))) ?? '', noteOf(work)));
     return note.member === work.settings.member && note.major === (await majorOf(work)) ? note : null;
   } catch {
     return null;
@@ -37,9 +38,11 @@ export async function readWorkingSettings(work: ManagedContext): Promise<Working
 }
 
 export async function writeWorkingSettings(work: ManagedContext, note: WorkingSettings): Promise<void> {
-  const text = `${JSON.stringify(note)}\n`;
+  const text = `${JSON.stringify(stamped('workingSettings', note))}\n`;
   if (text !== (await textOf(noteOf(work))))
-    await replaceFile(noteOf(work), text, await ownershipOf(work.place.directory));
+    await replaceStored('workingSettings', noteOf(work), text, await ownershipOf(work.place.directory)).catch(
+      nullWhenNewer,
+    );
 }
 
 const identity: ReadonlySet<string> = new Set(['data_directory', 'config_file', 'listen_addresses', 'port']);

@@ -14,7 +14,7 @@ import { stopFast } from '../managed/stop-server.ts';
 import { untilStarted } from '../managed/until-started.ts';
 import { openForWrites } from '../managed/writers.ts';
 import { privateOwnership } from '../control/server-user.ts';
-import type { StartEnvironment } from '../control/start-environment.ts';
+import { encodeStartEnvironment, type StartEnvironment } from '../control/start-environment.ts';
 
 /**
  * Starts a primary for all clients, with its own configuration; its agent starts later. Only for a caller that holds
@@ -43,7 +43,7 @@ export async function openServer(
   await clearLeftLock(work, signal);
   const isNoted = (await textOf(place.environment)) !== null;
   if (like !== null && !isNoted)
-    await replaceFile(place.environment, JSON.stringify(like), privateOwnership(work.user));
+    await replaceFile(place.environment, encodeStartEnvironment(like), privateOwnership(work.user));
   try {
     const postmaster = await launch(work, configOptions(work), place.log, signal);
     await untilStarted(postmaster, (attempt) => connectLocally(work, attempt), settings.clock, signal);

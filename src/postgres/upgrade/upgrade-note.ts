@@ -1,8 +1,8 @@
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { stamped } from '../../domain/stored-format.ts';
 import { dataDirectory } from '../files/data-directory.ts';
-import { replaceFile } from '../files/durable-file.ts';
+import { refuseNewerFile, removeStored, replaceStored } from '../files/stored-file.ts';
 import { systemIdentifierIn } from '../managed/control-data.ts';
 import { ownFiles } from '../managed/place.ts';
 import { majorOnDisk } from '../managed/recovery-signal.ts';
@@ -37,6 +37,7 @@ async function pathOf(dataDir: string): Promise<string> {
 export async function readUpgradeNote(dataDir: string): Promise<UpgradeNote | null> {
   const text = await textOf(await pathOf(dataDir));
   if (text === null) return null;
+  await refuseNewerFile('upgrade', await pathOf(dataDir));
   try {
     const note = schema.parse(JSON.parse(text));
     return { ...note, new: { ...note.new, isOpen: await hasOwnData(note.new) } };
@@ -78,14 +79,19 @@ export async function formerNote(dataDir: string): Promise<string | null> {
 
 export async function writeUpgradeNote(note: UpgradeNote, user: ServerUser): Promise<void> {
   for (const { dataDir } of [note.new, note.old])
-    await replaceFile(await sidePath(dataDir, noteName, user), `${JSON.stringify(note)}\n`, privateOwnership(user));
+    await replaceStored(
+      'upgrade',
+      await sidePath(dataDir, noteName, user),
+      `${JSON.stringify(stamped('upgrade', note))}\n`,
+      privateOwnership(user),
+    );
 }
 
 /** Deletes the notes of an upgrade. The upgrade before it can still be undone. */
 export async function forgetUpgrade({ old, new: made, former }: UpgradeNote, user: ServerUser): Promise<void> {
-  await rm(await pathOf(made.dataDir), { force: true });
-  if (former === null) await rm(await pathOf(old.dataDir), { force: true });
-  else await replaceFile(await pathOf(old.dataDir), former, privateOwnership(user));
+  await removeStored('upgrade', await pathOf(made.dataDir));
+  if (former === null) await removeStored('upgrade', await pathOf(old.dataDir));
+  else await replaceStored('upgrade', await pathOf(old.dataDir), former, privateOwnership(user));
 }
 
 /** How far an earlier command got. */

@@ -1,7 +1,8 @@
 import { leaderName } from '../../domain/cluster.ts';
+import { describeNewer } from '../../domain/stored-format.ts';
 import { slotsUnknownBecause, slotSummaries, templateRows } from '../explain.ts';
 import { gateToJson, historyToJson, lostToJson, summaryToJson, templateToJson } from '../slots-json.ts';
-import { json, type Answer, type AnswerContext } from './answer.ts';
+import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
 import { nothingRead } from './cluster.ts';
 import { contactStatus } from './member-status.ts';
 
@@ -12,6 +13,8 @@ import { contactStatus } from './member-status.ts';
 export function answerSlots({ turn: { view, plan }, nowMs }: AnswerContext, query: URLSearchParams): Answer {
   const { keys, contact } = view.consul;
   if (keys === null) return nothingRead();
+  const newer = keys.slotHistory?.newer;
+  if (query.has('history') && newer !== undefined) return refusal(503, describeNewer(newer));
   const member = view.self.name;
   const unknown = slotsUnknownBecause(keys);
   return json(200, {
