@@ -1,3 +1,4 @@
+import type { ConsumersOnDisk } from './former-primary.ts';
 import type { Lsn } from './lsn.ts';
 
 /** The state of a data directory in PostgreSQL's terms (`pg_controldata`, "Database cluster state"). */
@@ -69,6 +70,8 @@ export type DiskState =
       readonly isUnled: boolean;
       /** The branch points of its newest timeline's history file, oldest first; empty on timeline 1. */
       readonly switches: readonly { readonly timeline: number; readonly lsn: Lsn }[];
+      /** Absent = it has no logical slot. */
+      readonly consumers?: ConsumersOnDisk;
     };
 
 export type UnfinishedWork = 'bootstrap' | 'clone' | 'rewind';

@@ -22,6 +22,8 @@ export interface ReplicationClient {
   readonly state: string;
   readonly syncState: string;
   readonly sentLsn: Lsn | null;
+  /** The position in a consumer's `START_REPLICATION`; absent = it is no consumer, or its command is not visible. */
+  readonly startLsn?: Lsn;
   readonly replayLsn: Lsn | null;
   readonly slotName: string | null;
   /** When it began, by this server's clock; null = the agent's role may not see it. */

@@ -136,7 +136,7 @@ export function isUnready({ type, verdict }: SlotVerdict): boolean {
 
 /**
  * A range of WAL on the old timeline that a consumer has read and the new primary never had. The consumer has changes that the
- * cluster has lost. `to`: the last known position; the consumer may have read further.
+ * cluster has lost. `to`: its last known position, or the end of the former primary's WAL once that is known.
  */
 export interface Undone {
   readonly slot: string;

@@ -157,12 +157,14 @@ function invalidationOf(row: SlotRow): string | null {
 }
 
 function clientOf(row: LookRow['replication'][number]): ReplicationClient {
+  const startLsn = lsn(row.startLsn ?? null);
   return {
     applicationName: row.applicationName ?? '',
     clientAddress: row.clientAddress,
     state: row.state ?? '',
     syncState: row.syncState ?? '',
     sentLsn: lsn(row.sentLsn),
+    ...(startLsn === null ? {} : { startLsn }),
     replayLsn: lsn(row.replayLsn),
     slotName: row.slotName,
     sinceWallMs: row.sinceWallMs,

@@ -6,6 +6,7 @@ import type { TimelineSwitch } from '../../domain/local.ts';
 import { type DataDirectory, historyFileName } from '../files/data-directory.ts';
 import { isMissing } from '../files/durable-file.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
+import { consumersOnDisk } from './consumers-on-disk.ts';
 import { parseControlData } from './control-data.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { inEnglish, programFile, runProgram } from './program.ts';
@@ -27,11 +28,13 @@ export async function inspect(work: ManagedContext, signal: AbortSignal): Promis
   const major = await majorOnDisk(directory);
   if (major === null) return { kind: 'foreign', what: contents.slice(0, 3).map(shorten).join(', ') };
   const control = await controlData(work, signal);
+  const consumers = await consumersOnDisk(directory, major, control, timelineOf(control));
   return {
     kind: 'cluster',
     control,
     isStandby: await isStandbyOnDisk(directory, major),
     isCopy: names.includes('backup_label'),
+    ...(consumers === null ? {} : { consumers }),
     ...(await readLastTerm(directory, settings.member)),
     switches: (await historyOf(directory, timelineOf(control))).map(({ timeline, lsn }) => ({ timeline, lsn })),
   };

@@ -92,6 +92,7 @@ const lookRow = z.object({
       state: z.string().nullable(),
       syncState: z.string().nullable(),
       sentLsn: lsnText.nullable(),
+      startLsn: lsnText.nullish(),
       replayLsn: lsnText.nullable(),
       slotName: z.string().nullable(),
       sinceWallMs: z.number().nullable(),
@@ -213,6 +214,9 @@ function checkpointerListens(major: number): string {
   return since(14, major, `coalesce(${idle}, false)`, `a.wait_event_type IS DISTINCT FROM 'IO'`);
 }
 
+/** Only a walsender's command shows the position that its consumer asked for. */
+const startPattern = '[[:space:]]LOGICAL[[:space:]]+([0-9A-Fa-f]+/[0-9A-Fa-f]+)';
+
 function lookText(major: number): string {
   // The role is asked once, so that a promotion during the statement cannot mix the values of both roles. The function
   // is volatile, so PostgreSQL does not repeat the call in each place of use.
@@ -296,6 +300,9 @@ SELECT (pg_catalog.json_build_object(
       'state', c.state,
       'syncState', c.sync_state,
       'sentLsn', c.sent_lsn,
+      'startLsn', CASE WHEN s.slot_type = 'logical' THEN (
+        SELECT pg_catalog.upper(pg_catalog.substring(a.query, '${startPattern}'))
+        FROM pg_catalog.pg_stat_get_activity(c.pid) a) END,
       'replayLsn', c.replay_lsn,
       'slotName', s.slot_name,
       'sinceWallMs', pg_catalog.floor(extract(epoch FROM c.backend_start) * 1000)))
