@@ -197,9 +197,9 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       server.advanceLogicalSlot({ name: slot, database, target }, signal),
     advance_physical_slot: ({ slot, target }, signal) => server.advancePhysicalSlot({ name: slot, target }, signal),
     check_drained: ({ slot, database }, signal) => server.isDrained({ name: slot, database }, signal),
-    drop_slot: async ({ slot: name, type, role, ifDrainedIn: database }, signal) => {
+    drop_slot: async ({ slot: name, type, role, ifDrainedIn: database, ifInvalidated = false }, signal) => {
       if (database !== undefined && !(await server.isDrained({ name, database }, signal))) return false;
-      return server.dropSlot({ name, type, role }, signal);
+      return server.dropSlot({ name, type, role, ifInvalidated }, signal);
     },
     end_reader: async ({ slot }, signal) => {
       await server.endReader({ name: slot }, signal);

@@ -103,7 +103,15 @@ export interface ActionKinds {
    */
   drop_slot: {
     /** `ifDrainedIn`: the slot's database, if the slot may be dropped only while it has no undelivered changes. */
-    fields: { slot: string; type: 'logical' | 'physical'; role: Role; why: string; ifDrainedIn?: string };
+    fields: {
+      slot: string;
+      type: 'logical' | 'physical';
+      role: Role;
+      why: string;
+      ifDrainedIn?: string;
+      /** Only if this physical slot is invalidated, and then even while it is in use. */
+      ifInvalidated?: boolean;
+    };
     result: boolean;
   };
   /** Checks an idle logical slot of a primary without moving it. True = it has no undelivered changes. */

@@ -33,6 +33,8 @@ export interface PhysicalSlotReport {
   readonly xmin: Xid | null;
   readonly catalogXmin: Xid | null;
   readonly active: boolean;
+  /** Why PostgreSQL has invalidated the slot; absent = it has not. */
+  readonly invalidation?: string;
 }
 
 /** The leader's report on one of its logical slots, besides the position. */

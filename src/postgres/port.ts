@@ -75,8 +75,14 @@ export interface LocalServer {
    */
   advanceLogicalSlot(slot: { name: string; database: string; target: Lsn }, signal: AbortSignal): Promise<SlotPosition>;
   advancePhysicalSlot(slot: { name: string; target: Lsn }, signal: AbortSignal): Promise<SlotPosition>;
-  /** Drops the slot unless it is active or temporary, or the server does not have that `role`; resolves to whether the slot is gone. */
-  dropSlot(slot: { name: string; type: 'logical' | 'physical'; role?: Role }, signal: AbortSignal): Promise<boolean>;
+  /**
+   * Drops the slot unless it is active or temporary, or the server does not have that `role`; resolves to whether the slot is gone.
+   * `ifInvalidated`: only an invalidated physical slot, whose walsender is terminated first.
+   */
+  dropSlot(
+    slot: { name: string; type: 'logical' | 'physical'; role?: Role; ifInvalidated?: boolean },
+    signal: AbortSignal,
+  ): Promise<boolean>;
   /** On a standby: ends the walsender that serves this logical slot, if one does. */
   endReader(slot: { name: string }, signal: AbortSignal): Promise<void>;
   /** `ALTER SYSTEM SET hot_standby_feedback`, or RESET, and a reload. */

@@ -25,7 +25,7 @@ export function isSlotName(name: string, complain: Complain, place: string): boo
   return false;
 }
 
-/** A physical slot as `members/<name>` and `status` have it: `{restart_lsn, xmin, catalog_xmin, active}`. */
+/** A physical slot as `members/<name>` and `status` have it: `{restart_lsn, xmin, catalog_xmin, active, invalidation?}`. */
 export function readPhysicalReport(
   value: Json,
   name: string,
@@ -37,7 +37,9 @@ export function readPhysicalReport(
     complain(place, describe(value), 'an object');
     return null;
   }
+  const invalidation = textField(value, 'invalidation', complain, place);
   return {
+    ...(invalidation === null ? {} : { invalidation }),
     restartLsn: lsnField(value, 'restart_lsn', complain, place),
     xmin: xidField(value, 'xmin', complain, place),
     catalogXmin: xidField(value, 'catalog_xmin', complain, place),
@@ -51,6 +53,7 @@ export function physicalReportToJson(report: PhysicalSlotReport): JsonObject {
     xmin: report.xmin,
     catalog_xmin: report.catalogXmin,
     active: report.active,
+    invalidation: report.invalidation ?? null,
   });
 }
 

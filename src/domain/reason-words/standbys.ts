@@ -24,6 +24,15 @@ export const standbyReasons = {
   upstream_unknown: ({ member }: { readonly member: string }) => `it is not known where ${member} streams from`,
   no_feedback_received: ({ slot, upstream }: { readonly slot: string; readonly upstream: string }) =>
     `the physical slot ${slot} on ${upstream} has no catalog_xmin from hot_standby_feedback yet`,
+  link_invalidated: ({
+    slot,
+    upstream,
+    by,
+  }: {
+    readonly slot: string;
+    readonly upstream: string;
+    readonly by: string;
+  }) => `the physical slot ${slot} on ${upstream} is invalidated (${by}) and protects no catalog rows`,
   link_protects_less: ({
     slot,
     upstream,

@@ -31,8 +31,9 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   wal_removed: {
     means: 'The primary has removed WAL that the standby behind this physical slot still needs.',
-    byItself: 'A standby with a `restore_command` gets it from the archive.',
-    toDo: "Otherwise take a fresh copy: `slotkeeper reinit <member>`. Drop the slot (`SELECT pg_drop_replication_slot('<slot>')`), and slotkeeper makes it anew. So that it does not happen again, raise `max_slot_wal_keep_size`.",
+    byItself:
+      'The slot is replaced; that of an absent member when the member returns. A standby with a `restore_command` gets the WAL from the archive.',
+    toDo: 'Otherwise take a fresh copy: `slotkeeper reinit <member>`. So that it does not happen again, raise `max_slot_wal_keep_size`.',
   },
   wal_missing: {
     means:
@@ -194,6 +195,13 @@ export const standbyReasonEntries: Readonly<Record<keyof typeof standbyReasons, 
   no_feedback_received: {
     means: 'The primary has not heard yet which catalog rows this standby needs. That takes ten seconds at most.',
     toDo: 'If it lasts, see that the standby streams through the slot in the message.',
+  },
+  link_invalidated: {
+    means:
+      'A physical slot between this standby and the primary is invalidated, so VACUUM may remove catalog rows that the copies need.',
+    byItself:
+      'Member slots and declared physical slots are replaced, unless the cluster is paused or `ignore_slots` covers them.',
+    toDo: 'Recreate any other slot yourself, or declare it: `slotkeeper edit-config --set slots.<slot>.type=physical`.',
   },
   link_protects_less: {
     means: 'A server on the way to the primary keeps fewer catalog rows than the slot needs.',

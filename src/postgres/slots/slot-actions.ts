@@ -1,4 +1,5 @@
 import { advance } from './advance.ts';
+import { dropInvalidated } from './drop-invalidated.ts';
 import type { Connection } from '../connection/client.ts';
 import { unless } from '../connection/expected-error.ts';
 import type { Pool } from '../connection/pool.ts';
@@ -62,6 +63,8 @@ export function slotActions({ pool, database, patient, connect }: SlotConnection
     dropSlot: async (slot, signal) => {
       const place = await pool.run(database, slotDatabase(slot.name), signal);
       if (place === null) return true;
+      if (slot.ifInvalidated === true)
+        return dropInvalidated((statement, until) => pool.run(database, statement, until), slot, signal);
       const drop = async (): Promise<boolean> => {
         if (place.database === null) return pool.run(database, dropSlot(slot), signal);
         const connection = await connect(place.database, signal);

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import type { RemoteSlots, RemoteStandbyEnd } from '../../domain/remote-slots.ts';
 import { type Statement, oneRow, rowsOf } from '../connection/statement.ts';
+import { physicalInvalidation } from './invalidated-physical.ts';
 
 const lsn = z.string().nullish();
 const xid = z.coerce.number().nullish();
@@ -16,6 +17,7 @@ const slotRow = z.object({
   restart_lsn: lsn,
   catalog_xmin: xid,
   wal_status: z.string().nullish(),
+  physical_invalidation: z.string().nullish(),
   conflicting: z.boolean().nullish(),
   invalidation_reason: z.string().nullish(),
 });
@@ -48,7 +50,8 @@ SELECT (SELECT system_identifier::text FROM pg_catalog.pg_control_system()) AS "
     ELSE greatest(pg_catalog.pg_last_wal_receive_lsn(), pg_catalog.pg_last_wal_replay_lsn()) END::text AS "end",
   CASE WHEN NOT pg_catalog.pg_is_in_recovery()
     THEN pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8) END AS timeline,
-  (SELECT coalesce(pg_catalog.jsonb_agg(pg_catalog.to_jsonb(s)), '[]')::text
+  (SELECT coalesce(pg_catalog.jsonb_agg(pg_catalog.to_jsonb(s)
+      || pg_catalog.jsonb_build_object('physical_invalidation', ${physicalInvalidation})), '[]')::text
     FROM pg_catalog.pg_replication_slots s WHERE NOT s.temporary) AS slots`,
     values: [],
     read: (rows) => {
@@ -76,7 +79,7 @@ function ofBothTypes(slots: readonly SlotRow[]): Pick<RemoteSlots, 'logical' | '
     physical: new Map(
       slots
         .filter(({ slot_type: type }) => type === 'physical')
-        .map((slot) => [slot.slot_name, slot.catalog_xmin ?? null]),
+        .map((slot) => [slot.slot_name, slot.physical_invalidation == null ? (slot.catalog_xmin ?? null) : null]),
     ),
   };
 }

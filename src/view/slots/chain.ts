@@ -38,6 +38,8 @@ export function protectionOf(view: View, catalogXmin: Xid): Protection {
     if (slot === null || slot === '') return unprotected({ code: 'no_physical_slot', member: lower });
     if (upstream === null) return unprotected({ code: 'upstream_unknown', member: lower });
     const link = upstream === leader ? status.extras.physical.get(slot) : upstreamLink(keys, upstream, slot);
+    if (link?.invalidation !== undefined)
+      return unprotected({ code: 'link_invalidated', slot, upstream, by: link.invalidation });
     if (link?.catalogXmin == null) return unprotected({ code: 'no_feedback_received', slot, upstream });
     if (!xidPrecedesOrEquals(link.catalogXmin, catalogXmin))
       return unprotected({ code: 'link_protects_less', slot, upstream, from: link.catalogXmin });
@@ -63,7 +65,9 @@ export function ownLink(view: View, look: ServerLook): Pick<PhysicalSlotReport, 
   if (status?.remote !== undefined && isLed) return status.remote.atWallMs === 0 ? null : status.remote;
   if (keys === null || upstream === null || status?.remote?.catalogXmin === null) return null;
   const extras = upstream === leaderName(keys) ? status : keys.members.get(upstream)?.value?.extras;
-  return extras?.physical.get(look.settings.primarySlotName) ?? null;
+  const link = extras?.physical.get(look.settings.primarySlotName) ?? null;
+  // Feedback has no effect on an invalidated slot.
+  return link?.invalidation === undefined ? link : null;
 }
 
 /**
