@@ -22,6 +22,8 @@ export default defineConfig({
         name,
         include: filesOf(suite),
         exclude: extent === 'long' ? [] : [`test/${suite.folder}/long/**`],
+        // The integration suite tests single adapters, not clusters.
+        setupFiles: suite.serverless || name === 'integration' ? [] : ['test/support/verdict/setup.ts'],
         testTimeout: suite.timeoutMinutes * 60_000,
         hookTimeout: 2 * suite.timeoutMinutes * 60_000,
         // Serverless suites use whole cores, and would make leases of a few seconds expire. They run first.

@@ -8,6 +8,7 @@ import { timeoutMs, untilReady } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
 import { rowsThrough } from '../support/rows-through.ts';
+import { refereeOf } from '../support/verdict/referee.ts';
 
 /** Clients that know one address, and never learn which member is the primary. */
 describe('slotkeeper connect', { timeout: 4 * timeoutMs }, () => {
@@ -69,8 +70,7 @@ describe('slotkeeper connect', { timeout: 4 * timeoutMs }, () => {
     await untilStandbysAreSynchronous(cluster());
     await untilReady(cluster(), ['orders'], [other(old)], old);
     const fromMs = performance.now();
-    const { agent, server } = cluster().member(old);
-    await Promise.all([agent.kill(), server.kill()]);
+    await refereeOf(cluster()).killPrimary(old);
     await untilMoreArrive(100);
     console.info(`no row for ${Math.round(longestGapMs(writer.acknowledged, fromMs))} ms at a failover`);
     expect(await cluster().primaryUrl()).toContain(`:${cluster().member(other(old)).server.port}/`);

@@ -38,7 +38,7 @@ const timeout = 6 * timeoutMs;
  * made (`late…`), which has to give everything since then.
  */
 describe.each(clusterVariants())('three failovers, PostgreSQL %i, %s', { timeout }, (major, method, failoverSlots) => {
-  const cluster = useCluster({ members: cascade, major });
+  const cluster = useCluster({ members: cascade, major, verdict: { lostRows: 0, gapsIn: [] } });
   const serverOf = (name: string) => cluster().member(name).server;
   const starts = trackStarts(cluster);
   const table = growingTable('orders');

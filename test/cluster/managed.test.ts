@@ -9,6 +9,7 @@ import { eventually } from '../support/eventually.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole as untilClusterIsWhole, untilStandbysAreSynchronous } from '../support/managed-cluster.ts';
 import { rowsThrough } from '../support/rows-through.ts';
+import { refereeOf } from '../support/verdict/referee.ts';
 
 interface Variant {
   readonly title: string;
@@ -30,6 +31,7 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
   const cluster = useCluster({
     members: twoStandbys,
     ha: 'manage',
+    verdict: { gapsIn: [], required: ['oneWritable', 'rowsKept', 'missesRecorded', 'writeBudget'] },
     major,
     dynamicConfig: {
       synchronous_mode: true,
@@ -107,7 +109,7 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
     const old = await untilReplaceable();
     const others = [...cluster().members.keys()].filter((name) => name !== old);
     const killedAt = performance.now();
-    await Promise.all([cluster().member(old).agent.kill(), serverOf(old).kill()]);
+    await refereeOf(cluster()).killPrimary(old);
     const leader = await untilWhole(...others);
     console.info(`a new leader with its standby after ${Math.round(performance.now() - killedAt)} ms`);
     expect(await writable()).toEqual([leader]);
@@ -157,7 +159,7 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
     await rows.untilMore(100);
     const gapMs = longestGapMs(writer.acknowledged, beganAt);
     console.info(`no row was written for ${Math.round(gapMs)} ms`);
-    expect(gapMs).toBeLessThan(5_000);
+    refereeOf(cluster()).expect({ withoutWritesMs: 5_000 });
     await rows.untilAllArrived();
     expect(await writable()).toEqual([leader]);
     const said = (await cluster().member(old).agent.log()).slice(logged);

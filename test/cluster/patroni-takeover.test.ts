@@ -11,6 +11,7 @@ import { gitUrlOfWorkingCopy, npmInstall } from '../support/npm-install.ts';
 import { readyMembers } from '../support/patroni/beside.ts';
 import { MixedCluster } from '../support/patroni/mixed.ts';
 import { passingInstances } from '../support/services.ts';
+import { refereeOf } from '../support/verdict/referee.ts';
 
 const waiting = { timeout: 120_000, interval: 500 };
 /** The consumer of `orders` reads all the time. That of `audit` first connects after the failover. */
@@ -129,5 +130,5 @@ test('slotkeeper, installed from a git URL, takes over from Patroni and keeps th
   const late = startConsumer('audit');
   const missing = ({ rows }: Consumer): readonly number[] => written.filter((row) => !rows.has(row));
   await expect.poll(() => missing(late), waiting).toEqual([]);
-  expect(mixed.overlaps()).toEqual([]);
+  refereeOf(mixed.cluster).expect({ required: ['oneWritable', 'rowsKept'] });
 }, 600_000);

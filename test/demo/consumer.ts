@@ -1,6 +1,7 @@
 import { LogicalReplicationService, PgoutputPlugin, type Pgoutput } from 'pg-logical-replication';
 import { setTimeout as delay } from 'node:timers/promises';
 import { formatLsn, parseLsn } from '../../src/domain/lsn.ts';
+import { activity } from '../sandbox/activity.ts';
 
 export interface ConsumerOptions {
   readonly slot: string;
@@ -23,6 +24,7 @@ export interface ConsumerOptions {
 export class Consumer {
   readonly #options: ConsumerOptions;
   readonly #times = new Map<number, number>();
+  readonly #tables = new Set<string>();
   #received = 0;
   #service: LogicalReplicationService | null = null;
   #confirmed: string | null = null;
@@ -30,6 +32,7 @@ export class Consumer {
   #done: Promise<void> = Promise.resolve();
   /** When the consumer last began to stream, and from where; monotonic milliseconds. */
   streaming: { readonly url: string; readonly atMs: number } | null = null;
+  firstStreamedAtMs: number | null = null;
   lastTrouble: string | null = null;
 
   constructor(options: ConsumerOptions) {
@@ -37,6 +40,7 @@ export class Consumer {
   }
 
   start(): void {
+    activity.emit('consumer', this);
     this.#done = this.#run();
   }
 
@@ -44,6 +48,19 @@ export class Consumer {
     this.#stop.abort();
     await this.#service?.destroy().catch(() => undefined);
     await this.#done;
+  }
+
+  get slot(): string {
+    return this.#options.slot;
+  }
+
+  get isStopped(): boolean {
+    return this.#stop.signal.aborted;
+  }
+
+  /** Before its first row, the table is assumed to have the name of the publication. */
+  reads(table: string): boolean {
+    return this.#tables.size === 0 ? this.#options.publication === table : this.#tables.has(table);
   }
 
   /** Row numbers that have arrived, each once. */
@@ -84,10 +101,12 @@ export class Consumer {
     this.#service = service;
     service.on('start', () => {
       this.streaming = { url, atMs: performance.now() };
+      this.firstStreamedAtMs ??= this.streaming.atMs;
       this.lastTrouble = null;
     });
     service.on('error', (error) => (this.lastTrouble = error.message));
     service.on('data', (_lsn: string, message: Pgoutput.Message) => {
+      if (message.tag === 'relation') this.#tables.add(message.name);
       if (message.tag === 'insert') this.#store(message.new);
       // The start of the commit record, not its end: the package confirms one byte more than it is given, and the next
       // commit may begin right at the end of this one.

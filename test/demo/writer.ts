@@ -1,5 +1,7 @@
 import pg from 'pg';
 import { setTimeout as delay } from 'node:timers/promises';
+import { activity } from '../sandbox/activity.ts';
+import { WriteLog } from './write-log.ts';
 
 export interface WriterOptions {
   /** The connection URL of the server that is the primary now; null = there is none at the moment. */
@@ -20,20 +22,24 @@ export class Writer {
   readonly #options: WriterOptions;
   readonly #acknowledged = new Map<number, number>();
   readonly #connections: { readonly openedAtMs: number; firstAckMs: number | null }[] = [];
+  readonly #log: WriteLog;
   #next: number;
   readonly #stop = new AbortController();
   #done: Promise<void> = Promise.resolve();
 
   constructor(options: WriterOptions) {
     this.#options = options;
+    this.#log = new WriteLog(options.table);
     this.#next = options.firstRow ?? 1;
   }
 
   start(): void {
+    activity.emit('writer', this.#log);
     this.#done = this.#run();
   }
 
   async stop(): Promise<void> {
+    this.#log.stoppedAtMs ??= performance.now();
     this.#stop.abort();
     await this.#done;
   }
@@ -78,7 +84,7 @@ export class Writer {
       while (!signal.aborted) {
         const row = this.#next;
         this.#next += 1;
-        await client.query(`INSERT INTO ${this.#options.table} (id) VALUES ($1)`, [row]);
+        this.#log.acknowledge(client, [await this.#log.insert(client, row)]);
         const atMs = performance.now();
         connection.firstAckMs ??= atMs;
         this.#acknowledged.set(row, atMs);

@@ -18,6 +18,7 @@ import { makeOwned, writeOwned } from './base-backup.ts';
 import type { Layout, PostgresOptions, Setting } from './postgres-options.ts';
 import { serverSettings } from './postgres-settings.ts';
 import type { Sandbox, SandboxProcess } from './processes.ts';
+import { activity } from './activity.ts';
 
 export interface MemberSpec {
   readonly name: string;
@@ -129,7 +130,7 @@ export async function startCluster(sandbox: Sandbox, options: ClusterOptions): P
     const found = await client.readPrefix(keys.prefix, { index: 0, waitMs: 0, signal: AbortSignal.timeout(5_000) });
     return found.entries.length === 0 ? noKeys : decodeKeys(keys, found, decodeDynamicConfig).keys;
   };
-  return {
+  const cluster: SandboxCluster = {
     consul,
     client,
     keys,
@@ -156,6 +157,8 @@ export async function startCluster(sandbox: Sandbox, options: ClusterOptions): P
       return url.href;
     },
   };
+  activity.emit('cluster', cluster, sandbox);
+  return cluster;
 }
 
 /** Where an agent will make a server. */

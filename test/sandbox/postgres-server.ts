@@ -11,6 +11,7 @@ import { tailOf, type Sandbox, type SandboxProcess } from './processes.ts';
 import { pgRewind, rewindTo } from './rewind.ts';
 import { runAsServer } from './server-user.ts';
 import { childrenOf, postmasterIn, signalProcess, untilGone } from './system.ts';
+import { activity } from './activity.ts';
 
 const stopSignal: Readonly<Record<StopMode, NodeJS.Signals>> = {
   smart: 'SIGTERM',
@@ -243,6 +244,7 @@ export class PostgresServer {
 
   /** Resolves when it is writable. */
   async promote(): Promise<void> {
+    activity.emit('promotion', this);
     const [row] = await this.query<{ promoted: boolean }>('select pg_promote(true, 60) as promoted');
     if (row?.promoted !== true)
       throw new Error(`${this.name} was not promoted; its log ends with\n${await this.logTail()}`);

@@ -1,5 +1,5 @@
 import process from 'node:process';
-import { afterAll, afterEach, beforeAll, beforeEach } from 'vitest';
+import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { describeCluster } from '../demo/picture.ts';
 import {
   slotkeeperScript,
@@ -10,6 +10,7 @@ import {
 } from '../sandbox/cluster.ts';
 import { Sandbox } from '../sandbox/processes.ts';
 import { run } from '../sandbox/run.ts';
+import { refereeOf, type Terms } from './verdict/referee.ts';
 
 export interface ClusterUnderTest extends SandboxCluster {
   readonly sandbox: Sandbox;
@@ -41,7 +42,10 @@ export function memberSlots(cluster: SandboxCluster): Record<string, unknown> {
   return Object.fromEntries([...cluster.members.keys()].map((name) => [name, { type: 'physical' }]));
 }
 
-type UsedOptions = Omit<ClusterOptions, 'scope'>;
+interface UsedOptions extends Omit<ClusterOptions, 'scope'> {
+  /** The terms of the verdict in which each test ends. */
+  readonly verdict?: Terms;
+}
 
 /**
  * Servers for the tests of the describe block in which this is called; they share them, in order. The agents are
@@ -60,6 +64,7 @@ export function useCluster(options: UsedOptions | (() => Promise<UsedOptions>)):
     sandbox = await Sandbox.open();
     const wanted = typeof options === 'function' ? await options() : options;
     const started = await startCluster(sandbox, { scope: 'test', ...wanted });
+    if (wanted.verdict !== undefined) refereeOf(started).standingTerms = wanted.verdict;
     cluster = {
       ...started,
       sandbox,
@@ -69,13 +74,13 @@ export function useCluster(options: UsedOptions | (() => Promise<UsedOptions>)):
       },
     };
   });
-  beforeEach(({ skip }) => {
+  beforeEach(({ skip, onTestFailed }) => {
     skip(failed !== undefined, `begins where "${failed ?? ''}" should have ended`);
-  });
-  afterEach(async ({ task }) => {
-    if (task.result?.state !== 'fail') return;
-    failed = task.name;
-    if (cluster !== undefined) await printLogs(cluster);
+    // Unlike afterEach, this runs after the verdict.
+    onTestFailed(async ({ task }) => {
+      failed = task.name;
+      if (cluster !== undefined) await printLogs(cluster);
+    });
   });
   afterAll(async () => {
     await sandbox?.close();

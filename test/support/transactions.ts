@@ -1,6 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { eventually } from './eventually.ts';
+import { activity } from '../sandbox/activity.ts';
+import { WriteLog } from '../demo/write-log.ts';
 
 /**
  * Writers whose transactions overlap all the time, so that no position in the WAL is without a running one: each
@@ -28,6 +30,7 @@ export interface TransactionsOptions {
 export function overlappingTransactions({ findPrimary, table, writers }: TransactionsOptions): Transactions {
   const acknowledged = new Set<number>();
   const stop = new AbortController();
+  const log = new WriteLog(table);
   let next = 1;
   const writeTo = async (connectionString: string, writer: number): Promise<void> => {
     const client = new pg.Client({ connectionString, connectionTimeoutMillis: 2_000, application_name: 'writer' });
@@ -36,14 +39,20 @@ export function overlappingTransactions({ findPrimary, table, writers }: Transac
     try {
       await client.connect();
       while (!stop.signal.aborted) {
-        const rows = [next, next + 1];
+        const rows = [next, next + 1] as const;
         next += 2;
+        const sentAtMs = performance.now();
         await client.query('begin');
-        await client.query(`insert into ${table} values ($1)`, [rows[0]]);
+        const first = await log.insert(client, rows[0]);
         // each its own rhythm, so that their ends never fall together
         await delay(20 + 13 * writer);
-        await client.query(`insert into ${table} values ($1)`, [rows[1]]);
+        const second = await log.insert(client, rows[1]);
         await client.query('commit');
+        // Both rows count from the start of their transaction, so that ids ascend with that time.
+        log.acknowledge(
+          client,
+          [first, second].map((row) => ({ ...row, sentAtMs })),
+        );
         for (const row of rows) acknowledged.add(row);
       }
     } finally {
@@ -63,6 +72,7 @@ export function overlappingTransactions({ findPrimary, table, writers }: Transac
     acknowledged,
     lastIssued: () => next - 1,
     start: () => {
+      activity.emit('writer', log);
       done = Promise.all(Array.from({ length: writers }, (_, writer) => write(writer)));
     },
     untilMore: async (rows) => {
@@ -70,6 +80,7 @@ export function overlappingTransactions({ findPrimary, table, writers }: Transac
       await eventually(() => acknowledged.size >= wanted, { what: `${rows} more rows`, timeoutMs: 60_000 });
     },
     stop: async () => {
+      log.stoppedAtMs ??= performance.now();
       stop.abort();
       await done;
     },

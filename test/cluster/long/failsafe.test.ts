@@ -4,6 +4,7 @@ import { leaderName } from '../../../src/domain/cluster.ts';
 import { askAgent, timeoutMs } from '../../support/cluster-state.ts';
 import { twoStandbys, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { refereeOf } from '../../support/verdict/referee.ts';
 
 /** The longest lease that a leader can have here, in which it stops when it is not agreed with any more. */
 const leaseMs = 10_000;
@@ -44,15 +45,8 @@ describe('failsafe_mode, with Consul frozen', { timeout: 4 * timeoutMs }, () => 
     return found.flat();
   }
 
-  /** One primary at most, asked again and again, until `isDone`. */
   async function watchUntil(isDone: () => boolean | Promise<boolean>, what: string): Promise<void> {
-    await eventually(
-      async () => {
-        expect((await primaries()).length).toBeLessThan(2);
-        return isDone();
-      },
-      { what, timeoutMs: 2 * timeoutMs },
-    );
+    await eventually(isDone, { what, timeoutMs: 2 * timeoutMs });
   }
 
   async function untilWhole(): Promise<string> {
@@ -123,9 +117,6 @@ describe('failsafe_mode, with Consul frozen', { timeout: 4 * timeoutMs }, () => 
     await watchUntil(async () => (await primaries()).length === 1, 'one of them to lead');
     leader = await untilWhole();
     await untilMoreRows(20);
-    const acknowledged = [...writer.acknowledged.keys()];
-    const kept = await memberOf(leader).server.query<{ id: string }>('select id::text from kept');
-    const ids = new Set(kept.map(({ id }) => Number(id)));
-    expect(acknowledged.filter((row) => !ids.has(row))).toEqual([]);
+    refereeOf(cluster()).expect({ lostRows: 0, required: ['oneWritable', 'rowsKept'] });
   });
 });

@@ -7,17 +7,7 @@ import { growingTable, takeRows } from '../../support/growing-table.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { untilWhole } from '../../support/managed-cluster.ts';
 import { overlappingTransactions } from '../../support/transactions.ts';
-
-/** `GET /failover-outlook`, as far as it is compared with what comes. */
-interface Said {
-  readonly sentence: string;
-  readonly successor: string | null;
-  readonly or_else: readonly string[];
-  readonly standbys: readonly {
-    readonly member: string;
-    readonly slots: readonly { readonly slot: string; readonly outcome: string }[];
-  }[];
-}
+import { refereeOf } from '../../support/verdict/referee.ts';
 
 /** From the declaration of a slot to the death of the primary: on PostgreSQL 15 each standby restarts for it meanwhile. */
 const longestMs = 8_000;
@@ -54,18 +44,13 @@ describe.each(await completePostgres())('the outlook, PostgreSQL $version', { ti
     return { leader, others };
   }
 
-  /** Whether the new primary has put on record that changes are lost to the slot's consumer; it does so right after its promotion. */
-  async function recordOf(
-    slot: string,
-    leader: string,
-  ): Promise<{ readonly isLost: boolean; readonly wasReady: boolean }> {
-    return eventually(
+  /** The verdict compares the prediction for each slot with this record. */
+  async function untilRecorded(leader: string): Promise<void> {
+    await eventually(
       async () => {
         const keys = await cluster().read();
         const entry = keys.slotHistory?.value?.findLast((each) => each.leader === leader && each.slots.length > 0);
-        if (entry?.timeline !== keys.status?.value?.extras?.timeline) return null;
-        const wasReady = entry?.slots.some((each) => each.slot === slot && each.verdict.kind === 'ready') ?? false;
-        return { isLost: entry?.gaps.some((gap) => gap.slot === slot) ?? false, wasReady };
+        return entry !== undefined && entry.timeline === keys.status?.value?.extras?.timeline;
       },
       { what: `${leader} to record its promotion`, timeoutMs },
     );
@@ -79,7 +64,9 @@ describe.each(await completePostgres())('the outlook, PostgreSQL $version', { ti
     const sentences = await eventually(
       async () => {
         const members = [leader, ...others].map((name) => cluster().member(name));
-        const said = await Promise.all(members.map((member) => askAgent<Said>(member, '/failover-outlook')));
+        const said = await Promise.all(
+          members.map((member) => askAgent<{ sentence: string }>(member, '/failover-outlook')),
+        );
         const printed = await slotkeeper(members[0]!, 'status');
         const checked = await slotkeeper(members[1]!, 'status', '--check');
         const found = said.map(({ sentence }) => sentence);
@@ -98,11 +85,9 @@ describe.each(await completePostgres())('the outlook, PostgreSQL $version', { ti
     await declare(old, `slots.${late}=${JSON.stringify(decoded)}`);
     await delay(Math.random() * longestMs);
     const since = rows.lastIssued();
-    const said = await askAgent<Said>(cluster().member(others[0]!), '/failover-outlook');
-    await Promise.all([cluster().member(old).agent.kill(), serverOf(old).kill()]);
+    const said = await refereeOf(cluster()).killPrimary(old, others[0]);
     const leader = await untilWhole(cluster(), others);
-    console.info(`${said.sentence}\n  ${leader} took over`);
-    expect([said.successor, ...said.or_else]).toContain(leader);
+    await untilRecorded(leader);
 
     const there = await serverOf(leader).query<{ id: string }>('select id from orders');
     const promised = said.standbys.find(({ member }) => member === leader)?.slots ?? [];
@@ -110,19 +95,13 @@ describe.each(await completePostgres())('the outlook, PostgreSQL $version', { ti
     if (leader === said.successor)
       expect(promised.map(({ slot }) => slot)).toEqual(expect.arrayContaining(['idle', 'steady']));
     for (const { slot, outcome } of promised) {
-      const { isLost, wasReady } = await recordOf(slot, leader);
-      console.info(`  ${slot}: said ${outcome}, ${isLost ? 'lost' : 'went on'}`);
       if (outcome === 'goes_on' || outcome === 'repeats') {
-        expect(isLost, slot).toBe(false);
         const all = await take(slot, leader);
         const wanted = there.map(({ id }) => Number(id)).filter((id) => slot !== late || id > since);
         expect(
           wanted.filter((id) => !all.has(id)),
           slot,
         ).toEqual([]);
-      } else {
-        // It may have become ready in the moment between the question and the kill.
-        expect(isLost || wasReady, slot).toBe(true);
       }
     }
     await declare(leader, `slots.${late}=null`);

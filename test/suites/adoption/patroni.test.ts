@@ -12,6 +12,7 @@ import { editFile } from '../../support/member-file.ts';
 import { readyMembers, startBeside } from '../../support/patroni/beside.ts';
 import { fetchPatroni } from '../../support/patroni/fetch.ts';
 import { MixedCluster, type Kind } from '../../support/patroni/mixed.ts';
+import { refereeOf } from '../../support/verdict/referee.ts';
 
 /** What docs/from-patroni.md tells people to do, with a writer and a consumer all the time. */
 describe('instead of Patroni, and back', () => {
@@ -194,6 +195,6 @@ describe('instead of Patroni, and back', () => {
   test('Patroni hands over alone, and the consumer goes on', async () => {
     const stage = await book.stage('a switchover by Patroni', () => handOver('patroni'));
     expect(stage).toMatchObject(nothingLost);
-    expect(mixed.overlaps()).toEqual([]);
+    refereeOf(mixed.cluster).expect({ required: ['oneWritable', 'rowsKept'] });
   });
 });

@@ -9,6 +9,7 @@ import { startedAt } from '../../support/cluster-state.ts';
 import { eventually } from '../../support/eventually.ts';
 import { readyMembers, startBeside } from '../../support/patroni/beside.ts';
 import { MixedCluster } from '../../support/patroni/mixed.ts';
+import { refereeOf } from '../../support/verdict/referee.ts';
 
 /** The first major on which a slot gets onto a running standby of Patroni's. */
 const major = 17;
@@ -91,6 +92,6 @@ describe.runIf(isComplete)('beside Patroni', { timeout: 240_000 }, () => {
       what: 'every acknowledged row to arrive',
       timeoutMs: 60_000,
     });
-    expect(mixed.overlaps()).toEqual([]);
+    refereeOf(mixed.cluster).expect({ required: ['oneWritable', 'rowsKept'] });
   });
 });

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { MixedCluster, type Kind } from '../../support/patroni/mixed.ts';
+import { refereeOf } from '../../support/verdict/referee.ts';
 
 /** Patroni's fastest: it waits for `ttl` after a death. */
 const quick = { ttl: 20, loop_wait: 1, retry_timeout: 3 };
@@ -43,8 +44,7 @@ describe('in synchronous mode a cluster changes its manager host by host, and it
       await mixed.change(name, to);
       await dieAndReturn(mixed);
     }
-    expect(await mixed.missing()).toEqual([]);
-    expect(mixed.overlaps()).toEqual([]);
+    refereeOf(mixed.cluster).expect({ required: ['oneWritable', 'rowsKept'] });
   });
 });
 
@@ -63,6 +63,6 @@ describe('of two standbys the one that has more leads next', () => {
     release();
     expect(await mixed.untilWhole('beta', 'gamma')).toBe('beta');
     expect(await mixed.missing(rows)).toEqual([]);
-    expect(mixed.overlaps()).toEqual([]);
+    refereeOf(mixed.cluster).expect({ required: ['oneWritable', 'rowsKept'] });
   });
 });

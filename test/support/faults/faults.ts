@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { childrenOf, commandLineOf, signalProcess } from '../../sandbox/system.ts';
-import type { Acceptance } from './witness.ts';
+import type { Acceptance } from '../verdict/witness.ts';
 import type { Scene } from './scene.ts';
 
 /** Something bad that happens to a member, or to Consul. */

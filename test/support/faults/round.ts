@@ -2,8 +2,9 @@ import { expect, type TestContext } from 'vitest';
 import { longestGapMs } from '../../demo/writer.ts';
 import { suffer, type Fault } from './faults.ts';
 import type { Phase } from './phases.ts';
-import type { Scene } from './scene.ts';
-import { type Acceptance, describeRun, watchWrites } from './witness.ts';
+import { recoveryMs, type Scene } from './scene.ts';
+import type { Acceptance } from '../verdict/witness.ts';
+import { refereeOf } from '../verdict/referee.ts';
 
 /** What a fault came to, for the report of `npm run test:faults`. */
 export interface FaultFigures {
@@ -60,25 +61,23 @@ export interface Ordeal {
  * lost, and the consumer gets every row.
  */
 export async function endure(scene: Scene, task: TestContext['task'], ordeal: Ordeal): Promise<void> {
-  const { cluster } = scene;
-  const servers = [...cluster.members.values()].map(({ server }) => server);
-  const witness = watchWrites(servers, ordeal.exclusive);
-  try {
-    const beganAtMs = await ordeal.happen();
-    const endedAtMs = performance.now();
-    if (ordeal.isFirst) await scene.beginTraffic();
-    await scene.untilWhole();
-    const wholeMs = performance.now() - endedAtMs;
-    await scene.untilMoreRows(50);
-    await scene.untilNothingIsMissing();
-    const gapMs = ordeal.isFirst ? null : longestGapMs(scene.writer.acknowledged, beganAtMs);
-    const runs = witness.runs();
-    task.meta.fault = { ...ordeal.name, gapMs, wholeMs, writers: runs.length };
-    const atOnce = witness.overlaps().map((pair) => pair.map((run) => describeRun(run, beganAtMs)));
-    expect(atOnce, 'two servers accepted writes at once').toEqual([]);
-    // the witness sees what it is there to see
-    expect(runs.length).toBeGreaterThan(0);
-  } finally {
-    witness.stop();
-  }
+  const referee = refereeOf(scene.cluster);
+  referee.probeWith(ordeal.exclusive);
+  referee.expect({
+    required: ['oneWritable', 'rowsKept', 'missesRecorded'],
+    lostRows: 0,
+    gapsIn: [],
+    withoutWritesMs: recoveryMs,
+    catchUpMs: recoveryMs,
+  });
+  const beganAtMs = await ordeal.happen();
+  const endedAtMs = performance.now();
+  if (ordeal.isFirst) await scene.beginTraffic();
+  await scene.untilWhole();
+  const wholeMs = performance.now() - endedAtMs;
+  await scene.untilMoreRows(50);
+  const gapMs = ordeal.isFirst ? null : longestGapMs(scene.writer.acknowledged, beganAtMs);
+  task.meta.fault = { ...ordeal.name, gapMs, wholeMs, writers: referee.runs().length };
+  // Within the test, so that the suite prints the logs and replaces the scene after a failure.
+  expect((await referee.rule()).failures).toEqual([]);
 }

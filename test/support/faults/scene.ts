@@ -40,8 +40,6 @@ export interface Scene {
   untilWhole(...among: readonly string[]): Promise<string>;
   untilSynchronous(): Promise<void>;
   untilMoreRows(count: number): Promise<void>;
-  /** Every acknowledged row is on the primary, and every row that is there has reached the consumer. */
-  untilNothingIsMissing(): Promise<void>;
   /** What everybody logged, for whoever has to find out why it failed. */
   describe(): Promise<string>;
   close(): Promise<void>;
@@ -115,7 +113,6 @@ export async function openScene(options: SceneOptions = {}): Promise<Scene> {
       });
     },
     untilMoreRows,
-    untilNothingIsMissing: () => untilNothingIsMissing(cluster, writer, consumer),
     describe: () => describeScene(cluster),
     close: async () => {
       await Promise.all([writer.stop(), consumer.stop()]);
@@ -162,30 +159,6 @@ async function wholeUnder(cluster: SandboxCluster, among: readonly string[]): Pr
     if (verdict?.kind !== 'ready') throw new Error(`the slot on ${name}: ${JSON.stringify(verdict ?? null)}`);
   }
   return leader;
-}
-
-async function untilNothingIsMissing(cluster: SandboxCluster, writer: Writer, consumer: Consumer): Promise<void> {
-  const acknowledged = [...writer.acknowledged.keys()];
-  await eventually(
-    async () => {
-      const leader = leaderName(await cluster.read());
-      if (leader === null) throw new Error('nobody leads');
-      const rows = await cluster.member(leader).server.query<{ id: string }>(`select id from ${table}`);
-      const kept = new Set(rows.map(({ id }) => Number(id)));
-      const lost = acknowledged.filter((row) => !kept.has(row));
-      if (lost.length > 0) throw new Error(`${lost.length} acknowledged rows are lost: ${some(lost)}`);
-      const received = consumer.rows;
-      const missed = [...kept].filter((row) => !received.has(row));
-      if (missed.length > 0 && Math.min(...missed) <= Math.max(...acknowledged))
-        throw new Error(`the consumer misses ${missed.length} rows: ${some(missed)} (${consumer.lastTrouble ?? ''})`);
-      return true;
-    },
-    { what: 'every row to be kept and received', timeoutMs: recoveryMs, intervalMs: 200 },
-  );
-}
-
-function some(rows: readonly number[]): string {
-  return `${rows.slice(0, 10).join(', ')}${rows.length > 10 ? ', …' : ''}`;
 }
 
 async function describeScene(cluster: SandboxCluster): Promise<string> {

@@ -3,7 +3,7 @@ import type { Random } from '../../sim/random.ts';
 import { type Fault, faults, suffer } from './faults.ts';
 import { operatorActions } from './operator.ts';
 import type { Scene } from './scene.ts';
-import type { Acceptance } from './witness.ts';
+import type { Acceptance } from '../verdict/witness.ts';
 
 /** Something that happens at a random moment; several of them overlap. */
 export interface Trouble {

@@ -6,10 +6,10 @@ import { Sandbox } from '../../sandbox/processes.ts';
 import { signalProcess } from '../../sandbox/system.ts';
 import { twoStandbys } from '../cluster.ts';
 import { eventually } from '../eventually.ts';
-import { describeRun, watchWrites, type Witness } from '../faults/witness.ts';
 import { primaryByRest } from '../managed-cluster.ts';
 import { patroniOf, writeCommonFile, type Manager } from './agent.ts';
 import { fetchPatroni } from './fetch.ts';
+import { referees } from '../verdict/referee.ts';
 
 export type Kind = 'patroni' | 'slotkeeper';
 
@@ -23,8 +23,6 @@ export class MixedCluster {
   readonly writer: Writer;
   readonly #managers: ReadonlyMap<string, Readonly<Record<Kind, Manager>>>;
   readonly #kinds = new Map<string, Kind>();
-  readonly #fromMs = performance.now();
-  #witness: Witness | null = null;
 
   private constructor(
     sandbox: Sandbox,
@@ -114,7 +112,8 @@ export class MixedCluster {
     const leader = await this.untilWhole();
     await this.cluster.member(leader).server.query('create table orders (id bigint primary key)');
     this.writer.start();
-    this.#witness = watchWrites([...this.cluster.members.values()].map(({ server }) => server));
+    // A script that runs outside vitest has no referee.
+    referees.get(this.cluster.members)?.probeWith('local');
     await this.untilMoreRows(50);
   }
 
@@ -170,13 +169,6 @@ export class MixedCluster {
     return expected.filter((row) => !there.has(row));
   }
 
-  /** Pairs of servers that accepted writes at the same moment, in words. */
-  overlaps(): readonly string[] {
-    return (this.#witness?.overlaps() ?? []).map((runs) =>
-      runs.map((run) => describeRun(run, this.#fromMs)).join('; '),
-    );
-  }
-
   async describe(lines = 60): Promise<string> {
     const parts = [describeCluster(await this.cluster.read()).join('\n')];
     for (const { name, server } of this.cluster.members.values()) {
@@ -190,7 +182,6 @@ export class MixedCluster {
   }
 
   async close(): Promise<void> {
-    this.#witness?.stop();
     await this.writer.stop();
     await this.sandbox.close();
   }

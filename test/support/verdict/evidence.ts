@@ -29,6 +29,8 @@ export interface ConsumerEvidence {
   readonly received: ReadonlySet<number>;
   /** Rows with a lower id were written before the slot existed. */
   readonly firstRow?: number;
+  /** Set if the consumer was stopped: it was not expected to read rows with a higher id. */
+  readonly lastRow?: number;
 }
 
 /** One table with numbered rows. Some should be written after the last fault, or a lost slot has nothing to miss. */

@@ -49,7 +49,8 @@ export function checkNoFalseGap(evidence: Evidence, { gapsIn }: Allowance): Find
     // A gap begins at the last position that was published, so it may also contain rows that were delivered.
     const missing = own.flatMap((delivery) => delivery.missing).filter((row) => mayLieIn(row, gap));
     if (missing.some(({ commit }) => commit !== undefined)) return passed(`${name} contains missing rows`);
-    return missing.length === 0 && own.some(({ due }) => due.some((row) => liesIn(row, gap)))
+    return missing.length === 0 &&
+      own.some(({ due, lastRow }) => lastRow === undefined && due.some((row) => liesIn(row, gap)))
       ? failed(`the consumer received every row in ${name}`)
       : notChecked(`no row of a consumer is known to lie in ${name}`);
   });
@@ -61,7 +62,7 @@ export function checkUndoneRecorded(evidence: Evidence): Finding {
     if (received.size === 0) return notChecked(`${slot} delivered nothing`);
     const detail = `${slot} delivered ${rolledBack.length} rows that the primary lacks`;
     if (rolledBack.length === 0) return passed(detail);
-    if (evidence.undone === undefined) return notChecked(`${detail}, and ${noHistory}`);
+    if (evidence.undone === undefined) return notChecked(`${detail}; not compared with slot_history`);
     return evidence.undone.some((range) => range.slot === slot)
       ? passed(`${detail}, as recorded`)
       : failed(`${detail}, and slot_history does not record it: ${listed(rolledBack)}`);
@@ -76,8 +77,8 @@ function deliveriesOf({ tables = [] }: Evidence): readonly Delivery[] {
     // A row that was committed without an acknowledgement is due too. Rows after the last acknowledged one may be in transit.
     const rows = [...kept].filter((id) => id <= last).map((id) => known.get(id) ?? { id });
     return consumers.map((consumer): Delivery => {
-      const { received, firstRow = -Infinity } = consumer;
-      const due = rows.filter(({ id }) => id >= firstRow);
+      const { received, firstRow = -Infinity, lastRow = Infinity } = consumer;
+      const due = rows.filter(({ id }) => id >= firstRow && id <= lastRow);
       const rolledBack = acknowledged.filter(({ id }) => received.has(id) && !kept.has(id));
       return { ...consumer, due, missing: due.filter(({ id }) => !received.has(id)), rolledBack };
     });

@@ -35,6 +35,16 @@ export function describeVerdict(verdict: Verdict): string {
   return Object.entries(verdict).map(lineOf).join('\n');
 }
 
+/** The names of the checks by result, on one line. */
+export function summarizeVerdict(verdict: Verdict): string {
+  return (['failed', 'passed', 'not_checked'] as const)
+    .flatMap((wanted) => {
+      const names = Object.entries(verdict).flatMap(([name, { result }]) => (result === wanted ? [name] : []));
+      return names.length === 0 ? [] : [`${wanted.replace('_', ' ')}: ${names.join(', ')}`];
+    })
+    .join('; ');
+}
+
 function lineOf([name, { result, detail }]: readonly [string, Finding]): string {
   return `${name}: ${result.replace('_', ' ')} (${detail})`;
 }

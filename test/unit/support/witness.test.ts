@@ -1,12 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { overlapping, type WritableRun } from '../../support/faults/witness.ts';
+import type { WritableRun } from '../../support/verdict/evidence.ts';
+import { overlapping } from '../../support/verdict/write-checks.ts';
 
 const run = (server: string, firstAnsweredAtMs: number, lastRequestedAtMs: number): WritableRun => ({
   server,
-  startedAt: `${firstAnsweredAtMs}`,
   firstAnsweredAtMs,
   lastRequestedAtMs,
-  writes: 2,
 });
 
 describe('the witness of writes', () => {

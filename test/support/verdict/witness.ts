@@ -1,0 +1,92 @@
+import pg from 'pg';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { PostgresServer } from '../../sandbox/postgres-server.ts';
+import type { WritableRun } from './evidence.ts';
+
+/**
+ * When a write counts as accepted. `local`: as soon as the server has committed it, which a server that is fenced cannot do.
+ * `acknowledged`: when its client is told so, which in synchronous mode takes a standby that still follows.
+ */
+export type Acceptance = 'local' | 'acknowledged';
+
+/** `passive` only asks whether the session is read-write. It writes no WAL, so an idle cluster stays idle. */
+export type Probe = Acceptance | 'passive';
+
+const passive = {
+  everyMs: 100,
+  reconnectMs: 500,
+  query: `select current_setting('transaction_read_only') = 'off' as writable, pg_postmaster_start_time()::text as started`,
+};
+const writing = {
+  everyMs: 5,
+  reconnectMs: 5,
+  query: `select case when pg_is_in_recovery() then false else pg_logical_emit_message(true, 'witness', '') is not null end
+            as writable, pg_postmaster_start_time()::text as started`,
+};
+
+/**
+ * Polls every server directly, without agents or Consul. A connection is kept for as long as it lives, because a server whose
+ * postmaster hangs continues to serve its sessions.
+ */
+export class Witness {
+  readonly probe: Probe;
+  readonly #runs: { server: string; firstAnsweredAtMs: number; lastRequestedAtMs: number }[] = [];
+  readonly #stop = new AbortController();
+
+  constructor(servers: readonly PostgresServer[], probe: Probe) {
+    this.probe = probe;
+    for (const server of servers) void this.#watch(server);
+  }
+
+  /** The runs that lasted beyond `sinceMs`, in the order in which they began. */
+  runs(sinceMs: number): readonly WritableRun[] {
+    return this.#runs.filter((run) => run.lastRequestedAtMs >= sinceMs).map((run) => ({ ...run }));
+  }
+
+  stop(): void {
+    this.#stop.abort();
+  }
+
+  async #watch(server: PostgresServer): Promise<void> {
+    const { signal } = this.#stop;
+    const { everyMs, reconnectMs, query } = this.probe === 'passive' ? passive : writing;
+    // The start time of the postmaster whose run is still open.
+    let open: string | null = null;
+    while (!signal.aborted) {
+      const client = new pg.Client({
+        connectionString: server.connUrl(),
+        connectionTimeoutMillis: 1_000,
+        application_name: 'witness',
+        options: `-c synchronous_commit=${this.probe === 'acknowledged' ? 'on' : 'local'} -c log_statement=none`,
+      });
+      client.on('error', () => undefined);
+      const hangUp = (): void => void client.end().catch(() => undefined);
+      signal.addEventListener('abort', hangUp);
+      try {
+        await client.connect();
+        for (;;) {
+          const requestedAtMs = performance.now();
+          // No timeout: the answer of a frozen server counts by the times of the request and the answer.
+          const [row] = (await client.query<{ writable: boolean; started: string }>(query)).rows;
+          const started: string | null = row?.writable === true ? row.started : null;
+          const run = started === open ? this.#runs.findLast((each) => each.server === server.name) : undefined;
+          open = started;
+          if (started !== null && run !== undefined) run.lastRequestedAtMs = requestedAtMs;
+          else if (started !== null)
+            this.#runs.push({
+              server: server.name,
+              firstAnsweredAtMs: performance.now(),
+              lastRequestedAtMs: requestedAtMs,
+            });
+          await delay(everyMs, undefined, { signal });
+        }
+      } catch {
+        // The server is down, or the witness was stopped.
+      } finally {
+        signal.removeEventListener('abort', hangUp);
+        hangUp();
+      }
+      await delay(reconnectMs);
+    }
+  }
+}
