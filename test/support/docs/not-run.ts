@@ -27,6 +27,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/data-directory.md': 'nothing leads: test/cluster/former-primary.test.ts',
   'docs/FACTS.md': 'it has no commands',
   'docs/development.md': 'for a clone of this repository',
+  'docs/verdict.md': 'it has no commands',
 };
 
 const notRun: readonly (readonly [command: RegExp, why: string])[] = [
