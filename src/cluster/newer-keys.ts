@@ -4,7 +4,14 @@ import { type NewerFormat, NewerFormatError } from '../domain/stored-format.ts';
 /** The keys that have a newer format than this release supports. */
 export function newerKeysIn(keys: ClusterKeys | null): readonly NewerFormat[] {
   if (keys === null) return [];
-  const versioned = [keys.status, keys.slotHistory, keys.terms, keys.removals, ...keys.members.values()];
+  const versioned = [
+    keys.status,
+    keys.slotHistory,
+    keys.terms,
+    keys.removals,
+    keys.slotRequests,
+    ...keys.members.values(),
+  ];
   return versioned.flatMap((key) => key?.newer ?? []);
 }
 

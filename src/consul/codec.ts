@@ -7,6 +7,7 @@ import { decodeFailover, decodeFailsafe, decodeSync, decodeTerms } from './codec
 import { decodeMember, decodeNewerMember } from './codec/member.ts';
 import { describe, readWith, type Complain } from './codec/reading.ts';
 import { decodeRemovals } from './codec/slot-drops.ts';
+import { decodeSlotRequests } from './codec/slot-requests.ts';
 import { decodeOptime, decodeStatus } from './codec/status.ts';
 import { placeOf, type KeyPlace, type ScopeKeys } from './keys.ts';
 import type { KvEntry, PrefixRead } from './port.ts';
@@ -98,7 +99,7 @@ function decodeValue(
 }
 
 /** The keys with a format of slotkeeper's own. The others have Patroni's. */
-const versioned: readonly StoredFormat[] = ['member', 'status', 'slotHistory', 'terms', 'removals'];
+const versioned: readonly StoredFormat[] = ['member', 'status', 'slotHistory', 'terms', 'removals', 'slotRequests'];
 
 type Document<K> = K extends Key<infer T> | null ? T : never;
 type Documents = { [K in keyof ClusterKeys]: Document<ClusterKeys[K]> } & { member: Member };
@@ -120,6 +121,7 @@ const decoders: {
   failsafe: decodeFailsafe,
   terms: decodeTerms,
   removals: decodeRemovals,
+  slotRequests: decodeSlotRequests,
 };
 
 function decodeConfigValue(entry: KvEntry, decodeConfig: DecodeConfig): Pick<Key<DynamicConfig>, 'value' | 'problem'> {

@@ -15,6 +15,7 @@ export interface ScopeKeys {
   readonly failsafe: string;
   readonly terms: string;
   readonly removals: string;
+  readonly slotRequests: string;
   readonly membersPrefix: string;
 }
 
@@ -35,6 +36,7 @@ export type KeyPlace =
         | 'sync'
         | 'failsafe'
         | 'removals'
+        | 'slotRequests'
         | 'terms';
     };
 
@@ -67,6 +69,7 @@ export function scopeKeys(namespace: string, scope: string, layout: KeyLayout = 
     failsafe: `${home}failsafe`,
     terms: `${prefix}slotkeeper/terms`,
     removals: removalsKeyBeside(`${prefix}config`),
+    slotRequests: `${prefix}slotkeeper/slot_requests`,
     membersPrefix: `${home}members/`,
   };
 }
@@ -107,6 +110,8 @@ export function placeOf(keys: ScopeKeys, path: string): KeyPlace | null {
       return { kind: 'failsafe' };
     case keys.removals:
       return { kind: 'removals' };
+    case keys.slotRequests:
+      return { kind: 'slotRequests' };
     case keys.terms:
       return { kind: 'terms' };
   }

@@ -1,9 +1,11 @@
 import type { DynamicConfig, Tags } from './config.ts';
+import type { FormerPrimaryReport, Unverified } from './former-primary.ts';
 import type { Bid, Candidacy, FailoverRequest, RestartRequest, SyncState, Term } from './lead.ts';
 import type { Lsn } from './lsn.ts';
 import type { PendingRestart } from './managed.ts';
 import type { FormerSite, RemoteReport } from './remote-slots.ts';
 import type { Removals, RetiringSlot, SlotDrop } from './slot-drop.ts';
+import type { SlotRequests } from './slot-requests.ts';
 import type { Gap, SlotVerdict, Undone } from './slot.ts';
 import type { NewerFormat } from './stored-format.ts';
 import type { Xid } from './xid.ts';
@@ -168,6 +170,8 @@ export interface MemberExtras {
   readonly rollCall?: number;
   /** The agent runs with `ha: observe`, so it never promotes its server. Older agents do not say so. */
   readonly observes?: true;
+  /** Present while `slot_history` lacks what this member knows from its time as the primary. */
+  readonly formerPrimary?: FormerPrimaryReport;
   readonly problems: readonly string[];
 }
 
@@ -223,6 +227,10 @@ export interface SlotHistoryEntry {
   readonly gaps: readonly Gap[];
   /** What consumers have read although the cluster has lost it; absent = nothing. */
   readonly undone?: readonly Undone[];
+  /** For these slots `undone` may be incomplete; absent = it is complete, or an older version wrote the entry. */
+  readonly unverified?: Unverified;
+  /** No client committed on this timeline below this position, so a consumer may resume anywhere up to it. Absent = unknown. */
+  readonly writableFrom?: Lsn;
   /** Where a standby cluster was promoted: what is known of the remote primary. */
   readonly formerSite?: FormerSite;
   /** Slots that were dropped on the primary. An entry with drops records nothing else. */
@@ -254,6 +262,7 @@ export interface ClusterKeys {
   readonly terms: Key<readonly Term[]> | null;
   /** Explicit removals of slots; read it with `removalsIn`. */
   readonly removals: Key<Removals> | null;
+  readonly slotRequests: Key<SlotRequests> | null;
 }
 
 export const noKeys: ClusterKeys = {
@@ -273,6 +282,7 @@ export const noKeys: ClusterKeys = {
   failsafe: null,
   terms: null,
   removals: null,
+  slotRequests: null,
 };
 
 /** The member that holds the leader lock; null = nobody does. A leader key without a session counts as vacant. */

@@ -10,6 +10,7 @@ export const formatVersions = {
   slotHistory: 1,
   terms: 1,
   removals: 1,
+  slotRequests: 1,
   ledger: 1,
   slotNotes: 1,
   term: 1,

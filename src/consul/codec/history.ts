@@ -1,6 +1,7 @@
 import type { HistoryEntry, SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Gap, SlotVerdict, Undone } from '../../domain/slot.ts';
 import { stamped } from '../../domain/stored-format.ts';
+import { readUnverified, unverifiedToJson } from './former-primary.ts';
 import {
   arrayField,
   describe,
@@ -129,6 +130,12 @@ function readPromotion(value: Json, place: string, complain: Complain): SlotHist
     readUndone(item, at, complain),
   );
   const arrayOf = (name: string): readonly Json[] => arrayField(object, name, complain, place) ?? [];
+  const unverified = readUnverified(
+    objectField(object, 'unverified', complain, place),
+    complain,
+    `${place} unverified`,
+  );
+  const writableFrom = lsnField(object, 'writable_from', complain, place);
   const drops = readItems(arrayOf('drops'), `${place} drop `, (item, at) => readDrop(item, at, complain));
   return {
     timeline,
@@ -137,6 +144,8 @@ function readPromotion(value: Json, place: string, complain: Complain): SlotHist
     slots: readItems(arrayOf('slots'), `${place} slot `, (item, at) => readNamedVerdict(item, at, complain)),
     gaps: readItems(arrayOf('gaps'), `${place} gap `, (item, at) => readGap(item, at, complain)),
     ...(undone.length === 0 ? {} : { undone }),
+    ...(unverified === null ? {} : { unverified }),
+    ...(writableFrom === null ? {} : { writableFrom }),
     ...(drops.length === 0 ? {} : { drops }),
     ...readFormerSite(objectField(object, 'former_site', complain, place), place, complain),
   };
@@ -204,6 +213,8 @@ function promotionText(entry: SlotHistoryEntry): string {
   return JSON.stringify({
     ...stamped('slotHistory', { timeline, leader, timestamp, slots, gaps }),
     ...(undone.length === 0 ? {} : { undone }),
+    ...(entry.unverified === undefined ? {} : { unverified: unverifiedToJson(entry.unverified) }),
+    ...(entry.writableFrom === undefined ? {} : { writable_from: lsnToJson(entry.writableFrom) }),
     ...(entry.drops === undefined ? {} : { drops: entry.drops.map(dropToJson) }),
     ...(site === undefined
       ? {}

@@ -3,6 +3,7 @@ import { noTags, type Tags } from '../../domain/config.ts';
 import { stamped } from '../../domain/stored-format.ts';
 import { tagsFrom } from '../../domain/tags.ts';
 import { splitLegacyUrl, withoutCredentials } from './connection-url.ts';
+import { formerPrimaryToJson, readFormerPrimary } from './former-primary.ts';
 import { bidToJson, candidacyToJson, readBid, readCandidacy } from './lead.ts';
 import { readScheduledRestart, scheduledRestartToJson } from './restart.ts';
 import { pendingRestartToJson, readPendingRestart } from './pending-restart.ts';
@@ -174,6 +175,7 @@ function tagsToJson(tags: Tags): JsonObject {
 
 function readExtras(object: JsonObject, complain: Complain): MemberExtras {
   const place = 'slotkeeper';
+  const formerPrimary = readFormerPrimary(objectField(object, 'former_primary', complain, place), complain);
   const rollCall = countField(object, 'roll_call', [0, Number.MAX_SAFE_INTEGER], complain, place);
   return {
     agentVersion: textField(object, 'agent_version', complain, place) ?? 'unknown',
@@ -196,6 +198,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
     handoverWaits: textField(object, 'handover_waits', complain, place),
     ...(rollCall === null ? {} : { rollCall }),
     ...(flagField(object, 'observes', complain, place) === true ? { observes: true } : {}),
+    ...(formerPrimary === null ? {} : { formerPrimary }),
     problems: readProblems(object, complain),
   };
 }
@@ -226,6 +229,7 @@ function extrasToJson(extras: MemberExtras): JsonObject {
     handover_waits: extras.handoverWaits,
     roll_call: extras.rollCall ?? null,
     observes: extras.observes ?? null,
+    former_primary: extras.formerPrimary === undefined ? null : formerPrimaryToJson(extras.formerPrimary),
     problems: extras.problems,
   });
 }

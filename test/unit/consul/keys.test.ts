@@ -24,6 +24,7 @@ test("the names are Patroni's, and ours beside them", () => {
     history: 'service/main/history',
     slotHistory: 'service/main/slot_history',
     removals: 'service/main/slotkeeper/removals',
+    slotRequests: 'service/main/slotkeeper/slot_requests',
     restartTurn: 'service/main/slotkeeper/restart_turn',
     failover: 'service/main/failover',
     sync: 'service/main/sync',
