@@ -2,7 +2,7 @@ import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts'
 import type { DynamicConfig, Tags } from '../domain/config.ts';
 import type { Candidacy } from '../domain/lead.ts';
 import { codeOf, type Reason, type ReasonCode, sentenceOf } from '../domain/reason.ts';
-import { isUnready } from '../domain/slot.ts';
+import { unreadySlotsOf } from './slot-risk.ts';
 import { isSyncStandby, synchronyIn } from './sync.ts';
 
 /** The occasion on which a member would become the leader. */
@@ -72,6 +72,11 @@ const lasting: ReadonlySet<string | null> = new Set<ReasonCode>([
   'foreign_to_leader',
 ]);
 
+/** Whether the member could not be elected even as the synchronous standby. */
+export function isNeverElected(member: Member): boolean {
+  return isTaggedOut(member.tags) || member.extras?.observes === true || lasting.has(reportedBy(member)?.as ?? null);
+}
+
 function notHandedTo(keys: ClusterKeys, name: string, member: Member, handover: Handover): Reason | null {
   const { kind, config, isDue = false } = handover;
   const hasLeader = leaderName(keys) !== null;
@@ -86,7 +91,7 @@ function notHandedTo(keys: ClusterKeys, name: string, member: Member, handover: 
   const unfit: Reason | null = reported === null ? null : { code: 'candidate_unfit', member: name, cause: reported };
   if (hasLeader && lasting.has(reported?.as ?? null)) return unfit;
   // A lag is no obstacle here: the leader measures it, and sends the rest during its shutdown.
-  return unreadySlotsOn(name, member, handover) ?? (isDue && reported?.as !== 'lags' ? unfit : null);
+  return unreadySlotsOn(keys, name, member, handover) ?? (isDue && reported?.as !== 'lags' ? unfit : null);
 }
 
 /** Whether a switchover is limited to synchronous standbys. */
@@ -94,11 +99,12 @@ export function needsSyncStandby(keys: ClusterKeys, config: DynamicConfig | null
   return config?.lead.synchronousMode ?? synchronyIn(keys).kind !== 'off';
 }
 
-function unreadySlotsOn(name: string, member: Member, { kind, config, acceptsUnreadySlots }: Handover): Reason | null {
+function unreadySlotsOn(keys: ClusterKeys, name: string, member: Member, { kind, config, acceptsUnreadySlots }: Handover): Reason | null {
   const guard = config?.lead.promotionGuard;
-  const slots = [...member.slots.values()].filter(isUnready).map(({ slot }) => slot);
+  // Without a leader, members report no verdicts.
+  const slots = unreadySlotsOf(leaderName(keys) === null ? { ...keys, status: null } : keys, member);
   if (slots.length === 0 || guard === 'off') return null;
-  if (acceptsUnreadySlots !== true) return { code: 'candidate_slots_unready', member: name, slots: slots.sort() };
+  if (acceptsUnreadySlots !== true) return { code: 'candidate_slots_unready', member: name, slots };
   const cause: Reason = { code: 'slots_required', unready: slots.length };
   return guard === 'require' && kind === 'switchover' ? { code: 'candidate_unfit', member: name, cause } : null;
 }

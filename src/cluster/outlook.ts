@@ -3,13 +3,14 @@ import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/c
 import type { Bid } from '../domain/lead.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import { sentenceOf, type Reason } from '../domain/reason.ts';
-import { isUnready, slotNameFromMemberName, type SlotVerdict } from '../domain/slot.ts';
+import { slotNameFromMemberName, type SlotVerdict } from '../domain/slot.ts';
 import { whyNot } from './candidates.ts';
 import { configIn, isPausedIn, timesIn } from './config.ts';
 import { bidsMs, favouredSites, guardMs, isBefore, type Rival } from './election.ts';
 import { requestIn } from './handover.ts';
 import { currentStatus, primariesIn } from './members.ts';
 import { slotFix } from './outlook-fixes.ts';
+import { slotRiskOf } from './slot-risk.ts';
 import { splitIn, type Split } from './split.ts';
 
 /**
@@ -229,7 +230,7 @@ function rivalOf(keys: ClusterKeys, name: string, member: Member): Rival {
     position: hasAll ? everything : known,
     isProvisional: false,
     timeline: member.timeline ?? 1,
-    unreadySlots: member.extras?.bid?.unreadySlots ?? [...member.slots.values()].filter(isUnready).length,
+    unreadySlots: member.extras?.bid?.unreadySlots ?? slotRiskOf(keys, member),
     priority: member.tags.failoverPriority,
     unfit: null,
   };

@@ -303,6 +303,8 @@ export interface LeadMemory {
    * = not known.
    */
   readonly synchronous: ReadonlyMap<string, Lsn | null> | null;
+  /** Primary in synchronous mode: for each standby, those with fewer ready slots, and since when. */
+  readonly slotAdvantages: ReadonlyMap<string, ReadonlyMap<string, number>>;
   /** Primary: whether a stream under a member's name really goes to that member. */
   readonly memberStreams: ReadonlyMap<string, MemberStream>;
   /** The physical slots of the other members, and when each member was last present (`member-slots.ts`). */

@@ -1,17 +1,18 @@
 import { isTaggedOut } from '../../cluster/candidates.ts';
 import { unknownConfigReason } from '../../cluster/config.ts';
+import { slotsToKeep } from '../../cluster/slot-risk.ts';
 import { mayLackCommits, synchronyIn } from '../../cluster/sync.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { isUnready } from '../../domain/slot.ts';
+import { invalidationOf, isUnready } from '../../domain/slot.ts';
 import { isLockedOut, confirmedFault } from '../../view/health.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { dueRequest, isManualFailover } from '../../view/lead/handover.ts';
 import { mayWrite } from '../../view/lead/lease.ts';
 import { unprovenWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
-import { configOf, freshLook, isPaused } from '../../view/select.ts';
+import { configOf, freshLook, isPaused, logicalSlots } from '../../view/select.ts';
 import type { View, ConsulView } from '../../view/view.ts';
 import { isTakenByAnother } from '../leadership.ts';
 import { unfitByFormat } from '../newer-formats.ts';
@@ -60,9 +61,16 @@ export function furthest(look: ServerLook): Lsn {
   return received > replayed ? received : replayed;
 }
 
-/** How many logical slots are not ready on this standby. */
+/**
+ * How many logical slots are not ready on this standby. An agent that started after the leader was gone has no verdicts. It counts
+ * the last published slots that are missing or invalidated here.
+ */
 export function unreadySlots(view: View): number {
-  return (view.memory.asStandby?.verdicts ?? view.verdicts).filter(isUnready).length;
+  const { asStandby, lastStatus } = view.memory;
+  const unready = (asStandby?.verdicts ?? view.verdicts).filter(isUnready).map(({ slot }) => slot);
+  const here = view.local.look === null ? [] : logicalSlots(view.local.look);
+  const usable = new Set(here.filter((slot) => !slot.temporary && invalidationOf(slot) === null).map(({ name }) => name));
+  return new Set([...unready, ...slotsToKeep(lastStatus).filter((name) => !usable.has(name))]).size;
 }
 
 function tagged({ self: { tags } }: View): Reason | null {

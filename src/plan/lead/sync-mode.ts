@@ -1,17 +1,16 @@
 import { standbysUnder, synchronyIn, syncLeaderIn, syncSays } from '../../cluster/sync.ts';
-import type { Tags } from '../../domain/config.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { SyncState } from '../../domain/lead.ts';
-import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
+import type { ServerLook } from '../../domain/server.ts';
 import { namesToWaitFor, synchronousStandbys } from '../../domain/synchronous.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
-import { isOwnStream } from '../../view/lead/member-streams.ts';
 import { isOutdated } from '../../view/restored.ts';
 import { freshLook, sessionId } from '../../view/select.ts';
 import type { View, Memory } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act } from '../intent.ts';
 import { lockedOutSync } from './locked-out-sync.ts';
+import { wantedStandbys } from './sync-choice.ts';
 
 /**
  * The key `sync` in synchronous mode lists who may lead besides the leader. A standby is listed only while it is known to have
@@ -89,44 +88,6 @@ export function synchronousNames(view: View, config: DynamicConfig): string | nu
   const names = [...new Set([...listed, ...wanted])].sort();
   // Commits wait for all of these standbys, because any of them may be elected.
   return names.length > 0 || (synchronousMode && synchronousModeStrict) ? namesToWaitFor(names) : '';
-}
-
-/**
- * The standbys that should be synchronous: electable ones first, then by `sync_priority`, then those that already are, then by
- * position. Never more than configured, and none that lags too far behind the furthest one. A single standby is compared with the
- * leader.
- */
-function wantedStandbys(view: View, config: DynamicConfig, look: ServerLook): readonly string[] {
-  const { synchronousNodeCount, maximumLagOnSyncnodeBytes } = config.lead;
-  const listed = listedStandbys(view);
-  const isAllowed = (row: ReplicationClient): boolean => {
-    const key = view.consul.keys?.members.get(row.applicationName);
-    const isMember = key?.session != null && key.value !== null && !key.value.tags.nosync;
-    return isMember && row.state === 'streaming' && isOwnStream(view.memory.lead.memberStreams, row);
-  };
-  const allowed = look.replication.filter(isAllowed);
-  const furthest = allowed.map(({ replayLsn }) => replayLsn ?? 0n).reduce((a, b) => (a > b ? a : b), 0n);
-  const end = allowed.length > 1 ? furthest : (look.currentLsn ?? 0n);
-  const isNear = ({ replayLsn }: ReplicationClient): boolean =>
-    maximumLagOnSyncnodeBytes <= 0 || Number(end - (replayLsn ?? 0n)) <= maximumLagOnSyncnodeBytes;
-  const tagsOf = ({ applicationName }: ReplicationClient): Tags | null =>
-    view.consul.keys?.members.get(applicationName)?.value?.tags ?? null;
-  /** Whether the standby is in the key `sync`, or PostgreSQL waits for it already. */
-  const isListed = ({ applicationName }: ReplicationClient): boolean =>
-    listed.includes(applicationName) || view.memory.lead.synchronous?.has(applicationName) === true;
-  const order = (a: ReplicationClient, b: ReplicationClient): number =>
-    Number(tagsOf(a)?.nofailover === true) - Number(tagsOf(b)?.nofailover === true) ||
-    (tagsOf(b)?.syncPriority ?? 1) - (tagsOf(a)?.syncPriority ?? 1) ||
-    Number(isListed(b)) - Number(isListed(a));
-  return allowed
-    .filter(isNear)
-    .toSorted((a, b) => {
-      const [lsnA, lsnB] = [a.replayLsn ?? 0n, b.replayLsn ?? 0n];
-      const byPosition = lsnA === lsnB ? 0 : lsnA > lsnB ? -1 : 1;
-      return order(a, b) || byPosition || (a.applicationName < b.applicationName ? -1 : 1);
-    })
-    .slice(0, synchronousNodeCount)
-    .map(({ applicationName }) => applicationName);
 }
 
 /** The standbys that the key lists under this leader, as last read. */

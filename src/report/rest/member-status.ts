@@ -1,4 +1,5 @@
 import { saidHold } from '../../plan/intent.ts';
+import { priorityForPatroni } from '../../plan/lead/patroni-priority.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
 import { leaderName } from '../../domain/cluster.ts';
@@ -20,6 +21,8 @@ export function memberStatus(moment: AnswerContext): Readonly<Record<string, unk
   const { view, plan } = moment.turn;
   const look = freshLook(view.local);
   const { keys } = view.consul;
+  const priority = priorityForPatroni(view);
+  const tags = { ...view.self.tags.raw, ...(priority === null ? {} : { failover_priority: priority }) };
   return {
     state: plan.member.state,
     ...(look === null ? {} : serverStatus(view.local, look)),
@@ -32,7 +35,7 @@ export function memberStatus(moment: AnswerContext): Readonly<Record<string, unk
       (moment.nowWallMs - (ageMs(view.consul.contact, moment.nowMs) ?? moment.nowWallMs)) / 1_000,
     ),
     ...(view.self.site === null ? {} : { site: view.self.site }),
-    ...(Object.keys(view.self.tags.raw).length > 0 ? { tags: view.self.tags.raw } : {}),
+    ...(Object.keys(tags).length > 0 ? { tags } : {}),
     ...(view.local.look === null ? {} : { database_system_identifier: view.local.look.systemIdentifier }),
     ...(plan.member.pendingRestart ? { pending_restart: true } : {}),
     ...(plan.member.pendingRestartReason.size === 0

@@ -17,6 +17,7 @@ import { memberSlotsAfter } from './member-slots.ts';
 import { memberStreamsAfter } from './member-streams.ts';
 import { remoteAfter } from './remote-slots.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
+import { slotAdvantagesAfter } from './slot-advantages.ts';
 import { synchronousAfter } from './synchronous.ts';
 import { withVacancy } from './vacancy.ts';
 
@@ -44,6 +45,7 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     checkpointedAtMs: null,
     syncAttempted: null,
     synchronous: null,
+    slotAdvantages: new Map(),
     memberStreams: new Map(),
     memberSlots: new Map(),
     failsafe: noFailsafe(nowMs),
@@ -179,7 +181,7 @@ export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number)
   const wasBlind = before.configured.atMs > (view.local.health.lockedOutSinceMs ?? Infinity);
   const configured = wasBlind ? { ...before.configured, plan: null } : configuredAfterLook(before, look, startedAtMs);
   const memberStreams = memberStreamsAfter(view, look);
-  const known = { ...before, configured, memberStreams, synchronous: synchronousAfter(view, look, memberStreams) };
+  const known = { ...before, configured, memberStreams, synchronous: synchronousAfter(view, look, memberStreams), slotAdvantages: slotAdvantagesAfter(view, look) };
   // A server that streams has the same cluster as its upstream, so its data is not a new cluster of its own.
   const data = { ...before.data, rewound: null, isUnled: false };
   const lead = isStreaming ? { ...known, data, streamedRun: look.startedAtWallMs } : known;

@@ -1,0 +1,90 @@
+import { isNeverElected } from '../../cluster/candidates.ts';
+import { slotRiskOf } from '../../cluster/slot-risk.ts';
+import { standbysUnder } from '../../cluster/sync.ts';
+import type { DynamicConfig } from '../../domain/config.ts';
+import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { isOwnStream } from '../../view/lead/member-streams.ts';
+import { hasLastingAdvantage } from '../../view/lead/slot-advantages.ts';
+import type { View } from '../../view/view.ts';
+
+/** A standby this far behind the synchronous one would delay commits, whatever slots it has. */
+const mostLagBytes = 16n * 1024n * 1024n;
+
+interface Standby {
+  readonly name: string;
+  readonly position: Lsn;
+  readonly nofailover: boolean;
+  readonly priority: number;
+  /** In the key `sync`. */
+  readonly isListed: boolean;
+  /** Listed, or PostgreSQL waits for it already. */
+  readonly isSynchronous: boolean;
+  /** The slots of a member that cannot be promoted help nobody. */
+  readonly isElectable: boolean;
+  readonly slotRisk: number;
+}
+
+/**
+ * The standbys that should be synchronous, never more than configured. One that already is stays so, until another has had more
+ * ready slots for some time. `planSync` keeps it listed until that successor has every commit.
+ */
+export function wantedStandbys(view: View, config: DynamicConfig, look: ServerLook): readonly string[] {
+  const ranked = eligibleStandbys(view, config, look).toSorted(byPreference);
+  const chosen = ranked.slice(0, config.lead.synchronousNodeCount);
+  for (const spare of ranked.slice(chosen.length)) {
+    const index = chosen.findLastIndex((standby) => replaces(view, config, spare, standby));
+    if (index !== -1) chosen[index] = spare;
+  }
+  return chosen.map(({ name }) => name);
+}
+
+function byPreference(a: Standby, b: Standby): number {
+  return (
+    Number(a.nofailover) - Number(b.nofailover) ||
+    b.priority - a.priority ||
+    Number(b.isSynchronous) - Number(a.isSynchronous) ||
+    Number(b.isElectable) - Number(a.isElectable) ||
+    a.slotRisk - b.slotRisk ||
+    Number(b.isListed) - Number(a.isListed) ||
+    Number(b.position - a.position) ||
+    (a.name < b.name ? -1 : 1)
+  );
+}
+
+/** `sync_priority` outranks slots, except where `promotion_guard: require` would leave nobody to elect. */
+function replaces(view: View, config: DynamicConfig, spare: Standby, standby: Standby): boolean {
+  const isRequired = config.lead.promotionGuard === 'require' && spare.slotRisk === 0;
+  if (!spare.isElectable || (spare.priority < standby.priority && !isRequired)) return false;
+  const isNear = spare.isSynchronous || standby.position - spare.position <= mostLagBytes;
+  return isNear && hasLastingAdvantage(view, spare.name, standby.name);
+}
+
+/** The members that stream and do not lag too far behind the furthest one. A single standby is compared with the leader. */
+function eligibleStandbys(view: View, config: DynamicConfig, look: ServerLook): readonly Standby[] {
+  const { keys } = view.consul;
+  const { memberStreams, synchronous } = view.memory.lead;
+  if (keys === null) return [];
+  const listed = standbysUnder(keys, view.self.name);
+  const streaming = look.replication.flatMap((row): readonly Standby[] => {
+    const name = row.applicationName;
+    const key = keys.members.get(name);
+    if (key?.session == null || key.value === null || key.value.tags.nosync) return [];
+    if (row.state !== 'streaming' || !isOwnStream(memberStreams, row)) return [];
+    return [
+      {
+        name,
+        position: row.replayLsn ?? 0n,
+        nofailover: key.value.tags.nofailover,
+        priority: key.value.tags.syncPriority,
+        isListed: listed.includes(name),
+        isSynchronous: listed.includes(name) || synchronous?.has(name) === true,
+        isElectable: !isNeverElected(key.value),
+        slotRisk: slotRiskOf(keys, key.value),
+      },
+    ];
+  });
+  const { maximumLagOnSyncnodeBytes: allowed } = config.lead;
+  const end = streaming.length > 1 ? streaming.map(({ position }) => position).reduce(maxLsn) : (look.currentLsn ?? 0n);
+  return streaming.filter(({ position }) => allowed <= 0 || Number(end - position) <= allowed);
+}
