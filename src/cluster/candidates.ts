@@ -99,7 +99,12 @@ export function needsSyncStandby(keys: ClusterKeys, config: DynamicConfig | null
   return config?.lead.synchronousMode ?? synchronyIn(keys).kind !== 'off';
 }
 
-function unreadySlotsOn(keys: ClusterKeys, name: string, member: Member, { kind, config, acceptsUnreadySlots }: Handover): Reason | null {
+function unreadySlotsOn(
+  keys: ClusterKeys,
+  name: string,
+  member: Member,
+  { kind, config, acceptsUnreadySlots }: Handover,
+): Reason | null {
   const guard = config?.lead.promotionGuard;
   // Without a leader, members report no verdicts.
   const slots = unreadySlotsOf(leaderName(keys) === null ? { ...keys, status: null } : keys, member);

@@ -13,8 +13,8 @@ export function slotsToKeep(status: Status | null | undefined): readonly string[
 export function unreadySlotsOf(keys: ClusterKeys, member: Member): readonly string[] {
   const status = keys.status?.value;
   const declared = new Set(status?.extras?.declared ?? keys.config?.value?.slots.keys());
-  const lacking = slotsToKeep(status).filter((name) =>
-    member.slots.get(name)?.verdict.kind !== 'ready' && !(member.extras === null && declared.has(name)),
+  const lacking = slotsToKeep(status).filter(
+    (name) => member.slots.get(name)?.verdict.kind !== 'ready' && !(member.extras === null && declared.has(name)),
   );
   const reported = [...member.slots.values()].filter(isUnready).map(({ slot }) => slot);
   return [...new Set([...lacking, ...reported])].sort();

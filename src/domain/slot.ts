@@ -80,6 +80,8 @@ export interface PhysicalSlot {
   readonly active: boolean;
   readonly temporary: boolean;
   readonly walStatus: WalStatus | null;
+  /** Why PostgreSQL has invalidated the slot, whose `walStatus` is then `lost`; absent = not known to be invalidated. */
+  readonly invalidation?: string;
 }
 
 export type Slot = LogicalSlot | PhysicalSlot;

@@ -69,7 +69,9 @@ export function unreadySlots(view: View): number {
   const { asStandby, lastStatus } = view.memory;
   const unready = (asStandby?.verdicts ?? view.verdicts).filter(isUnready).map(({ slot }) => slot);
   const here = view.local.look === null ? [] : logicalSlots(view.local.look);
-  const usable = new Set(here.filter((slot) => !slot.temporary && invalidationOf(slot) === null).map(({ name }) => name));
+  const usable = new Set(
+    here.filter((slot) => !slot.temporary && invalidationOf(slot) === null).map(({ name }) => name),
+  );
   return new Set([...unready, ...slotsToKeep(lastStatus).filter((name) => !usable.has(name))]).size;
 }
 

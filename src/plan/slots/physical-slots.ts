@@ -27,6 +27,7 @@ import { act, hold } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
 import { hasRoom, roomReason } from './budget.ts';
 import { dropUnused } from './drop-unused.ts';
+import { physicalReplacements } from './invalidated-physical.ts';
 
 /** An idle physical slot only holds WAL, so moving it now and then is enough. */
 const advanceEveryMs = 5_000;
@@ -36,7 +37,7 @@ export function planStandbyPhysicalSlots(view: View): readonly Intent[] {
   const look = freshLook(view.local);
   if (look?.role !== 'standby' || view.config === null || view.ledger === null || severalPrimaries(view) !== null)
     return [];
-  const intents: Intent[] = [];
+  const intents: Intent[] = physicalReplacements(view, look).map(({ intent }) => intent);
   const wanted = wantedPhysicalSlots(view);
   for (const name of wanted.keys()) {
     if (findSlot(look, name) !== undefined) continue;
@@ -91,7 +92,7 @@ function holdsMemberSlots(view: View, look: ServerLook): boolean {
 
 function isForgotten(view: View, slot: PhysicalSlot, use: SlotUse): boolean {
   if (use !== 'elsewhere' || slot.active || (slot.xmin === null && slot.catalogXmin === null)) return false;
-  if (isTransient(slot) || isIgnored(configOf(view), slot)) return false;
+  if (slot.invalidation !== undefined || isTransient(slot) || isIgnored(configOf(view), slot)) return false;
   return membersOf(view.consul, slot.name).every(([, { value, session }]) => {
     if (value === null) return false;
     const upstream = value.extras?.upstream ?? null;
@@ -111,7 +112,8 @@ export function planPhysicalAdvances(view: View): readonly Intent[] {
   const retiring = currentStatus(view.consul.keys)?.extras?.retiring?.keys() ?? [];
   for (const name of new Set([...wantedPhysicalSlots(view).keys(), ...(look.role === 'standby' ? retiring : [])])) {
     const slot = findSlot(look, name);
-    if (slot?.type !== 'physical' || slot.active || slot.restartLsn === null) continue;
+    if (slot?.type !== 'physical' || slot.active || slot.restartLsn === null || slot.invalidation !== undefined)
+      continue;
     const target = targetOf(view, look, name);
     if (target === null || target <= slot.restartLsn) continue;
     const last = view.memory.slots.get(name)?.lastAdvance ?? null;

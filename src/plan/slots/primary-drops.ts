@@ -9,6 +9,7 @@ import { incarnationOf, isConfigCurrent } from '../../view/slots/retirement.ts';
 import type { View } from '../../view/view.ts';
 import { act, hold, type Intent } from '../intent.ts';
 import { dropUnused } from './drop-unused.ts';
+import { physicalReplacements } from './invalidated-physical.ts';
 import { slotsWithForgottenXmin } from './physical-slots.ts';
 import { isSurplus, retiringSlots } from './retiring-slots.ts';
 
@@ -55,6 +56,7 @@ const stepsOf = onceForEach((view: View): readonly Step[] => {
     ...look.slots
       .filter((slot) => isSurplus(view, config, slot))
       .flatMap((slot) => surplusStep(view, look, slot) ?? []),
+    ...physicalReplacements(view, look).map(({ slot, cause, intent }) => dropStep(view, look, slot, cause, intent)),
     ...slotsWithForgottenXmin(view, look).map((slot) => dropStep(view, look, slot, { code: 'xmin_left_behind' })),
   ];
 });
@@ -85,8 +87,13 @@ function surplusStep(view: View, look: ServerLook, slot: Slot): Step | null {
   return idle.isDrained ? dropStep(view, look, slot, { code: 'drained' }) : null;
 }
 
-function dropStep(view: View, look: ServerLook, slot: Slot, cause: Reason): Step {
-  const intent = dropUnused(view, slot, cause);
+function dropStep(
+  view: View,
+  look: ServerLook,
+  slot: Slot,
+  cause: Reason,
+  intent: Intent = dropUnused(view, slot, cause),
+): Step {
   if (intent.kind === 'hold' || intent.action.kind !== 'drop_slot') return { intent };
   const record: SlotDrop = {
     slot: slot.name,

@@ -140,9 +140,18 @@ export function physicalReports(look: ServerLook): ReadonlyMap<string, PhysicalS
   return new Map(
     physicalSlots(look)
       .filter((slot) => !slot.temporary)
-      .map((slot) => [
-        slot.name,
-        { restartLsn: slot.restartLsn, xmin: slot.xmin, catalogXmin: slot.catalogXmin, active: slot.active },
+      .map(({ name, restartLsn, xmin, catalogXmin, active, walStatus, invalidation }) => [
+        name,
+        // An invalidated slot still shows its xmins, but VACUUM ignores them.
+        walStatus === 'lost'
+          ? {
+              restartLsn,
+              xmin: null,
+              catalogXmin: null,
+              active,
+              ...(invalidation === undefined ? {} : { invalidation }),
+            }
+          : { restartLsn, xmin, catalogXmin, active },
       ]),
   );
 }
@@ -327,6 +336,7 @@ function isOther(before: LogicalSlotReport | undefined, now: LogicalSlotReport):
 }
 
 function isOtherLink(before: PhysicalSlotReport | undefined, now: PhysicalSlotReport): boolean {
+  if (before?.invalidation !== now.invalidation) return true;
   return before?.active !== now.active || (before.catalogXmin === null) !== (now.catalogXmin === null);
 }
 

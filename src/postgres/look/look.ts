@@ -146,6 +146,8 @@ function physicalSlot(row: SlotRow): PhysicalSlot {
     active: row.active,
     temporary: row.temporary,
     walStatus: row.walStatus,
+    // PostgreSQL shows an invalidated slot as `unreserved` while a standby streams through it.
+    ...(row.invalidationReason === null ? {} : { walStatus: 'lost', invalidation: row.invalidationReason }),
   };
 }
 

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { majorOf } from '../../domain/version.ts';
 import { type Statement, oneRow } from '../connection/statement.ts';
+import { physicalInvalidation } from './invalidated-physical.ts';
 import { checkFilesPrivilege } from './running-settings.ts';
 
 const lsnText = z.string().regex(/^[0-9A-F]+\/[0-9A-F]+$/);
@@ -151,7 +152,7 @@ function slotColumns(major: number): string {
     'conflicting', ${since(16, major, 's.conflicting', 'NULL')},
     'failover', ${since(17, major, 's.failover', 'false')},
     'synced', ${since(17, major, 's.synced', 'false')},
-    'invalidationReason', ${since(17, major, 's.invalidation_reason', 'NULL')},
+    'invalidationReason', ${since(17, major, 's.invalidation_reason', since(13, major, physicalInvalidation, 'NULL'))},
     'syncSkipped', ${since(19, major, 's.slotsync_skip_reason', 'NULL')}`;
 }
 

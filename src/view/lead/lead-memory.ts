@@ -181,7 +181,13 @@ export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number)
   const wasBlind = before.configured.atMs > (view.local.health.lockedOutSinceMs ?? Infinity);
   const configured = wasBlind ? { ...before.configured, plan: null } : configuredAfterLook(before, look, startedAtMs);
   const memberStreams = memberStreamsAfter(view, look);
-  const known = { ...before, configured, memberStreams, synchronous: synchronousAfter(view, look, memberStreams), slotAdvantages: slotAdvantagesAfter(view, look) };
+  const known = {
+    ...before,
+    configured,
+    memberStreams,
+    synchronous: synchronousAfter(view, look, memberStreams),
+    slotAdvantages: slotAdvantagesAfter(view, look),
+  };
   // A server that streams has the same cluster as its upstream, so its data is not a new cluster of its own.
   const data = { ...before.data, rewound: null, isUnled: false };
   const lead = isStreaming ? { ...known, data, streamedRun: look.startedAtWallMs } : known;

@@ -132,13 +132,17 @@ function declaredPhysical(view: View, look: ServerLook): SlotVerdict[] {
       slot === undefined
         ? notReady({ code: 'not_created' })
         : slot.walStatus === 'lost'
-          ? { kind: 'lost', reason: { code: 'wal_removed' } }
+          ? { kind: 'lost', reason: physicalLoss(slot.invalidation) }
           : slot.restartLsn === null
             ? notReady({ code: 'no_wal_reserved' })
             : { kind: 'ready' };
     verdicts.push({ slot: name, type: 'physical', verdict, position: slot?.restartLsn ?? null });
   }
   return verdicts;
+}
+
+function physicalLoss(by = 'wal_removed'): Reason {
+  return by === 'wal_removed' ? { code: by } : { code: 'invalidated', on: null, by };
 }
 
 function verdictOnStandby(

@@ -45,7 +45,10 @@ describe('the synchronous standby', () => {
   /** Polls once. Before that, everything that the leader remembers becomes older. */
   function polled(view: View, olderMs = 0, keys = view.consul.keys): View {
     const past = { ...view, nowMs: view.nowMs - olderMs, consul: { ...view.consul, keys } };
-    return { ...after(past, [{ kind: 'look', startedAtMs: view.nowMs, look: view.local.look! }], 0), nowMs: view.nowMs };
+    return {
+      ...after(past, [{ kind: 'look', startedAtMs: view.nowMs, look: view.local.look! }], 0),
+      nowMs: view.nowMs,
+    };
   }
   const names = (view: View): string | null => withConfig(synchronousNames, view);
 
