@@ -1,0 +1,144 @@
+import { randomBytes, randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import type { SandboxProcess } from '../../sandbox/processes.ts';
+import { eventually } from '../eventually.ts';
+import { addressOf, consulHosts, members, scope, without, type Host } from './hosts.ts';
+import { signalProgram } from './machine.ts';
+import type { Network } from './network.ts';
+import type { LabOptions } from './options.ts';
+import { requestJson } from './relay.ts';
+
+interface RaftConfiguration {
+  readonly Servers: readonly { readonly Node: Host; readonly Leader: boolean; readonly Voter: boolean }[];
+}
+
+const anonymousToken = '00000000-0000-0000-0000-000000000002';
+
+/** Three Consul servers, and a client agent on each other host that needs Consul. Raft, gossip and sessions keep their defaults. */
+export class LabConsul {
+  readonly servers: readonly Host[];
+  readonly hosts: readonly Host[];
+  readonly #network: Network;
+  readonly #options: LabOptions;
+  readonly #binary: string;
+  readonly #running = new Map<Host, SandboxProcess>();
+  readonly #managementToken = randomUUID();
+  readonly #agentToken = randomUUID();
+  readonly #gossipKey = randomBytes(32).toString('base64');
+
+  constructor(network: Network, options: LabOptions, binary: string) {
+    this.#network = network;
+    this.#options = options;
+    this.#binary = binary;
+    this.servers = options.layout === 'apart' ? consulHosts : members;
+    this.hosts = options.secure ? network.hosts : without(network.hosts, 'far');
+  }
+
+  async start(host: Host): Promise<void> {
+    const file = await this.#network.write(host, 'consul.json', JSON.stringify(this.#configOf(host)));
+    // As root, for port 53.
+    const program = { command: this.#binary, args: ['agent', `-config-file=${file}`], user: 'root' } as const;
+    this.#running.set(host, await this.#network.spawn(host, 'consul', program));
+  }
+
+  async crashAndRestart(host: Host): Promise<void> {
+    const running = this.#running.get(host);
+    if (running !== undefined) await signalProgram(running, 'SIGKILL');
+    await running?.exited;
+    await this.start(host);
+  }
+
+  /** Waits until all three servers vote. */
+  leader(): Promise<Host> {
+    return eventually(
+      async () => {
+        const { Servers } = (await this.#ask('GET', 'operator/raft/configuration')) as RaftConfiguration;
+        return Servers.filter(({ Voter }) => Voter).length === 3 && Servers.find(({ Leader }) => Leader)?.Node;
+      },
+      { what: 'three voting Consul servers', timeoutMs: 150_000, intervalMs: 500 },
+    );
+  }
+
+  /** A JSON value below the cluster's prefix; null if the key is absent. */
+  read(key: string): Promise<unknown> {
+    return this.#ask('GET', `kv/service/${scope}/${key}?raw`);
+  }
+
+  /** The agents' token gets the documented policy, and DNS may read the service. */
+  async grantAccess(): Promise<void> {
+    const put = (path: string, body: unknown): Promise<unknown> =>
+      eventually(() => this.#ask('PUT', `acl/${path}`, body), {
+        what: "Consul's ACLs",
+        timeoutMs: 90_000,
+        intervalMs: 500,
+      });
+    const documented = await readFile(new URL('../../../consul/policy.hcl', import.meta.url), 'utf8');
+    const patroni = this.#options.agent === 'patroni' ? 'session_prefix "" { policy = "write" }' : '';
+    await put('policy', { Name: 'agents', Rules: documented + patroni });
+    await put('token', { SecretID: this.#agentToken, Policies: [{ Name: 'agents' }] });
+    await put('policy', {
+      Name: 'dns',
+      Rules: `node_prefix "" { policy = "read" }\nservice "${scope}" { policy = "read" }`,
+    });
+    await put(`token/${anonymousToken}`, { Policies: [{ Name: 'dns' }] });
+  }
+
+  /** The section `consul` of an agent's file. */
+  accessFrom(host: Host): Readonly<Record<string, unknown>> {
+    if (!this.#options.secure) return { host: '127.0.0.1:8500', register_service: true };
+    const [cacert, cert, key] = ['ca.pem', 'host.pem', 'host.key'].map((name) => this.#network.path(host, name));
+    return {
+      host: '127.0.0.1:8501',
+      scheme: 'https',
+      verify: true,
+      token: this.#agentToken,
+      cacert,
+      cert,
+      key,
+      register_service: true,
+    };
+  }
+
+  async #ask(method: string, path: string, body?: unknown): Promise<unknown> {
+    const server = this.servers.find((host) => this.#network.isOn(host));
+    if (server === undefined) throw new Error('all Consul servers are off');
+    const socketPath = this.#network.path(server, 'consul.sock');
+    return requestJson(
+      { socketPath, method, path: `/v1/${path}`, headers: { 'X-Consul-Token': this.#managementToken } },
+      body,
+    );
+  }
+
+  #configOf(host: Host): Readonly<Record<string, unknown>> {
+    const { secure, raftMultiplier } = this.#options;
+    const isServer = this.servers.includes(host);
+    const socket = `unix://${this.#network.path(host, 'consul.sock')}`;
+    const plain = {
+      node_name: host,
+      data_dir: 'consul',
+      bind_addr: addressOf(host),
+      addresses: { http: secure ? socket : `127.0.0.1 ${socket}` },
+      ports: { serf_wan: -1, ...(secure ? { dns: 53, https: 8501 } : { dns: -1 }) },
+      disable_update_check: true,
+      retry_join: without(this.servers, host).map(addressOf),
+      retry_interval: '2s',
+      ...(isServer ? { server: true, bootstrap_expect: 3 } : {}),
+      ...(raftMultiplier === null ? {} : { performance: { raft_multiplier: raftMultiplier } }),
+    };
+    if (!secure) return plain;
+    const token = this.#managementToken;
+    return {
+      ...plain,
+      primary_datacenter: 'dc1',
+      acl: { enabled: true, default_policy: 'deny', tokens: { agent: token, ...(isServer ? { master: token } : {}) } },
+      encrypt: this.#gossipKey,
+      ca_file: 'ca.pem',
+      cert_file: isServer ? 'server.pem' : 'host.pem',
+      key_file: isServer ? 'server.key' : 'host.key',
+      verify_incoming: true,
+      verify_outgoing: true,
+      verify_server_hostname: true,
+      enable_agent_tls_for_checks: true,
+    };
+  }
+}

@@ -1,0 +1,23 @@
+import { expect, onTestFinished } from 'vitest';
+import { Lab } from './lab.ts';
+import type { LabOptions } from './options.ts';
+import { scenarioOf } from './scenarios.ts';
+import { runTrial, type Outcome } from './trial.ts';
+
+/** Tests share their cores with other clusters. */
+export const slackSeconds = 20;
+
+/** A lab that closes with the current test. */
+export async function labForTest(options: Partial<LabOptions>): Promise<Lab> {
+  const lab = await Lab.start(options);
+  onTestFinished(() => lab.close());
+  return lab;
+}
+
+export async function expectPasses(lab: Lab, name: string): Promise<Outcome> {
+  const outcome = await runTrial(lab, name, scenarioOf(name), slackSeconds);
+  console.info(outcome.summary);
+  expect(outcome.failures, `logs are in ${String(outcome.logs)}\n${await lab.logTails()}\n`).toEqual([]);
+  expect(outcome.verdict.missesRecorded.result).toBe('passed');
+  return outcome;
+}

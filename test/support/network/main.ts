@@ -1,0 +1,130 @@
+// The lab's command line. Exit status: 0 without findings, 1 with findings, 2 if the lab could not run.
+
+import process from 'node:process';
+import yargs from 'yargs';
+import { z } from 'zod';
+import { Lab } from './lab.ts';
+import { requireNamespaces } from './machine.ts';
+import { defaultOptions, type LabOptions } from './options.ts';
+import { runRandom } from './random-run.ts';
+import { scenarioOf, scenarios } from './scenarios.ts';
+import { runTrial } from './trial.ts';
+
+function print(line: string): void {
+  console.log(`${new Date().toISOString().slice(11, 19)} ${line}`);
+}
+
+function integer(
+  name: string,
+  describe: string,
+  least = 1,
+): { type: 'number'; describe: string; coerce: (value: number) => number } {
+  const coerce = (value: number): number => {
+    if (!Number.isSafeInteger(value) || value < least)
+      throw new Error(`--${name} must be an integer of at least ${least}`);
+    return value;
+  };
+  return { type: 'number', describe, coerce };
+}
+
+function settingsOf(text: string): Record<string, unknown> {
+  try {
+    return z.record(z.string(), z.unknown()).parse(JSON.parse(text));
+  } catch (cause) {
+    throw new Error('--dcs must be a JSON object', { cause });
+  }
+}
+
+async function play(names: readonly string[], options: LabOptions, slackSeconds: number): Promise<void> {
+  const chosen = names.map((name) => ({ name, scenario: scenarioOf(name) }));
+  const lab = await Lab.start(options);
+  try {
+    for (const { name, scenario } of chosen) {
+      const { summary, failures } = await runTrial(lab, name, scenario, slackSeconds);
+      print([summary, ...failures].join('\n  FAILED: '));
+      if (failures.length > 0) process.exitCode = 1;
+    }
+  } finally {
+    print(`logs are in ${await lab.keepLogs('play')}`);
+    await lab.close();
+  }
+}
+
+const commandLine = yargs(process.argv.slice(2))
+  .scriptName('npm run lab --')
+  .option('slack', { ...integer('slack', 'Seconds added to every budget', 0), default: 5 })
+  .command(
+    'play <scenarios..>',
+    'Play scenarios on one cluster',
+    (command) =>
+      command
+        .positional('scenarios', {
+          type: 'string',
+          array: true,
+          demandOption: true,
+          describe: Object.keys(scenarios).join(', '),
+        })
+        .options({
+          layout: {
+            choices: ['colocated', 'apart'] as const,
+            default: defaultOptions.layout,
+            describe: 'Where the Consul servers are',
+          },
+          agent: {
+            choices: ['slotkeeper', 'patroni'] as const,
+            default: defaultOptions.agent,
+            describe: 'What manages the servers',
+          },
+          major: { ...integer('major', "PostgreSQL's major version", 13), default: defaultOptions.major },
+          secure: { type: 'boolean', default: false, describe: 'ACLs, TLS and Consul DNS' },
+          synchronous: { type: 'boolean', default: false, describe: 'synchronous_mode' },
+          failsafe: { type: 'boolean', default: false, describe: 'failsafe_mode' },
+          archiving: { type: 'boolean', default: false, describe: 'Archive and restore WAL' },
+          recipe: {
+            type: 'boolean',
+            default: false,
+            describe: 'Add the documented pg_recvlogical recipe as a consumer',
+          },
+          'max-slot-wal-keep-size': {
+            type: 'string',
+            default: defaultOptions.maxSlotWalKeepSize,
+            describe: 'As in PostgreSQL',
+          },
+          'max-replication-slots': {
+            ...integer('max-replication-slots', 'As in PostgreSQL', 10),
+            default: defaultOptions.maxReplicationSlots,
+          },
+          'raft-multiplier': integer('raft-multiplier', 'As in Consul'),
+          dcs: { type: 'string', coerce: settingsOf, describe: 'More of the cluster configuration, as JSON' },
+        }),
+    ({ scenarios: names, slack, recipe, raftMultiplier = null, dcs = {}, ...options }) => {
+      const consumers = [...defaultOptions.consumers, ...(recipe ? (['recipe'] as const) : [])];
+      return play(names, { ...options, consumers, raftMultiplier, dcs }, slack);
+    },
+  )
+  .command(
+    'random',
+    'Combine operator actions, faults and settings',
+    (command) =>
+      command.options({
+        seed: { ...integer('seed', 'The first seed', 0), default: 1 },
+        minutes: integer('minutes', 'Continue with further seeds for this long'),
+        rounds: { ...integer('rounds', 'Rounds for each seed'), default: 5 },
+      }),
+    async ({ seed, minutes = null, rounds, slack }) => {
+      await requireNamespaces();
+      const result = await runRandom({ firstSeed: seed, minutes, roundsPerSeed: rounds, slackSeconds: slack, print });
+      if (result.findings.length > 0) process.exitCode = result.rounds === 0 ? 2 : 1;
+    },
+  )
+  .demandCommand(1, 'Name a command: play or random')
+  .strict()
+  .version(false)
+  .fail(false);
+
+try {
+  await commandLine.parseAsync();
+} catch (error) {
+  console.error(error instanceof Error ? error.message : error);
+  process.exitCode = 2;
+}

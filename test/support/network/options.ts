@@ -1,0 +1,43 @@
+/**
+ * - `stream`: a pgoutput client behind `slotkeeper connect` that resumes from its own position.
+ * - `subscription`: a PostgreSQL subscriber, which resumes from its replication origin. In a secure lab it uses Consul DNS.
+ * - `recvlogical`: pg_recvlogical with a host list and TCP timeouts. It resumes from the slot's position.
+ * - `recipe`: the same with exactly the connection options of docs/consumers/pg_recvlogical.sh.
+ */
+export type ConsumerName = 'stream' | 'subscription' | 'recvlogical' | 'recipe';
+
+export interface LabOptions {
+  /** Where the three Consul servers are: on the database hosts, or on their own with a client agent beside each database. */
+  readonly layout: 'colocated' | 'apart';
+  readonly agent: 'slotkeeper' | 'patroni';
+  readonly major: number;
+  /** Consul's ACLs and DNS, and TLS for Consul, REST and PostgreSQL. */
+  readonly secure: boolean;
+  readonly synchronous: boolean;
+  readonly failsafe: boolean;
+  /** Members archive to a shared folder and restore from it. */
+  readonly archiving: boolean;
+  readonly maxSlotWalKeepSize: string;
+  readonly maxReplicationSlots: number;
+  /** Each has a slot of the same name. */
+  readonly consumers: readonly ConsumerName[];
+  /** Further top-level settings of the cluster's configuration. */
+  readonly dcs: Readonly<Record<string, unknown>>;
+  /** Consul's `raft_multiplier`; null leaves the default. */
+  readonly raftMultiplier: number | null;
+}
+
+export const defaultOptions: LabOptions = {
+  layout: 'colocated',
+  agent: 'slotkeeper',
+  major: 18,
+  secure: false,
+  synchronous: false,
+  failsafe: false,
+  archiving: false,
+  maxSlotWalKeepSize: '-1',
+  maxReplicationSlots: 200,
+  consumers: ['stream', 'subscription', 'recvlogical'],
+  dcs: {},
+  raftMultiplier: null,
+};

@@ -1,0 +1,86 @@
+// What a seed stands for. The plan depends on the seed alone; the timing of real servers does not.
+
+import { Random } from '../../sim/random.ts';
+import { defaultOptions, type ConsumerName, type LabOptions } from './options.ts';
+
+export const faultNames = [
+  'none',
+  'power-off',
+  'isolate',
+  'deaf',
+  'mute',
+  'cut-consul',
+  'cut-replication',
+  'loss',
+  'consul-leader-off',
+  'blackout',
+  'subscriber-off',
+  'crash-postgres',
+  'crash-consul',
+  'kill-agent',
+  'stop-agent',
+  'freeze-agent',
+] as const;
+export const actionNames = [
+  'none',
+  'switchover',
+  'failover',
+  'restart',
+  'rolling-restart',
+  'reinit',
+  'reload',
+  'pause',
+  'toggle-synchronous',
+  'rewrite-catalog',
+] as const;
+
+export type Role = 'leader' | 'first' | 'second';
+
+export interface Round {
+  readonly fault: (typeof faultNames)[number];
+  readonly faultOn: Role;
+  readonly seconds: number;
+  readonly action: (typeof actionNames)[number];
+  readonly actionOn: Role;
+  /** From the start of the fault; negative if the action comes first. */
+  readonly actionAfterSeconds: number;
+  /** Stopped for the whole round. */
+  readonly absent: readonly ConsumerName[];
+  /** WAL segments that are used up before the fault. */
+  readonly segments: number;
+}
+
+export interface RandomPlan {
+  readonly options: Partial<LabOptions>;
+  readonly rounds: readonly Round[];
+}
+
+/** A plan with fewer rounds is the beginning of a longer one. */
+export function planOf(seed: number, rounds: number): RandomPlan {
+  const random = new Random(seed);
+  const options: Partial<LabOptions> = {
+    layout: random.pick(['colocated', 'apart'] as const),
+    major: random.pick([15, 18]),
+    secure: random.chance(0.2),
+    synchronous: random.chance(0.5),
+    failsafe: random.chance(0.25),
+    archiving: random.chance(0.5),
+    maxSlotWalKeepSize: random.pick(['-1', '-1', '64MB', '256MB']),
+  };
+  return { options, rounds: Array.from({ length: rounds }, () => roundOf(random.fork())) };
+}
+
+function roundOf(random: Random): Round {
+  const action = random.pick(['none', 'switchover', ...actionNames] as const);
+  const needsStandby = action === 'failover' || action === 'reinit';
+  return {
+    fault: random.pick(['power-off', 'power-off', 'isolate', ...faultNames] as const),
+    faultOn: random.pick<Role>(['leader', 'leader', 'leader', 'first', 'second']),
+    seconds: random.pick([3, 12, 40]),
+    action,
+    actionOn: random.pick<Role>(needsStandby ? ['first', 'second'] : ['leader', 'first', 'second']),
+    actionAfterSeconds: random.int(-6, 6),
+    absent: defaultOptions.consumers.filter(() => random.chance(0.25)),
+    segments: random.pick([0, 0, 0, 2, 6]),
+  };
+}

@@ -1,0 +1,235 @@
+// A delay here is the duration of a fault. Budgets are for the default `ttl` of 30 s.
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { eventually } from '../eventually.ts';
+import { untilConsumed } from './health.ts';
+import { members, postgresPort, without, type Host, type Member } from './hosts.ts';
+import { addMovingSlots, measureCopies, runPgbench } from './load.ts';
+import type { Scenario, Trial } from './trial.ts';
+
+/** Consul ends a session within 20 s and then holds its lock for 10 s. The rest is for the promotion. */
+const failoverSeconds = 35;
+/** An election takes up to two rounds of 10 s at Consul's default timing, and restarts every session's timer. */
+const electionSeconds = 20;
+const switchoverSeconds = 6;
+
+/** Waits for a write, begun from now on, that one of the servers accepts. */
+async function nextWrite({ lab }: Trial, servers: readonly Member[] = members): Promise<Member> {
+  const fromMs = performance.now();
+  const write = await eventually(
+    () => lab.writer.writes.find(({ server, requestedAtMs }) => requestedAtMs > fromMs && servers.includes(server)),
+    { what: `a write on ${servers.join(' or ')}`, timeoutMs: 150_000, intervalMs: 100 },
+  );
+  return write.server;
+}
+
+function takeover(trial: Trial): Promise<Member> {
+  return nextWrite(trial, [trial.first, trial.second]);
+}
+
+/** Powers off the leader's host, and records the takeover together with what was predicted. */
+export async function loseLeader(trial: Trial, ...alsoOff: readonly Host[]): Promise<void> {
+  const { lab, leader, first } = trial;
+  const predicted = lab.options.agent === 'slotkeeper' ? await lab.outlook(first) : null;
+  await lab.powerOff(leader, ...alsoOff);
+  const fromMs = performance.now();
+  const successor = await takeover(trial);
+  if (predicted !== null)
+    trial.failovers.push({ predicted, successor, took: { ms: performance.now() - fromMs, after: 'host' } });
+}
+
+async function switchOver(trial: Trial): Promise<void> {
+  const { lab, leader, first } = trial;
+  const status = await lab.command(first, 'switchover', '--force', '--leader', leader, '--candidate', first);
+  if (status !== 0) throw new Error(`the switchover exited with status ${String(status)}`);
+  await nextWrite(trial, [first]);
+}
+
+async function cutReplication(trial: Trial, seconds: number): Promise<void> {
+  const { lab, leader, first, second } = trial;
+  await lab.network.cut(leader, [first, second], { ports: postgresPort });
+  await delay(seconds * 1_000);
+  if (lab.options.agent === 'slotkeeper' && (await lab.command(first, 'status', '--check')) === 0) {
+    lab.fail(`status reports OK after ${seconds} s without replication`);
+  }
+}
+
+/** A fault after which another member must take over, and consumers must follow it before the fault ends. */
+function failover(fault: (trial: Trial) => Promise<void>): Scenario {
+  return {
+    leaders: 'separate',
+    budgetSeconds: failoverSeconds,
+    losesRows: 'if_asynchronous',
+    play: async (trial) => {
+      await fault(trial);
+      await takeover(trial);
+      await untilConsumed(trial.lab);
+    },
+  };
+}
+
+/** docs/network-lab.md describes each. */
+export const scenarios = {
+  switchover: (): Scenario => ({ budgetSeconds: switchoverSeconds, play: switchOver }),
+  'power-off': (): Scenario => failover(loseLeader),
+  'power-off-both': (): Scenario => ({
+    ...failover((trial) => loseLeader(trial, trial.consulLeader)),
+    leaders: 'together',
+    budgetSeconds: failoverSeconds + electionSeconds,
+  }),
+  isolate: (): Scenario => failover(({ lab, leader }) => lab.isolate(leader)),
+  deaf: (): Scenario => failover(({ lab, leader }) => lab.network.drop(lab.serverHosts, [leader])),
+  mute: (): Scenario => failover(({ lab, leader }) => lab.network.drop([leader], without(lab.serverHosts, leader))),
+  'cut-consul': (seconds = 40): Scenario => ({
+    leaders: 'separate',
+    budgetSeconds: failoverSeconds,
+    play: async (trial) => {
+      const { lab, leader } = trial;
+      await lab.cutConsul(leader);
+      if (lab.options.failsafe) {
+        const run = lab.writer.writes.at(-1)?.run;
+        await delay(seconds * 1_000);
+        // A new connection through `slotkeeper connect` must reach the primary too.
+        await lab.consumers.get('stream')?.stop();
+        await lab.consumers.get('stream')?.start();
+        await nextWrite(trial);
+        if (lab.writer.writes.at(-1)?.run !== run) lab.fail('the primary was stopped despite failsafe_mode');
+      } else await takeover(trial);
+      await untilConsumed(lab);
+    },
+  }),
+  'consul-leader-off': (seconds = 22): Scenario => ({
+    leaders: 'separate',
+    budgetSeconds: failoverSeconds + electionSeconds,
+    keepsPrimary: true,
+    play: async (trial) => {
+      await trial.lab.powerOff(trial.consulLeader);
+      await delay(seconds * 1_000);
+      await nextWrite(trial);
+    },
+  }),
+  'standby-off': (seconds = 8): Scenario => ({
+    leaders: 'together',
+    budgetSeconds: failoverSeconds,
+    keepsPrimary: true,
+    play: async (trial) => {
+      await trial.lab.powerOff(trial.first);
+      await delay(seconds * 1_000);
+      await nextWrite(trial);
+    },
+  }),
+  'standby-off-switchover': (): Scenario => ({
+    leaders: 'together',
+    budgetSeconds: switchoverSeconds,
+    play: async (trial) => {
+      await trial.lab.powerOff(trial.second);
+      await switchOver(trial);
+    },
+  }),
+  'switchover-to-dead': (seconds = 3): Scenario => ({
+    leaders: 'together',
+    budgetSeconds: switchoverSeconds,
+    play: async (trial) => {
+      const { lab, leader, second } = trial;
+      await lab.powerOff(second);
+      await delay(seconds * 1_000);
+      const status = await lab.command(leader, 'switchover', '--force', '--leader', leader, '--candidate', second);
+      if (status === 0) lab.fail('the switchover to a dead host exited with status 0');
+      await nextWrite(trial);
+    },
+  }),
+  'cut-standbys': (seconds = 40): Scenario => ({
+    // Synchronous commits wait for wal_sender_timeout.
+    budgetSeconds: 65,
+    keepsPrimary: true,
+    play: async (trial) => {
+      await cutReplication(trial, seconds);
+      await nextWrite(trial);
+    },
+  }),
+  'cut-standbys-then-off': (seconds = 30): Scenario => ({
+    ...failover(async (trial) => {
+      await cutReplication(trial, seconds);
+      await loseLeader(trial);
+    }),
+    budgetSeconds: seconds + failoverSeconds,
+  }),
+  blip: (seconds = 3): Scenario => ({
+    leaders: 'separate',
+    // TCP's retransmission back-off can double the outage for a synchronous commit.
+    budgetSeconds: 2 * seconds + 1,
+    keepsPrimary: true,
+    watchSeconds: 10,
+    play: async ({ lab, leader }) => {
+      await lab.isolate(leader);
+      await delay(seconds * 1_000);
+    },
+  }),
+  loss: (percent = 20, seconds = 45): Scenario => ({
+    leaders: 'separate',
+    budgetSeconds: failoverSeconds,
+    keepsPrimary: true,
+    losesRows: 'if_asynchronous',
+    watchSeconds: 5,
+    play: async ({ lab }) => {
+      await lab.network.drop(lab.serverHosts, lab.serverHosts, { percent });
+      await delay(seconds * 1_000);
+    },
+  }),
+  blackout: (): Scenario => ({
+    budgetSeconds: 110,
+    losesRows: 'if_asynchronous',
+    play: async (trial) => {
+      const { lab, leader, first, second } = trial;
+      await lab.network.cut(leader, [second], { ports: postgresPort });
+      await delay(4_000);
+      await lab.powerOff(...lab.serverHosts);
+      for (const host of without(lab.serverHosts, leader, first)) await lab.powerOn(host);
+      await delay(5_000);
+      await lab.powerOn(first);
+      if ((await takeover(trial)) === second) lab.fail('the standby with less data took over');
+      await untilConsumed(lab);
+    },
+  }),
+  'consumer-off': (): Scenario => ({
+    budgetSeconds: switchoverSeconds,
+    play: async (trial) => {
+      const { lab } = trial;
+      const subscriber = lab.consumers.get('subscription');
+      if (subscriber === undefined) throw new Error('consumer-off needs the consumer subscription');
+      await lab.powerOff('far');
+      await subscriber.start();
+      await switchOver(trial);
+      await untilConsumed(lab);
+      // The repair starts it on its own host again.
+      await subscriber.stop();
+    },
+  }),
+  pgbench: (rate = 300, seconds = 30): Scenario => ({
+    budgetSeconds: 5,
+    keepsPrimary: true,
+    play: async (trial) => {
+      await addMovingSlots(trial, 10);
+      await runPgbench(trial, rate, seconds);
+    },
+  }),
+  scale: (slots = 100, seconds = 30): Scenario => ({
+    budgetSeconds: 5,
+    keepsPrimary: true,
+    play: async (trial) => {
+      await addMovingSlots(trial, slots);
+      await measureCopies(trial, seconds);
+    },
+  }),
+} satisfies Record<string, (...numbers: number[]) => Scenario>;
+
+/** A name, optionally followed by the scenario's parameters: `loss:10:60`. */
+export function scenarioOf(text: string): Scenario {
+  const [name, ...parameters] = text.split(':');
+  const make = Object.entries<(...numbers: number[]) => Scenario>(scenarios).find(([key]) => key === name)?.[1];
+  if (make === undefined)
+    throw new Error(`there is no scenario "${text}"; choose from ${Object.keys(scenarios).join(', ')}`);
+  if (!parameters.every((word) => /^[1-9]\d*$/.test(word)))
+    throw new Error(`the parameters of "${text}" must be positive integers`);
+  return make(...parameters.map(Number));
+}
