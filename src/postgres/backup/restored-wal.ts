@@ -6,6 +6,7 @@ import { timelineOfFile } from '../copy/copy-wal.ts';
 import { type DataDirectory, ownershipOf, walFileName, walFilesIn } from '../files/data-directory.ts';
 import { syncDirectory, writeSynced } from '../files/durable-file.ts';
 import { historyOf } from '../managed/inspect.ts';
+import { rebuildMappings } from '../mappings/write-mappings.ts';
 import { isFileOf } from '../wal/wal-record.ts';
 import type { Archive } from './archive.ts';
 
@@ -16,7 +17,10 @@ export interface RestoredWal {
   readonly end: Lsn;
   /** The file with the position; null = neither the disk nor the archive has it. */
   read(lsn: Lsn): Promise<Buffer | null>;
-  /** Fetches the missing files from a position to the end into `pg_wal`. Resolves to a message if one is nowhere; null = all are there. */
+  /**
+   * Fetches the missing files from a slot's restart position to the end into `pg_wal`, and rebuilds their rewrite mappings, which
+   * the recovery has deleted. Resolves to a message if a file is nowhere or unreadable; null = all are there.
+   */
   bring(from: Lsn): Promise<string | null>;
 }
 
@@ -44,6 +48,7 @@ export async function restoredWal(
     const bytes = await archive.get(name);
     return bytes !== null && isFileOf(bytes, start, { ...of, timeline }) ? bytes : null;
   };
+  let rebuiltFrom = end;
 
   return {
     segmentBytes,
@@ -67,7 +72,12 @@ export async function restoredWal(
         await rename(draft, path);
       }
       await syncDirectory(directory.wal);
-      return null;
+      if (from >= rebuiltFrom) return null;
+      const why = (await rebuildMappings(directory, { starts: [from], until: rebuiltFrom, segmentBytes }, signal))(
+        from,
+      );
+      if (why === null) rebuiltFrom = from;
+      return why;
     },
   };
 }

@@ -4,6 +4,7 @@ import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import { decodingOf } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
 import { foreignTimeline } from '../wal/archive-timeline.ts';
+import { walSource } from '../wal/wal-source.ts';
 import type { CopyWork } from './copy.ts';
 import { type CopyTarget, checkSlots } from './copy-check.ts';
 import {
@@ -16,6 +17,7 @@ import {
 } from './copy-source.ts';
 import { type FetchedWal, fetchWal, hasWal, missingWal } from './copy-wal.ts';
 import { type DataDirectory, walFileSuffix, walFileSuffixes } from '../files/data-directory.ts';
+import { readMappings } from '../mappings/read-mappings.ts';
 import { ServerError } from '../port.ts';
 import { checkUnattendedRestart } from '../restart/unattended-restart.ts';
 import { serverUserOf } from '../control/server-user.ts';
@@ -47,18 +49,29 @@ export async function prepareCopy(
   const target = await targetOf(preparation, here, signal);
   const fetched = await fetchAll(preparation, request, here, target, signal);
   const checked = checkSlots(fetched.slots, request.slots, request.replace, fetched.target);
+  const { parts: mappings, lackingFor } = await readMappings(
+    await walSource(preparation.directory, target.walSegmentBytes, fetched.wal),
+    checked.accepted.map(({ state }) => state.restartLsn),
+    target.replayedLsn ?? 0n,
+    signal,
+  );
+  const slots = checked.accepted.filter(({ state }) => lackingFor(state.restartLsn) === null);
+  const unreadable = checked.accepted.flatMap(({ name, state }) => {
+    const why = lackingFor(state.restartLsn);
+    return why === null ? [] : [{ name, why }];
+  });
   const wanted = new Set(request.slots.map(({ name }) => name));
   const remove = request.replace.filter((name) => !wanted.has(name) && isIdle(target, name));
   // Last, because fetching takes time, in which the server may have been promoted or reconfigured.
   const pinned =
-    checked.accepted.length === 0
+    slots.length === 0
       ? new Map<string, string>()
       : await checkUnattendedRestart(preparation.directory, majorOf(here.versionNum), (statement) =>
           preparation.ask(statement, signal),
         );
   return {
-    work: { slots: checked.accepted, remove, wal: checked.accepted.length === 0 ? [] : fetched.wal, target, pinned },
-    skipped: [...fetched.skipped, ...checked.skipped],
+    work: { slots, remove, mappings, wal: slots.length === 0 ? [] : fetched.wal, target, pinned },
+    skipped: [...fetched.skipped, ...checked.skipped, ...unreadable],
   };
 }
 

@@ -62,7 +62,7 @@ export interface PlacedSlot {
   readonly incarnation?: Lsn | null;
 }
 
-function stagingOf(directory: DataDirectory): string {
+export function stagingOf(directory: DataDirectory): string {
   return join(directory.root, stagingName);
 }
 

@@ -4,6 +4,7 @@ import type { CopyResult } from '../../domain/local.ts';
 import { sendSignal } from '../../process/signals.ts';
 import type { ServerControl } from '../control/control.ts';
 import { keepWal, restoreKeptWal } from './copy-kept-wal.ts';
+import { placeMappings, stageMappings } from './copy-mappings.ts';
 import { type FetchedWal, type WalOnDisk, hasWal } from './copy-wal.ts';
 import type { FetchedSlot, SkippedSlot } from './copy-source.ts';
 import {
@@ -21,6 +22,7 @@ import {
 } from './copy-staging.ts';
 import { type DataDirectory, ownershipOf, postmasterPid, walFileSuffixes } from '../files/data-directory.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../managed/recovery-signal.ts';
+import type { MappingPart } from '../mappings/read-mappings.ts';
 import { pinSettings, unpinSettings } from '../restart/pinned-settings.ts';
 import { startEnvironmentOf } from '../control/start-environment.ts';
 
@@ -40,6 +42,8 @@ export interface CopyWork {
   readonly remove: readonly string[];
   /** WAL that this server lacks. */
   readonly wal: readonly FetchedWal[];
+  /** The rewrite mappings in the WAL between the slots' restart positions and `target.replayedLsn`. */
+  readonly mappings: readonly MappingPart[];
   readonly target: Omit<WalOnDisk, 'walFiles'>;
   /** Settings with a pending change, and the present values that they keep through this restart. */
   readonly pinned: ReadonlyMap<string, string>;
@@ -63,11 +67,15 @@ interface Progress {
 export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress = newProgress()): readonly CopyStep[] {
   const { directory } = place;
   const intent = copyIntent(place.member, work.slots, work.remove);
+  let mappingsLacking: string | null = null;
   return [
     {
       name: 'stage',
       mayBeGivenUp: true,
-      run: async () => stage(directory, work.slots, work.wal, await ownershipOf(directory)),
+      run: async () => {
+        await stage(directory, work.slots, work.wal, await ownershipOf(directory));
+        await stageMappings(directory, work.mappings);
+      },
     },
     {
       name: 'intend',
@@ -106,18 +114,25 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
         if (work.wal.length > 0) await placeWal(directory, owner);
       }),
     },
-    { name: 'place snapshots', mayBeGivenUp: false, run: whileDown(directory, () => placeSnapshots(directory)) },
+    {
+      name: 'place snapshots and mappings',
+      mayBeGivenUp: false,
+      run: whileDown(directory, async () => {
+        await placeSnapshots(directory);
+        mappingsLacking = await placeMappings(directory, work.mappings, work.target);
+      }),
+    },
     ...work.slots.map((slot): CopyStep => ({
       name: `place ${slot.name}`,
       mayBeGivenUp: false,
       run: whileDown(directory, async () => {
         // A standby removes or recycles WAL once more when it stops, and may have written over the kept files.
         const walFiles = await walFileSuffixes(directory);
-        if (!hasWal(slot.state.restartLsn, { ...work.target, walFiles })) {
-          progress.skipped.push({
-            name: slot.name,
-            why: 'the WAL from its restart position went when this server stopped',
-          });
+        const why = hasWal(slot.state.restartLsn, { ...work.target, walFiles })
+          ? mappingsLacking
+          : 'the WAL from its restart position went when this server stopped';
+        if (why !== null) {
+          progress.skipped.push({ name: slot.name, why });
           return;
         }
         await placeSlot(directory, slot.name);

@@ -12,6 +12,7 @@ export interface DataDirectory {
   readonly root: string;
   readonly slots: string;
   readonly snapshots: string;
+  readonly mappings: string;
   readonly wal: string;
 }
 
@@ -20,6 +21,7 @@ export function dataDirectory(root: string): DataDirectory {
     root,
     slots: join(root, 'pg_replslot'),
     snapshots: join(root, 'pg_logical', 'snapshots'),
+    mappings: join(root, 'pg_logical', 'mappings'),
     wal: join(root, 'pg_wal'),
   };
 }

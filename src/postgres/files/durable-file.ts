@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { constants } from 'node:fs';
-import { type FileHandle, lstat, mkdir, open, realpath, rename, rm } from 'node:fs/promises';
+import { type FileHandle, link, lstat, mkdir, open, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { hasCode } from '../../base/errors.ts';
@@ -92,10 +92,15 @@ export async function syncDirectory(path: string): Promise<void> {
   await withFile(path, O_RDONLY, undefined, (directory) => directory.sync());
 }
 
-/** Renames within a file system. After a crash there is either the old entry or the new one; the new one is synced when this resolves. */
-export async function renameDurably(from: string, to: string): Promise<void> {
+/** Renames into a folder of the file's owner. The new entry is not synced yet: see `syncDirectory`. */
+export async function renameOwned(from: string, to: string): Promise<void> {
   const { uid } = await lstat(from);
   await inFolderOf(to, uid, (entry) => rename(from, entry));
+}
+
+/** Renames within a file system. After a crash there is either the old entry or the new one; the new one is synced when this resolves. */
+export async function renameDurably(from: string, to: string): Promise<void> {
+  await renameOwned(from, to);
   await syncDirectory(dirname(to));
   if (dirname(from) !== dirname(to)) await syncDirectory(dirname(from));
 }
@@ -118,6 +123,46 @@ export async function replaceFile(path: string, contents: Uint8Array | string, o
   }
 }
 
+/**
+ * Ensures that a file has these bytes at an offset, and leaves its other bytes alone. Needs no write permission if it has them
+ * already. A new file's directory entry is not synced yet: see `syncDirectory`.
+ */
+export async function patchFile(path: string, offset: number, contents: Buffer, owner: Ownership): Promise<void> {
+  await inFolderOf(path, owner.uid, async (entry) => {
+    const found = await withFile(entry, O_RDONLY | O_NOFOLLOW, undefined, (file) =>
+      file.read(Buffer.alloc(contents.length), 0, contents.length, offset),
+    ).catch(nullWhenMissing);
+    if (found?.bytesRead === contents.length && found.buffer.equals(contents)) return;
+    if (found === null) await createOwned(entry, owner);
+    await withFile(entry, O_WRONLY | O_NOFOLLOW, undefined, async (file) => {
+      if ((await file.stat()).uid !== owner.uid) throw new Error(`${path} does not belong to the server's user`);
+      for (let at = 0; at < contents.length;)
+        at += (await file.write(contents, at, contents.length - at, offset + at)).bytesWritten;
+      await file.sync();
+    });
+  });
+}
+
+/** Creates an empty file unless one exists. A running server must never find it with another owner. */
+async function createOwned(entry: string, owner: Ownership): Promise<void> {
+  const create = (path: string): Promise<void> =>
+    withFile(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, owner.fileMode, async (file) => {
+      await file.chmod(owner.fileMode);
+      await own(file, owner);
+    });
+  const user = process.geteuid?.() ?? owner.uid;
+  if (user !== 0 && user !== owner.uid) throw new Error(`only root or the server's user can create ${entry}`);
+  const draft = join(dirname(entry), `${draftPrefix}${basename(entry)}`);
+  await rm(draft, { force: true });
+  try {
+    await (user === 0 ? create(draft).then(() => link(draft, entry)) : create(entry));
+  } catch (error) {
+    if (!hasCode(error, 'EEXIST')) throw error;
+  } finally {
+    await rm(draft, { force: true });
+  }
+}
+
 /** Whether an error of a file operation means that the file does not exist. */
 export function isMissing(error: unknown): boolean {
   return hasCode(error, 'ENOENT');
@@ -134,15 +179,15 @@ async function own(file: FileHandle, owner: Ownership): Promise<void> {
   if (process.geteuid?.() === 0) await file.chown(owner.uid, owner.gid);
 }
 
-async function withFile(
+async function withFile<T>(
   path: string,
   flags: number,
   mode: number | undefined,
-  work: (file: FileHandle) => Promise<void>,
-): Promise<void> {
+  work: (file: FileHandle) => Promise<T>,
+): Promise<T> {
   const file = await open(path, flags, mode);
   try {
-    await work(file);
+    return await work(file);
   } finally {
     await file.close();
   }

@@ -18,6 +18,7 @@ import {
 } from '../files/data-directory.ts';
 import { watchDecodingStarts } from '../look/decoding-starts.ts';
 import { readLedgerFile, withPlacedSlots, writeLedgerFile } from '../files/ledger.ts';
+import { rebuildMappings } from '../mappings/write-mappings.ts';
 import { ServerError } from '../port.ts';
 import { walFiles } from '../look/slot-files-on-disk.ts';
 import { copyTarget } from '../sql/copy-target.ts';
@@ -65,19 +66,32 @@ export async function bringSlots(work: ManagedContext, request: FirstSlots, sign
     const files = walFiles(await readdir(directory.wal));
     const format = { major: here.major, segmentBytes: found.segmentBytes };
     const written = await watchDecodingStarts(directory)(positions, files, format);
-    const slots = found.slots.filter(({ state }) => written.has(state.restartLsn));
+    // A standby or an old backup as the source of the copy may not have kept them.
+    const lackingFor = await rebuildMappings(
+      directory,
+      { starts: positions, until: start.lsn, segmentBytes: found.segmentBytes },
+      signal,
+    );
+    const slots = found.slots.filter(
+      ({ state }) => written.has(state.restartLsn) && lackingFor(state.restartLsn) === null,
+    );
     // The ledger is written first: if the agent dies here, no unknown slots may be left.
     await remember(work, here.systemIdentifier, request, slots);
     await placeSnapshots(directory);
     for (const { name } of slots) await placeSlot(directory, name);
-    const tooNew = found.slots.filter((slot) => !slots.includes(slot));
+    const leftOut = found.slots
+      .filter((slot) => !slots.includes(slot))
+      .map(({ name, state }) => ({
+        name,
+        why: lackingFor(state.restartLsn) ?? 'it begins after the end of this copy',
+      }));
     return {
       copied: slots.map(({ name, state, snapshotFile }) => ({
         name,
         restartLsn: state.restartLsn,
         snapshot: snapshotFile === null ? 'none' : 'copied',
       })),
-      skipped: [...found.skipped, ...tooNew.map(({ name }) => ({ name, why: 'it begins after the end of this copy' }))],
+      skipped: [...found.skipped, ...leftOut],
       downMs: 0,
     };
   } finally {

@@ -1,4 +1,4 @@
-import { open } from 'node:fs/promises';
+import { open, readFile } from 'node:fs/promises';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
 import type { ClusterState, ControlData } from '../../domain/disk.ts';
@@ -57,6 +57,15 @@ export async function systemIdentifierIn(directory: DataDirectory): Promise<stri
   } finally {
     await file.close();
   }
+}
+
+/** The offset of `checkPointCopy.redo` from version 11 on. */
+const redoOffset = 40;
+
+/** Where a stopped server without a backup label resumes its replay. */
+export async function redoPositionIn(directory: DataDirectory): Promise<Lsn> {
+  const control = await readFile(join(directory.root, 'global', 'pg_control'));
+  return endianness() === 'LE' ? control.readBigUInt64LE(redoOffset) : control.readBigUInt64BE(redoOffset);
 }
 
 /** The state follows the system identifier and two version numbers in every version of `pg_control`. */

@@ -25,13 +25,13 @@ const pageMagic = new Map([
   [18, 0xd118],
   [19, 0xd122],
 ]);
-const pageHeaderBytes = 24;
+export const pageHeaderBytes = 24;
 /** The header of a file's first page; others are shorter. */
 export const fileHeaderBytes = 40;
 const continuesRecord = 0x0001;
 const hasFileHeader = 0x0002;
 
-const recordHeaderBytes = 24;
+export const recordHeaderBytes = 24;
 /** The checksum is the last field of a record's header. It covers what follows the header, then the header's other fields. */
 const checksumAt = 20;
 const standbyResource = 8;
@@ -153,7 +153,8 @@ function recordOf(here: Uint8Array, length: number, next: WalPage | null, major:
   return rest.length === missing ? Buffer.concat([here, rest]) : null;
 }
 
-function isWhole(record: Uint8Array): boolean {
+/** Whether the record's checksum is correct. */
+export function isWhole(record: Uint8Array): boolean {
   const covered = Buffer.concat([record.subarray(recordHeaderBytes), record.subarray(0, checksumAt)]);
   return viewOf(record).getUint32(checksumAt, true) === crc32c(covered);
 }

@@ -1,0 +1,48 @@
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Lsn } from '../../domain/lsn.ts';
+import { type FetchedWal, timelineOfFile } from '../copy/copy-wal.ts';
+import { type DataDirectory, walFileName, walFileSuffix, walFilesIn } from '../files/data-directory.ts';
+import { nullWhenMissing } from '../files/durable-file.ts';
+import { historyOf } from '../managed/inspect.ts';
+
+/** The WAL of one server, by position. */
+export interface WalSource {
+  readonly segmentBytes: number;
+  /** Up to `length` bytes from one segment; empty if its file is missing. */
+  read(lsn: Lsn, length: number): Promise<Buffer>;
+}
+
+/** The WAL in `pg_wal` that leads to its newest timeline, together with files that are about to be placed there. */
+export async function walSource(
+  directory: DataDirectory,
+  segmentBytes: number,
+  fetched: readonly FetchedWal[] = [],
+): Promise<WalSource> {
+  const names = await walFilesIn(directory.wal);
+  const timeline = Number.parseInt(names.at(-1)?.slice(0, 8) ?? '1', 16);
+  const line = { timeline, switches: await historyOf(directory, timeline) };
+  const newest = new Map(names.map((name) => [name.slice(8), name]));
+  return {
+    segmentBytes,
+    read: async (lsn, length) => {
+      const offset = Number(lsn % BigInt(segmentBytes));
+      const suffix = walFileSuffix(lsn, segmentBytes);
+      const inMemory = fetched.find(({ name }) => name.endsWith(suffix));
+      if (inMemory !== undefined) return inMemory.contents.subarray(offset, offset + length);
+      // A backup without WAL has no history file until its first start.
+      const name =
+        line.switches.length === 0
+          ? newest.get(suffix)
+          : walFileName(timelineOfFile(lsn - BigInt(offset), segmentBytes, line), lsn, segmentBytes);
+      const file = name === undefined ? null : await open(join(directory.wal, name)).catch(nullWhenMissing);
+      if (file === null) return Buffer.alloc(0);
+      try {
+        const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, offset);
+        return buffer.subarray(0, bytesRead);
+      } finally {
+        await file.close();
+      }
+    },
+  };
+}
