@@ -73,7 +73,7 @@ groups:
           severity: critical
         annotations:
           summary: The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has lost changes
-          description: Give the consumer a new snapshot. Then `slotkeeper edit-config --set failover_slots.recreate_lost=true`, or take the slot out of the configuration.
+          description: Stop the consumer and run `slotkeeper recreate-slot <slot>`. Only then take a new snapshot for the consumer. If nobody needs the slot, remove it from the configuration.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#changes_lost'
       - alert: SlotkeeperSlotWithoutStandby
         expr: max by (scope, slot) (slotkeeper_slot_verdict{type="logical", verdict="ready"} and on (scope, name) patroni_replica == 1) == 0

@@ -41,6 +41,23 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
       }),
     )
     .command(
+      'recreate-slot <slot>',
+      'Recreate one lost slot; take the new snapshot for its consumer afterwards',
+      (y) =>
+        placeOptions(y)
+          .alias('config', 'c')
+          .positional('slot', { type: 'string', demandOption: true, describe: 'The lost slot' })
+          .option('database', { type: 'string', requiresArg: true, describe: 'Its database, if it is not declared' })
+          .option('plugin', { type: 'string', requiresArg: true, describe: 'Its output plugin, if it is not declared' })
+          .option('force', { type: 'boolean', default: false, describe: 'Do not ask' })
+          .example('$0 recreate-slot orders', 'Waits until the slot exists'),
+      run(async (args) => {
+        const { recreateSlot } = await import('./slots/recreate-slot.ts');
+        const { slot, database = null, plugin = null, force } = args;
+        return recreateSlot({ ...accessOf(args), slot, database, plugin, force }, terminal);
+      }),
+    )
+    .command(
       'connect [cluster]',
       'Lead TCP connections to the present primary, until SIGTERM or SIGINT; cut them when it changes',
       (y) =>

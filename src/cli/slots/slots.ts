@@ -114,7 +114,8 @@ export function lostLines(keys: ClusterKeys, fitting: Fitting): readonly string[
   return [...(keys.status?.value?.extras?.lost ?? [])].flatMap(([slot, { from, why }]) => {
     const to = recorded.find((gap) => gap.slot === slot && gap.from === from)?.to ?? null;
     const words = `${slot} is lost: changes from ${describeRange({ from, to })} (${why})`;
-    return noteLines(' ! ', words, fitting, 'red');
+    const advice = `Run slotkeeper recreate-slot ${slot}, then take a new snapshot for its consumer.`;
+    return [...noteLines(' ! ', words, fitting, 'red'), ...noteLines('   ', advice, fitting)];
   });
 }
 

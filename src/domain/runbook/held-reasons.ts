@@ -1,4 +1,5 @@
 import type { heldReasons } from '../reason-words/held.ts';
+import { afterLoss } from './after-loss.ts';
 import type { Entry } from './entry.ts';
 
 const dropLater = 'The slot is to be dropped, and the message says what that waits for.';
@@ -37,12 +38,12 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   },
   loss_would_be_hidden: {
     means: 'The slot is gone, and its consumer has lost changes. A new slot would hide that.',
-    toDo: 'Give the consumer a new snapshot. Then `slotkeeper edit-config --set failover_slots.recreate_lost=true`.',
+    toDo: afterLoss,
   },
   loss_not_recorded: { means: 'The agent first writes down what is lost, then makes the slot anew.' },
   lost_for_consumer: {
     means: 'The slot is there, but gives its consumer nothing any more.',
-    toDo: 'Give the consumer a new snapshot. Then `slotkeeper edit-config --set failover_slots.recreate_lost=true`.',
+    toDo: afterLoss,
   },
   templates_first: { means: 'Standbys first get ready to copy the slot, mostly for a few seconds. Then it is made.' },
   idle_slot_has_changes: {
@@ -80,11 +81,11 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   },
   nobody_streams: { means: 'No member streams through this physical slot from here, so it is dropped.' },
   xmin_left_behind: {
-    means: 'The slot keeps dead rows for a member that streams from elsewhere now, so it is dropped.',
+    means: 'The slot keeps dead rows for a standby that no longer streams from here, so it is dropped.',
   },
   made_by_postgres: { means: "The agent drops its copy, so that PostgreSQL's own synchronisation can make the slot." },
   recreated: { means: 'The slot is dropped and made anew, for the reason in the message.' },
-  lost: { means: 'The slot gives its consumer nothing any more.', toDo: 'Give the consumer a new snapshot.' },
+  lost: { means: 'The slot gives its consumer nothing any more.', toDo: afterLoss },
   template_recreated: { means: 'The template slot is dropped and made anew.' },
   stays_ahead: { means: 'The copy is further on than its consumer and stays so. It is made anew.' },
   stops_synchronisation: {

@@ -1,9 +1,8 @@
 import type { slotReasons } from '../reason-words/slots.ts';
 import type { standbyReasons } from '../reason-words/standbys.ts';
+import { afterLoss } from './after-loss.ts';
 import type { Entry } from './entry.ts';
 
-const afterLoss =
-  'Give the consumer a new snapshot. Then `slotkeeper edit-config --set failover_slots.recreate_lost=true`, or take the slot out of the configuration.';
 const startConsumer =
   "Start the consumer. If it is connected but has nothing to read, write a heartbeat into its database: `SELECT pg_logical_emit_message(true, 'heartbeat', '')`.";
 

@@ -28,6 +28,7 @@ import { mayPublish } from '../leadership.ts';
 import { hasRoom, roomProblem, roomReason } from './budget.ts';
 import { dropUnused } from './drop-unused.ts';
 import { planPrimaryDrops } from './primary-drops.ts';
+import { mayRecreate, undeclaredRecreations } from './recreation.ts';
 import { isMade, retirementProblems } from './retiring-slots.ts';
 import { isLossRecorded } from './slot-history.ts';
 import { matchesDeclaration, wantedLost } from './status.ts';
@@ -45,7 +46,10 @@ export function planPrimarySlots(view: View): readonly Intent[] {
   if (view.config === null) return [hold('slots', { code: 'no_config' })];
   if (view.ledger === null) return [hold('slots', { code: 'no_ledger' })];
   const intents: Intent[] = [];
-  for (const [name, declared] of view.config.slots) {
+  const requested = undeclaredRecreations(view, look).map(
+    ([name, slot]) => [name, { ...slot, type: 'logical' }] as const,
+  );
+  for (const [name, declared] of [...view.config.slots, ...requested]) {
     if (declared.type !== 'logical') continue;
     const slot = findSlot(look, name);
     if (slot === undefined) intents.push(untilDropConfirmed(view, name) ?? createLogical(view, look, name, declared));
@@ -76,7 +80,7 @@ function createLogical(
   declared: Extract<DeclaredSlot, { type: 'logical' }>,
 ): Intent {
   const lost = wantedLost(view, look).get(name);
-  if (lost !== undefined && configOf(view)?.failoverSlots.recreateLost !== true) {
+  if (lost !== undefined && !mayRecreate(view, name, lost)) {
     return hold(`slot ${name}`, { code: 'loss_would_be_hidden', why: lost.why, from: lost.from });
   }
   // Once the slot exists again, only `slot_history` shows the loss, so the record comes first.
@@ -86,7 +90,8 @@ function createLogical(
   if (reason !== null) return hold(`slot ${name}`, { code: 'problem', problem: reason.code, what: reason.what });
   const refused = undecodableWith(look, declared.plugin);
   if (refused !== null) return hold(`slot ${name}`, refused);
-  const waiting = withoutTemplate(view, look, name, declared);
+  const isDeclared = view.config?.slots.has(name) === true;
+  const waiting = isDeclared ? withoutTemplate(view, look, name, declared) : [];
   if (waiting.length > 0 && decodingOf(look) === 'on_demand') {
     // Standbys can have a logical slot only while the primary has one. This one stays until the declared slot exists.
     const { database } = declared;
@@ -103,17 +108,24 @@ function createLogical(
   }
   const { database, plugin } = declared;
   const failover = isToBeMarked(view, look, name);
-  return act({ kind: 'create_logical_slot', slot: name, database, plugin, failover });
+  return act({
+    kind: 'create_logical_slot',
+    slot: name,
+    database,
+    plugin,
+    failover,
+    ...(isDeclared ? {} : { isUndeclared: true }),
+  });
 }
 
 /**
- * An invalidated slot stays, so that everybody can see the loss. Only with `recreate_lost` it is dropped and made again, once its
+ * An invalidated slot stays, so that everybody can see the loss. Only on request it is dropped and made again, once its
  * loss is on record (S3).
  */
 function replaceLost(view: View, look: ServerLook, slot: LogicalSlot): readonly Intent[] {
   const lost = wantedLost(view, look).get(slot.name);
   if (lost === undefined || invalidationOf(slot) === null || isTransient(slot)) return [];
-  if (configOf(view)?.failoverSlots.recreateLost !== true) {
+  if (!mayRecreate(view, slot.name, lost)) {
     return [hold(`slot ${slot.name}`, { code: 'lost_for_consumer', why: lost.why, from: lost.from })];
   }
   if (!isLossRecorded(view.memory, slot.name, lost.from))

@@ -116,7 +116,7 @@ export function ledgerAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
       if (action.kind === 'create_logical_slot' && result === null) return ledger;
       return withSlot(ledger, action.slot, {
         ...unknownSlot,
-        made: true,
+        made: !('isUndeclared' in action),
         decodable: action.kind === 'create_logical_slot',
       });
     }

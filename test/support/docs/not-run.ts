@@ -37,6 +37,7 @@ const notRun: readonly (readonly [command: RegExp, why: string])[] = [
   [/^dnf /, "for Red Hat's family; test:packages installs the .rpm"],
   [/^(?:check_patroni|patronictl|pg_autoctl) /, 'programs of others'],
   [/^slotkeeper restore-slots /, 'there is no restored backup: restore-slots.test.ts'],
+  [/^slotkeeper recreate-slot\b/, 'no slot is lost here: lost-changes.test.ts'],
   [/^slotkeeper remove /, 'agents run here: flush-remove.test.ts'],
   [/^slotkeeper agent <file>/, 'the unit runs it; managed.test.ts leads a cluster by that option'],
   [/^slotkeeper (?:failover|switchover|reinit|restart|resume)\b/, 'nothing leads here: operator.test.ts'],

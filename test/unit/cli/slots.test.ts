@@ -56,6 +56,7 @@ describe('slots', () => {
   it('tells the range of WAL that is lost, with its end once that is on record', () => {
     expect(lostLines(keys, plain)).toEqual([
       ' ! gone is lost: changes from 0/1 to an unknown position (it was dropped)',
+      '   Run slotkeeper recreate-slot gone, then take a new snapshot for its consumer.',
     ]);
     const gaps = [
       { slot: 'gone', from: 9n, to: 10n, why: 'an earlier loss' },
@@ -64,6 +65,7 @@ describe('slots', () => {
     const recorded = { ...keys, slotHistory: key([{ timeline: 3, leader: 'pg1', timestamp: '', slots: [], gaps }]) };
     expect(lostLines(recorded, plain)).toEqual([
       ' ! gone is lost: changes from 0/1 to 0/101 (256 bytes) (it was dropped)',
+      '   Run slotkeeper recreate-slot gone, then take a new snapshot for its consumer.',
     ]);
     expect(lostLines(noKeys, plain)).toEqual([]);
   });
