@@ -60,11 +60,11 @@ test.each([
   const file = parseDocument(/^```yaml\n(.*?)^```$/ms.exec(await textOf('docs/leading.md'))?.[1] ?? '');
   const fragment = parse(await blockOf(page, section)) as Record<string, object>;
   for (const [name, value] of Object.entries(fragment[section]!)) file.setIn([section, name], value);
-  expect(decodeAgentConfig(file.toString(), {})).toMatchObject({ warnings: [] });
+  expect(decodeAgentConfig(file.toString(), {})).toMatchObject({ config: { unused: [] } });
 });
 
 test('the samples of the cluster configuration are valid', async () => {
   const standby = JSON.stringify(parse(await blockOf('docs/leading.md', 'standby_cluster')));
   for (const sample of [standby, await textOf('consul/config.json')])
-    expect(decodeDynamicConfig(sample)).toMatchObject({ warnings: [] });
+    expect(decodeDynamicConfig(sample)).toMatchObject({ problems: [] });
 });

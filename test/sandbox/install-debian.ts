@@ -35,5 +35,5 @@ export async function installPackages(names: readonly string[], progress: Progre
 }
 
 async function isOffered(name: string): Promise<boolean> {
-  return (await run('apt-cache', ['madison', `^${name}$`], apt)).trim() !== '';
+  return /^ +Candidate: \d/m.test(await run('apt-cache', ['policy', name], apt));
 }
