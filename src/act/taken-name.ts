@@ -6,6 +6,7 @@ import type { ConsulPort } from '../consul/port.ts';
 import { askMember } from '../peer/member-rest.ts';
 import type { Self } from '../view/view.ts';
 import { answerWithin } from '../watch/timeout.ts';
+import { restAddressOf } from '../domain/url.ts';
 
 /** Two agents with the same name would take each other's keys. The text is Patroni's, because its users search for it. */
 export class TakenNameError extends Error {
@@ -61,12 +62,10 @@ async function answersAs({ name, scope }: Pick<Self, 'name' | 'scope'>, apiUrl: 
 
 /** Only connects: a request might need a certificate that this agent does not have. */
 function isListening(url: string): Promise<boolean> {
-  if (!URL.canParse(url)) return Promise.resolve(false);
-  const { hostname, port, protocol } = new URL(url);
-  const usual = protocol === 'https:' ? 443 : 80;
-  const host = hostname.replaceAll(/[[\]]/g, '');
+  const address = restAddressOf(url);
+  if (address === null) return Promise.resolve(false);
   return new Promise((resolve) => {
-    const socket = connect({ host, port: port === '' ? usual : Number(port), timeout: limitMs });
+    const socket = connect({ ...address, timeout: limitMs });
     const end = (answers: boolean): void => {
       socket.destroy();
       resolve(answers);

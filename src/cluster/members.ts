@@ -1,6 +1,7 @@
 import { type ClusterKeys, type Key, leaderName, type Member, type Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import { isSyncStandby } from './sync.ts';
+import { parseUrl, type UrlAddress } from '../domain/url.ts';
 
 /** The members that report a running primary and whose sessions are alive; sorted. */
 export function primariesIn({ members }: ClusterKeys): readonly string[] {
@@ -36,30 +37,17 @@ export function downstreamOf(keys: ClusterKeys, name: string): readonly string[]
   return [...found].sort();
 }
 
-export interface MemberAddress {
-  readonly host: string;
-  readonly port: number;
-}
-
 /** A cache: a member key stays the same object until it is written again, and parsing URLs takes time. */
-const addresses = new WeakMap<Key<Member>, MemberAddress | null>();
+const addresses = new WeakMap<Key<Member>, UrlAddress | null>();
 
 /** The address of a member's server, from its connection URL; null = the key has none. */
-export function addressOf(key: Key<Member>): MemberAddress | null {
+export function addressOf(key: Key<Member>): UrlAddress | null {
   const known = addresses.get(key);
   if (known !== undefined) return known;
-  const address = addressIn(key.value?.connUrl ?? null);
+  const parsed = parseUrl(key.value?.connUrl ?? '');
+  const address = parsed === undefined ? null : { host: parsed.host, port: parsed.port };
   addresses.set(key, address);
   return address;
-}
-
-function addressIn(url: string | null): MemberAddress | null {
-  if (url === null || !URL.canParse(url)) return null;
-  const parsed = new URL(url);
-  return {
-    host: parsed.hostname.replaceAll(/[[\]]/g, ''),
-    port: parsed.port === '' ? 5432 : Number(parsed.port),
-  };
 }
 
 /** A member's role in the cluster, which may say more than the role in its key. */

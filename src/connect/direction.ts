@@ -1,6 +1,6 @@
 import type { HostPort } from '../config/address.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
-import { parseUrl } from '../postgres/connection/conninfo.ts';
+import { parseUrl } from '../domain/url.ts';
 
 /** A member's server, as clients reach it. */
 export interface Destination extends HostPort {

@@ -10,6 +10,7 @@ import { tableSyncSlotPattern } from '../domain/slot.ts';
 import { isTemplateName } from '../domain/template.ts';
 import { toldPosition } from './lead/acceptance.ts';
 import type { Failure, LocalView, SessionState, View } from './view.ts';
+import { isSameHost } from '../domain/url.ts';
 
 function configSources({ config, self, memory }: View): ConfigSources {
   const mayBeSaved = self.ha === 'manage' && memory.lead.data.savedConfig?.text !== null;
@@ -168,7 +169,7 @@ export const ownUpstream = onceForEach((view: View): string | null => {
   const port = look.receiver?.senderPort ?? look.settings.upstreamPort;
   for (const [name, key] of keys.members) {
     const address = name === view.self.name ? null : addressOf(key);
-    if (address !== null && address.host === host && address.port === (port ?? 5432)) return name;
+    if (address !== null && isSameHost(address.host, host) && address.port === (port ?? 5432)) return name;
   }
   const wanted = view.self.tags.replicatefrom;
   if (wanted !== null && keys.members.has(wanted)) return wanted;

@@ -1,9 +1,9 @@
-import { parseUrl } from '../../postgres/connection/conninfo.ts';
 import { serversIn } from '../../postgres/connection/libpq.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { slotRows } from '../slots/slot-rows.ts';
 import type { SubscriptionThere } from './subscriber.ts';
 import { type Colour, type Fitting, left, tableLines } from '../terminal/table.ts';
+import { parseUrl } from '../../domain/url.ts';
 
 export interface Server {
   readonly host: string;

@@ -4,6 +4,7 @@ import { createConsulClient } from '../../consul/client.ts';
 import { decodeKeys } from '../../consul/codec.ts';
 import { scopeKeys } from '../../consul/keys.ts';
 import { hasPatroni, type ClusterKeys } from '../../domain/cluster.ts';
+import { restAddressOf } from '../../domain/url.ts';
 
 const limitMs = 3_000;
 
@@ -31,8 +32,7 @@ export async function besideWhoLeads(config: AgentConfig, signal: AbortSignal): 
 function patroniPort({ name, postgresql }: AgentConfig, { members }: ClusterKeys): number | null {
   const all = [...members.values()].map(({ value }) => value);
   const own = members.get(name)?.value ?? all.find((member) => member?.connUrl === postgresql.connUrl);
-  const url = own?.apiUrl ?? '';
-  return URL.canParse(url) ? Number(new URL(url).port) || null : null;
+  return restAddressOf(own?.apiUrl ?? '')?.port ?? null;
 }
 
 function told(config: AgentConfig): AgentConfig {

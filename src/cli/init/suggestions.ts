@@ -1,8 +1,8 @@
 import { isWildcard } from '../../config/address.ts';
 import type { Ha } from '../../domain/config.ts';
-import { parseUrl } from '../../postgres/connection/conninfo.ts';
 import type { Manager } from '../../postgres/sql/introduction.ts';
 import { isAt, isTaken, knownScope, type Found } from './found.ts';
+import { parseUrl } from '../../domain/url.ts';
 
 /** The value for `ha`: what was asked for (null = nothing), or `beside` if a Patroni leads and is not replaced. */
 export function haBeside(manager: Manager | null, ha: Ha | null): Ha {

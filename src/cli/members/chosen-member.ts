@@ -1,8 +1,8 @@
 import type { ClusterKeys } from '../../domain/cluster.ts';
-import { parseUrl } from '../../postgres/connection/conninfo.ts';
 import type { Address } from '../../postgres/settings.ts';
 import { UsageError } from '../failure.ts';
 import { chooseMembers, type ChosenMember, type RoleWord } from './members.ts';
+import { parseUrl } from '../../domain/url.ts';
 
 /** The chosen server: that of a member, or of the first running member with a role; both null = the leader's. */
 export interface WhichServer {

@@ -25,6 +25,7 @@ import { tableLines } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted, waitForKeys } from '../waiting.ts';
 import { patchConfigDocument } from '../../domain/config-document.ts';
+import { isSameHost } from '../../domain/url.ts';
 
 export interface PromoteClusterOptions extends AccessOptions {
   /** Without asking. */
@@ -137,7 +138,7 @@ export async function demoteCluster(
 function memberAt({ members }: ClusterKeys, host: string, port: number): string | null {
   const isThere = (key: Key<Member>): boolean => {
     const address = addressOf(key);
-    return address?.host === host && address.port === port;
+    return address !== null && isSameHost(address.host, host) && address.port === port;
   };
   return [...members].find(([, key]) => isThere(key))?.[0] ?? null;
 }

@@ -6,8 +6,8 @@ import { describeVerdict } from '../../domain/check.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
-import { parseUrl } from '../../postgres/connection/conninfo.ts';
 import { scheduledSwitchover } from '../../report/rest/cluster.ts';
+import { parseUrl } from '../../domain/url.ts';
 
 /** One member as `list` shows it, under the field names of Patroni's `GET /cluster`. */
 export interface MemberSummary {

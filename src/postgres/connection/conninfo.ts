@@ -1,4 +1,4 @@
-import type { Address } from '../settings.ts';
+import { decoded, firstOf, parseUrl, portOf, serversIn, urlParts } from '../../domain/url.ts';
 
 /**
  * Host and port of a connection string in PostgreSQL's `key = 'value'` form or of a URL (`primary_conninfo` may be
@@ -9,8 +9,8 @@ export function upstreamOf(conninfo: string): { readonly host: string | null; re
   const address = isUrl(conninfo) ? parseUrl(conninfo) : undefined;
   if (address !== undefined) return { host: address.host, port: address.port };
   const values = keywordsOf(conninfo);
-  const host = first(values.get('host')) ?? first(values.get('hostaddr'));
-  return { host, port: portOf(first(values.get('port'))) };
+  const host = firstOf(values.get('host')) ?? firstOf(values.get('hostaddr'));
+  return { host, port: portOf(firstOf(values.get('port'))) };
 }
 
 /** The database that a connection string in either form names; null = it names none. */
@@ -64,14 +64,14 @@ function settingsOfUrl(url: string): ReadonlyMap<string, string> | undefined {
   if (parts === undefined) return undefined;
   const { user = '', servers = '', path = '', query = '' } = parts;
   const [, name = '', password = ''] = /^([^:]*):?(.*)$/s.exec(user) ?? [];
-  const hosts = servers.split(',').map((one) => /^(?:\[([^\]]+)\]|([^:]*))(?::(.*))?$/.exec(one));
-  if (hosts.includes(null)) return undefined;
+  const hosts = serversIn(servers);
+  if (hosts === undefined) return undefined;
   const list = (values: readonly string[]): string => (values.some((value) => value !== '') ? values.join(',') : '');
   const given: (readonly [string, string])[] = [
     ['user', name],
     ['password', password],
-    ['host', list(hosts.map((one) => one?.[1] ?? one?.[2] ?? ''))],
-    ['port', list(hosts.map((one) => one?.[3] ?? ''))],
+    ['host', list(hosts.map(({ host }) => host))],
+    ['port', list(hosts.map(({ port }) => port))],
     ['dbname', path],
   ];
   const settings = new Map(given.filter(([, value]) => value !== ''));
@@ -85,60 +85,8 @@ function settingsOfUrl(url: string): ReadonlyMap<string, string> | undefined {
   return read.some((pair) => pair.includes(undefined)) ? undefined : new Map(read as [string, string][]);
 }
 
-interface UrlParts {
-  /** The user's name and password, as they stand before the `@`. */
-  readonly user?: string;
-  /** Hosts with their ports, separated by commas. */
-  readonly servers?: string;
-  readonly path?: string;
-  readonly query?: string;
-}
-
-/** libpq's rules for a URL: the part before the first `@` may contain anything but a slash. */
-function urlParts(url: string): UrlParts | undefined {
-  return /^postgres(?:ql)?:\/\/(?:(?<user>[^@/]*)@)?(?<servers>[^/?]*)(?:\/(?<path>[^?]*))?(?:\?(?<query>.*))?$/s.exec(
-    url,
-  )?.groups;
-}
-
 function isUrl(conninfo: string): boolean {
   return /^postgres(ql)?:\/\//.test(conninfo);
-}
-
-/**
- * Where a member's `conn_url` points. Undefined when it is not a connection URL with a host. User, password and every
- * setting but `host` and `port` are left out: other members write that key, and the agent uses its own credentials.
- */
-export function parseUrl(url: string): Address | undefined {
-  const match = /^postgres(?:ql)?:\/\/(?:[^@/?#]*@)?([^/?#]*)(?:\/([^?#]*))?(?:\?([^#]*))?$/.exec(url);
-  if (match === null) return undefined;
-  const [, authority = '', path = '', query = ''] = match;
-  const setting = new URLSearchParams(query);
-  const [, bracketed, plain, port] = /^(?:\[([^\]]+)\]|([^:,[\]]*))(?::(\d+))?(?:,.*)?$/.exec(authority) ?? [];
-  const host = setting.get('host') ?? decoded(bracketed ?? plain ?? '');
-  const database = decoded(path);
-  const portNumber = portOf(setting.get('port') ?? port ?? '5432');
-  if (host === undefined || host === '' || database === undefined || portNumber === null) return undefined;
-  return { host: first(host) ?? host, port: portNumber, database: database === '' ? 'postgres' : database };
-}
-
-function decoded(text: string): string | undefined {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return undefined;
-  }
-}
-
-function portOf(text: string | null): number | null {
-  if (text === null || !/^\d{1,5}$/.test(text)) return null;
-  const port = Number(text);
-  return port > 0 && port < 65_536 ? port : null;
-}
-
-function first(list: string | undefined): string | null {
-  const value = list?.split(',')[0]?.trim() ?? '';
-  return value === '' ? null : value;
 }
 
 /** The grammar of libpq's `conninfo_parse`: spaces around `=`, quotes, and backslashes before either. */

@@ -4,7 +4,6 @@ import { type Lsn, snapshotFileName } from '../../domain/lsn.ts';
 import { slotNamePattern } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
 import { type Connection, connect } from '../connection/client.ts';
-import { parseUrl } from '../connection/conninfo.ts';
 import { historyFileName } from '../files/data-directory.ts';
 import { ServerError } from '../port.ts';
 import {
@@ -20,6 +19,7 @@ import { copySource } from '../sql/copy-source.ts';
 import { readBinaryFile } from '../sql/read-binary-file.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
+import { parseUrl } from '../../domain/url.ts';
 
 export type WantedSlot = CopyRequest['slots'][number];
 

@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { describeError } from '../../base/errors.ts';
 import type { Upstream } from '../../domain/lead.ts';
-import { parseUrl } from '../connection/conninfo.ts';
 import { removeTree } from '../files/durable-file.ts';
 import { ServerError } from '../port.ts';
 import { unpinSettings } from '../restart/pinned-settings.ts';
@@ -25,6 +24,7 @@ import { pause } from './pause.ts';
 import { forgetLayout, type KeptLayout, keptLayout, restoreLayout } from './kept-layout.ts';
 import { layoutOptions } from './layout-options.ts';
 import { withEmptyDirectories } from './staging.ts';
+import { parseUrl } from '../../domain/url.ts';
 
 /**
  * Copies the data of `source` by the first method that succeeds: of those in `names`, or of all if it is empty. The

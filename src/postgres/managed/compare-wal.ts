@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import type { CheckpointFound, Upstream } from '../../domain/lead.ts';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
 import { connect, type Connection } from '../connection/client.ts';
-import { parseUrl } from '../connection/conninfo.ts';
 import { timelineOfFile } from '../copy/copy-wal.ts';
 import { historyFileName, walFileName } from '../files/data-directory.ts';
 import { ServerError } from '../port.ts';
@@ -13,6 +12,7 @@ import { switchesIn } from '../sql/timeline-history.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
 import { type WalPage, checkpointIn } from '../wal/wal-record.ts';
 import type { ManagedContext } from './managed-context.ts';
+import { parseUrl } from '../../domain/url.ts';
 
 /** Offsets in `pg_control` of the latest checkpoint's position and of its contents (`ControlFileData`, since 11). */
 const lsnAt = 32;

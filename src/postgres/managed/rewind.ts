@@ -4,7 +4,6 @@ import { ServerError } from '../port.ts';
 import type { RewindOptions } from '../../domain/disk.ts';
 import type { Upstream } from '../../domain/lead.ts';
 import { connect } from '../connection/client.ts';
-import { parseUrl } from '../connection/conninfo.ts';
 import { postmasterPid, ownershipOf } from '../files/data-directory.ts';
 import { checkpoint, isTimelineInControlFile, isInRecovery } from '../sql/recovery-state.ts';
 import { removeOwnFiles } from './clone.ts';
@@ -30,6 +29,7 @@ import { ownFiles } from './place.ts';
 import { apartFromMounts } from './rewind-target.ts';
 import { dropLostAndFound } from './staging.ts';
 import { configuredValues } from '../restart/configured-values.ts';
+import { parseUrl } from '../../domain/url.ts';
 
 /**
  * pg_rewind prints this before it changes the first file, and while it does. If it fails earlier (WAL is gone, the

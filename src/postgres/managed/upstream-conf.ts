@@ -20,6 +20,7 @@ import { ownFiles } from './place.ts';
 import { recoveryConf, removeRecoverySignals, signalFilesSince, signalStandby } from './recovery-signal.ts';
 import { cleanAutoConf, textOf } from './server-conf.ts';
 import { giveTimelinesBack } from './taken-timelines.ts';
+import { isSameHost } from '../../domain/url.ts';
 
 /** Makes a standby of the directory, from the next start on. */
 export async function writeStandby(work: ManagedContext, plan: ServerPlan, major: number): Promise<void> {
@@ -48,7 +49,7 @@ export function refreshUpstream(work: ManagedContext, plan: ServerPlan, major: n
 function streamsAsPlanned(text: string, { upstream }: ServerPlan): boolean {
   if (upstream === null) return false;
   const { host, port } = upstreamOf(settingIn(text, 'primary_conninfo') ?? '');
-  const isSame = host === upstream.host && port === upstream.port;
+  const isSame = isSameHost(upstream.host, host) && port === upstream.port;
   return isSame && (settingIn(text, 'primary_slot_name') ?? '') === (upstream.slot ?? '');
 }
 

@@ -1,5 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { BlockList, isIP } from 'node:net';
+import { restAddressOf } from '../../domain/url.ts';
 
 /** From where unsafe requests are taken: addresses, networks (`10.0.0.0/8`) and host names. */
 export interface Allowlist {
@@ -82,5 +83,6 @@ export function oneAtATime<T>(find: (name: string) => Promise<T>): (name: string
 
 /** The host of a URL, an IPv6 address without brackets; none = it is no URL. */
 export function hostIn(url: string): readonly string[] {
-  return URL.canParse(url) ? [new URL(url).hostname.replaceAll(/[[\]]/g, '')] : [];
+  const address = restAddressOf(url);
+  return address === null ? [] : [address.host];
 }

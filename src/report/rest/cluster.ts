@@ -6,6 +6,7 @@ import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { configOf, isPaused } from '../../view/select.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
 import { contactStatus } from './member-status.ts';
+import { parseUrl } from '../../domain/url.ts';
 
 /** `/cluster`: all members by their keys, under Patroni's names, as old as `slotkeeper.consul` says. */
 export function answerCluster({ turn: { view }, nowMs }: AnswerContext): Answer {
@@ -106,9 +107,8 @@ function lagOf(location: Lsn | null, optime: Lsn): { readonly lsn: string; reado
 }
 
 function addressOf(connUrl: string | null): Readonly<Record<string, unknown>> {
-  if (connUrl === null || !URL.canParse(connUrl)) return {};
-  const { hostname, port } = new URL(connUrl);
-  return { host: hostname.replaceAll(/[[\]]/g, ''), port: port === '' ? 5_432 : Number(port) };
+  const address = parseUrl(connUrl ?? '');
+  return address === undefined ? {} : { host: address.host, port: address.port };
 }
 
 /** `/history`: Patroni's lines `[timeline, position in bytes, reason, time, new leader]`; absent ends are left off. */

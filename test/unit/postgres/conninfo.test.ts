@@ -4,11 +4,11 @@ import {
   conninfoOf,
   databaseOf,
   hasPassword,
-  parseUrl,
   settingsOf,
   upstreamOf,
   withDatabase,
 } from '../../../src/postgres/connection/conninfo.ts';
+import { parseUrl } from '../../../src/domain/url.ts';
 
 describe('primary_conninfo', () => {
   test.each([
