@@ -3,15 +3,15 @@ import { groupBy, mergeMap, Observable, switchMap } from 'rxjs';
 import { describeError } from '../base/errors.ts';
 import type { Left } from '../domain/lead.ts';
 import type { CommandLine } from '../postgres/settings.ts';
-import { standbyClusterOf } from '../view/lead/standby-cluster.ts';
 import { holdsLeader } from '../view/select.ts';
 import type { Observation } from '../view/observation.ts';
 import type { View } from '../view/view.ts';
+import { ownRole, type ServingRole } from '../view/role.ts';
 
 export type CallbackKind = 'on_start' | 'on_stop' | 'on_restart' | 'on_reload' | 'on_role_change';
 
 /** A role as Patroni names it to callbacks. */
-export type CallbackRole = 'primary' | 'replica' | 'standby_leader' | 'demoted';
+export type CallbackRole = ServingRole | 'demoted';
 
 /** A configured callback that is due, with its arguments. */
 export interface Callback {
@@ -31,8 +31,10 @@ export interface CallbackTurn {
  * else started.
  */
 export function callbacksBetween(before: View, { view, learnt }: CallbackTurn): readonly Callback[] {
-  const role = roleOf(view);
-  const last = roleOf(before);
+  // The newest look may be of a server that has stopped since.
+  const [role = null, last = null] = [view, before].map((at) =>
+    at.local.look === null ? null : ownRole(at, { server: at.local.look.role, isLeader: holdsLeader(at) }),
+  );
   if (role === null) return [];
   if (last === null) return [{ kind: 'on_start', role }];
   if (role !== last) return [{ kind: 'on_role_change', role }];
@@ -69,15 +71,6 @@ function kindOf(action: DoneAction, role: CallbackRole): CallbackKind | null {
     default:
       return null;
   }
-}
-
-/** The role in the newest look, which may be of a server that is stopped by now; null = no look has succeeded yet. */
-function roleOf(view: View): CallbackRole | null {
-  const { look } = view.local;
-  if (look === null) return null;
-  if (look.role === 'primary') return 'primary';
-  const isStandbyCluster = standbyClusterOf(view) !== null;
-  return isStandbyCluster && holdsLeader(view) ? 'standby_leader' : 'replica';
 }
 
 /** Null = no command is configured. */

@@ -1,5 +1,5 @@
 import { equal } from '../base/equal.ts';
-import type { HistoryEntry, Member, MemberRole, Status } from '../domain/cluster.ts';
+import type { HistoryEntry, Member, Status } from '../domain/cluster.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { asTold, withoutNumbers } from '../domain/reason.ts';
@@ -15,11 +15,11 @@ import { needsFeedback } from '../view/slots/feedback.ts';
 import { nativeWantsSnapshot } from '../view/slots/native.ts';
 import { closedBecause } from '../view/slots/positions.ts';
 import { usableTemplates, waitsForSnapshot } from '../view/slots/templates.ts';
-import type { View, LocalView, ConsulView } from '../view/view.ts';
+import type { View, ConsulView } from '../view/view.ts';
 import type { Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
 import { isFormerRunOver } from './lead/former-run.ts';
-import { answeringState, managedRole, managedState } from './lead/member-state.ts';
+import { answeringState, memberRole, managedState } from './lead/member-state.ts';
 import { ownBid, ownCandidacy } from './lead/race.ts';
 import { handoverWaits } from './lead/switchover.ts';
 import { isTakenByAnother, mayPublish, severalPrimaries } from './leadership.ts';
@@ -44,7 +44,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
     connUrl: self.connUrl,
     apiUrl: self.apiUrl,
     state: self.ha === 'manage' ? managedState(view) : stateOf(view),
-    role: self.ha === 'manage' ? managedRole(view) : roleOf(view.local),
+    role: memberRole(view),
     version: patroniFormatVersion,
     xlogLocation: look === null ? null : furthestOf(look),
     receiveLsn: look?.receivedLsn ?? null,
@@ -105,12 +105,6 @@ function stateOf(view: View): string {
     case null:
       return 'starting';
   }
-}
-
-function roleOf(local: LocalView): MemberRole {
-  const server = answeringServer(local);
-  if ((server ?? local.look) === null) return 'uninitialized';
-  return server?.role === 'primary' ? 'primary' : 'replica';
 }
 
 export function planMember(view: View, member: Member): readonly Intent[] {

@@ -4,13 +4,13 @@ import { leaderName } from '../domain/cluster.ts';
 import type { CheckState, ServiceState } from '../domain/service.ts';
 import { answeringServer } from '../view/health.ts';
 import { leadingTerm } from '../view/lead/lease.ts';
-import { standbyClusterOf } from '../view/lead/standby-cluster.ts';
 import { holdsLeader } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import type { Intent } from './intent.ts';
 import { act } from './intent.ts';
 import { sayOutlook } from './outlook-words.ts';
 import { outlookOfView } from './outlook.ts';
+import { ownRole } from '../view/role.ts';
 
 /** The TTL check `slots` is reported at least this often. Consul marks it critical after three times as long. */
 export const checkEveryMs = 20_000;
@@ -25,7 +25,9 @@ export function planService(view: View): readonly Intent[] {
   const { service, checkReportedAtMs } = view.memory;
   // A leader is without its own lock after a restart of its agent, and in failsafe mode. The role check covers the lease.
   const isLeader = holdsLeader(view) || leaderName(keys) === view.self.name || leadingTerm(view) !== null;
-  const role = isLeader ? roleOfHolder(view) : 'replica';
+  // A primary that is not the leader must get no clients.
+  const server = isLeader ? answeringServer(view.local)?.role : undefined;
+  const role = ownRole(view, { server, isLeader: isLeader && view.self.ha === 'manage' }).replace('_', '-');
   const wanted: Omit<ServiceState, 'slots'> = { tags: [role], checkPath: `/${role}` };
   if (service === null || !equal({ ...service.state, slots: null }, { ...wanted, slots: null }))
     return [act({ kind: 'register_service', service: { ...wanted, slots: wantedCheck(view) } })];
@@ -40,12 +42,4 @@ export function planService(view: View): readonly Intent[] {
 
 function wantedCheck(view: View): CheckState {
   return checkStateOf(view.verdicts, [sayOutlook(outlookOfView(view))]);
-}
-
-/** The role in Patroni's terms, for the service's tag and the path of its health check. */
-function roleOfHolder(view: View): 'primary' | 'standby-leader' | 'replica' {
-  const server = answeringServer(view.local);
-  if (server?.role === 'primary') return 'primary';
-  const isStandbyCluster = view.self.ha === 'manage' && standbyClusterOf(view) !== null;
-  return server !== null && isStandbyCluster ? 'standby-leader' : 'replica';
 }

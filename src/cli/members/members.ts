@@ -1,4 +1,4 @@
-import { leaderName, type ClusterKeys, type Member } from '../../domain/cluster.ts';
+import { type ClusterKeys, type Member } from '../../domain/cluster.ts';
 import type { ClusterReading } from '../cluster.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
@@ -6,6 +6,7 @@ import { UsageError } from '../failure.ts';
 import { askMember, MemberError, type MemberReply, type MemberRequest } from '../../peer/member-rest.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted } from '../waiting.ts';
+import { roleIn } from '../../cluster/members.ts';
 
 /** patronictl's words for the choice of members. */
 export const roleWords = ['leader', 'primary', 'standby-leader', 'replica', 'standby', 'any'] as const;
@@ -30,8 +31,9 @@ export function chooseMembers(keys: ClusterKeys, names: readonly string[], role:
 }
 
 function hasRole(keys: ClusterKeys, name: string, member: Member, role: RoleWord): boolean {
-  const leads = leaderName(keys) === name;
-  const isStandbyLeader = leads && member.role === 'standby_leader';
+  const held = roleIn(keys, null, name, keys.members.get(name));
+  const isStandbyLeader = held === 'standby_leader';
+  const leads = held === 'leader' || isStandbyLeader;
   switch (role) {
     case 'any':
       return true;

@@ -2,8 +2,8 @@ import type { ActionKind } from '../../domain/action.ts';
 import type { MemberRole } from '../../domain/cluster.ts';
 import { answeringServer, confirmedFault } from '../../view/health.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
-import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import type { LocalView, View } from '../../view/view.ts';
+import { ownRole } from '../../view/role.ts';
 
 /** Patroni's terms for a server's state during an action. */
 const whileRunning: Readonly<Partial<Record<ActionKind, string>>> = {
@@ -59,11 +59,12 @@ export function answeringState(local: LocalView): string {
   return fault === null ? 'running' : fault.kind === 'closed' ? 'stopping' : 'unknown';
 }
 
-export function managedRole(view: View): MemberRole {
+/** The role in the member key, which also describes a server that is down. */
+export function memberRole(view: View): MemberRole {
   const role = answeringServer(view.local)?.role;
-  const isLeading = leadingTerm(view) !== null;
-  if (role === 'primary') return 'primary';
-  if (role === 'standby') return isLeading && standbyClusterOf(view) !== null ? 'standby_leader' : 'replica';
+  const isLeading = view.self.ha === 'manage' && leadingTerm(view) !== null;
+  if (role !== undefined) return ownRole(view, { server: role, isLeader: isLeading });
+  if (view.self.ha !== 'manage') return view.local.look === null ? 'uninitialized' : 'replica';
   const { disk } = view.local;
   const isEmpty = disk === null ? view.local.look === null : disk.kind !== 'cluster';
   if (isEmpty) return 'uninitialized';

@@ -8,6 +8,7 @@ import { versionNumberOf } from '../../domain/version.ts';
 import { configOf, freshLook, holdsLeader, isPaused, timesOf } from '../select.ts';
 import type { RequestMemory, View } from '../view.ts';
 import { objectionTo } from './failsafe.ts';
+import { ownRole } from '../role.ts';
 
 /** How many outcomes are kept for callers that ask late. No more callers than this wait at the same time. */
 const outcomesKept = 64;
@@ -207,16 +208,13 @@ export function cannotReinitialize(view: View): Reason | null {
 function unfitFor(view: View, { role, postgresVersion, onlyIfPending }: RestartRequest): boolean {
   const look = view.local.look;
   const own = view.consul.keys?.members.get(view.self.name)?.value ?? null;
-  if (role !== 'any' && role !== restartRole(view)) return true;
+  const isLeader = holdsLeader(view);
+  // A restart of the replicas must not hit a leader that awaits promotion.
+  if (role === 'replica' && isLeader) return true;
+  if (role !== 'any' && role !== ownRole(view, { server: look?.role, isLeader })) return true;
   const newest = postgresVersion === null ? null : versionNumberOf(postgresVersion);
   if (newest !== null && look !== null && newest <= look.versionNum) return true;
   return onlyIfPending && own?.pendingRestart !== true;
-}
-
-/** This member's role in the terms of a restart's conditions. */
-function restartRole(view: View): RestartRequest['role'] {
-  if (view.local.look?.role === 'primary') return 'primary';
-  return holdsLeader(view) ? 'standby_leader' : 'replica';
 }
 
 /** What the server is busy with; null = nothing. */
