@@ -1,3 +1,4 @@
+import type { ChildProcess } from 'node:child_process';
 import { mkdtemp, open, rm, type FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -5,7 +6,53 @@ import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import { spawnProgram, type ServerProgram } from './server-program.ts';
 
-export type Command = Omit<ServerProgram, 'outputFd'>;
+export interface Command extends Omit<ServerProgram, 'outputFd'> {
+  /** The program's name in errors, if `file` is only a wrapper. */
+  readonly name?: string;
+}
+
+/** A program that failed, or was aborted. `said`: the end of its output. */
+export class ProgramError extends Error {
+  override readonly name = 'ProgramError';
+  readonly said: string;
+
+  constructor(message: string, said: string) {
+    super(message);
+    this.said = said;
+  }
+}
+
+/** How a program failed, in words; null = it succeeded. */
+type Ending = string | null;
+
+/** Runs a program and resolves to the end of its output, or throws ProgramError. `supervise` decides when to give up on it. */
+export async function runToEnd(
+  command: Command,
+  supervise: (child: ChildProcess, exited: Promise<Ending>) => Promise<Ending>,
+): Promise<string> {
+  const output = await openNameless();
+  try {
+    const child = spawnProgram({ ...command, outputFd: output.fd });
+    const ending = await supervise(child, endingOf(child));
+    const said = await endOf(output, 8_000);
+    if (ending === null) return said;
+    throw new ProgramError(
+      `${command.name ?? command.file} ${ending}${said === '' ? '' : `: ${said.slice(-2_000)}`}`,
+      said,
+    );
+  } finally {
+    await output.close();
+  }
+}
+
+function endingOf(child: ChildProcess): Promise<Ending> {
+  return new Promise((resolve) => {
+    child.on('error', (error) => resolve(`cannot be run: ${describeError(error)}`));
+    child.on('exit', (code, signal) => {
+      resolve(code === 0 ? null : signal === null ? `failed with ${code ?? '?'}` : `was ended by ${signal}`);
+    });
+  });
+}
 
 /**
  * Runs a command to its end. Throws with the end of its output if it fails, cannot be run, or takes longer than
@@ -17,19 +64,22 @@ export async function runCommand(
   command: Command,
   { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
 ): Promise<void> {
-  const output = await openNameless();
-  try {
-    const ended = await waitForEnd(command, output.fd, clock, timeoutMs);
-    if (ended === 'done') return;
-    const said = await endOf(output, 2_000);
-    throw new Error(`${command.file} ${ended}${said === '' ? '' : `: ${said}`}`);
-  } finally {
-    await output.close();
-  }
+  await runToEnd(
+    command,
+    (child, exited) =>
+      new Promise((resolve) => {
+        child.unref();
+        const timer = clock.scheduler.schedule(() => resolve(`has not ended after ${timeoutMs} ms`), timeoutMs);
+        void exited.then((ending) => {
+          timer.unsubscribe();
+          resolve(ending);
+        });
+      }),
+  );
 }
 
 /** A file without a name, which disappears when its last user closes it. An agent that is killed leaves nothing behind. */
-export async function openNameless(): Promise<FileHandle> {
+async function openNameless(): Promise<FileHandle> {
   const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-'));
   try {
     return await open(join(folder, 'output'), 'w+', 0o600);
@@ -39,25 +89,9 @@ export async function openNameless(): Promise<FileHandle> {
 }
 
 /** The last `bytes` of its output, without spaces at the ends. */
-export async function endOf(file: FileHandle, bytes: number): Promise<string> {
+async function endOf(file: FileHandle, bytes: number): Promise<string> {
   const { size } = await file.stat();
   const length = Math.min(size, bytes);
   const { buffer } = await file.read(Buffer.alloc(length), 0, length, size - length);
   return buffer.toString('utf8').trim();
-}
-
-function waitForEnd(command: Command, outputFd: number, clock: Clock, timeoutMs: number): Promise<string> {
-  return new Promise((resolve) => {
-    const child = spawnProgram({ ...command, outputFd });
-    child.unref();
-    const timer = clock.scheduler.schedule(() => settle(`has not ended after ${timeoutMs} ms`), timeoutMs);
-    const settle = (how: string): void => {
-      timer.unsubscribe();
-      resolve(how);
-    };
-    child.on('error', (error) => settle(`cannot be run: ${describeError(error)}`));
-    child.on('exit', (code, signal) => {
-      settle(code === 0 ? 'done' : signal === null ? `failed with ${code ?? '?'}` : `was ended by ${signal}`);
-    });
-  });
 }

@@ -1,10 +1,9 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { describeError } from '../../base/errors.ts';
 import { membersOf } from '../../process/process-table.ts';
 import { sendSignal } from '../../process/signals.ts';
-import { endOf, openNameless } from '../control/command.ts';
-import { type ServerProgram, spawnProgram } from '../control/server-program.ts';
+import { runToEnd } from '../control/command.ts';
+import type { ServerProgram } from '../control/server-program.ts';
 import { pause } from './pause.ts';
 import type { ManagedServerSettings, Program, ProgramOption } from './settings.ts';
 
@@ -12,17 +11,6 @@ import type { ManagedServerSettings, Program, ProgramOption } from './settings.t
 export interface ProgramRun extends Omit<ServerProgram, 'outputFd' | 'like'> {
   /** A file of the server's user in which the program's process id is put before it begins. */
   readonly pidFile?: string;
-}
-
-/** A program that failed, or was aborted. `said`: the end of its output. */
-export class ProgramError extends Error {
-  override readonly name = 'ProgramError';
-  readonly said: string;
-
-  constructor(message: string, said: string) {
-    super(message);
-    this.said = said;
-  }
 }
 
 /** For programs whose output is parsed. Not for initdb, which takes the cluster's locale from this variable. */
@@ -37,15 +25,18 @@ const endingMs = 3_000;
  */
 export async function runProgram(run: ProgramRun, clock: Clock, signal: AbortSignal): Promise<string> {
   signal.throwIfAborted();
-  const output = await openNameless();
-  try {
-    const how = await ended(run, output.fd, clock, signal);
-    const said = await endOf(output, 8_000);
-    if (how === null) return said;
-    throw new ProgramError(`${run.file} ${how}${said === '' ? '' : `: ${said.slice(-2_000)}`}`, said);
-  } finally {
-    await output.close();
-  }
+  return runToEnd({ ...run, ...withPidFile(run), name: run.file }, async ({ pid }, exited) => {
+    if (pid === undefined) return exited;
+    const onAbort = (): void => void endGroup(pid, clock);
+    // The signal may have been aborted while the output file was being opened.
+    if (signal.aborted) onAbort();
+    else signal.addEventListener('abort', onAbort, { once: true });
+    const ending = await exited;
+    signal.removeEventListener('abort', onAbort);
+    if (!signal.aborted) return ending;
+    await untilGroupIsGone(pid, clock);
+    return 'was given up';
+  });
 }
 
 export function programFile(settings: ManagedServerSettings, program: Program): string {
@@ -55,28 +46,6 @@ export function programFile(settings: ManagedServerSettings, program: Program): 
 
 export function longOptions(options: readonly ProgramOption[]): readonly string[] {
   return options.map(({ name, value }) => (value === null ? `--${name}` : `--${name}=${value}`));
-}
-
-/** How it ended; null = well. */
-function ended(run: ProgramRun, outputFd: number, clock: Clock, signal: AbortSignal): Promise<string | null> {
-  const { file, args } = withPidFile(run);
-  return new Promise((resolve) => {
-    const child = spawnProgram({ ...run, file, args, outputFd });
-    const onAbort = (): void => {
-      if (child.pid !== undefined) void endGroup(child.pid, clock);
-    };
-    const settle = (how: string | null): void => {
-      signal.removeEventListener('abort', onAbort);
-      resolve(how);
-    };
-    signal.addEventListener('abort', onAbort, { once: true });
-    child.on('error', (error) => settle(`cannot be run: ${describeError(error)}`));
-    child.on('exit', (code, by) => {
-      if (signal.aborted) void untilGroupIsGone(child.pid ?? 0, clock).then(() => settle('was given up'));
-      else if (code === 0) settle(null);
-      else settle(by === null ? `failed with ${code ?? '?'}` : `was ended by ${by}`);
-    });
-  });
 }
 
 /** The shell writes its process id and then becomes the program. So the id is on disk before the program begins. */

@@ -12,7 +12,7 @@ import { clearLeftLock } from './left-lock.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { majorOf } from './own-server.ts';
 import { writePgpass } from './pgpass.ts';
-import { ProgramError, inEnglish, programFile, runProgram } from './program.ts';
+import { inEnglish, programFile, runProgram } from './program.ts';
 import { isMarkedPrimary, markPrimary, removeRecoverySignals, signalStandby } from './recovery-signal.ts';
 import { configOptions } from './server-conf.ts';
 import { syncData } from './sync-data.ts';
@@ -30,6 +30,7 @@ import { apartFromMounts } from './rewind-target.ts';
 import { dropLostAndFound } from './staging.ts';
 import { configuredValues } from '../restart/configured-values.ts';
 import { parseUrl } from '../../domain/url.ts';
+import { ProgramError } from '../control/command.ts';
 
 /**
  * pg_rewind prints this before it changes the first file, and while it does. If it fails earlier (WAL is gone, the

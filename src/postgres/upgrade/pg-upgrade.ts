@@ -5,12 +5,13 @@ import { writeSynced } from '../files/durable-file.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { passfileOf } from '../managed/pgpass.ts';
 import { privateFolder } from '../managed/private-server.ts';
-import { inEnglish, ProgramError, runProgram } from '../managed/program.ts';
+import { inEnglish, runProgram } from '../managed/program.ts';
 import { configOptions } from '../managed/server-conf.ts';
 import { privateOwnership } from '../control/server-user.ts';
 import { removeTree, replaceFile } from '../files/durable-file.ts';
 import type { OldServer } from '../sql/upgrade-facts.ts';
 import { quiet, quietAndNew } from './new-cluster.ts';
+import { ProgramError } from '../control/command.ts';
 
 export interface PgUpgrade {
   readonly server: OldServer;
