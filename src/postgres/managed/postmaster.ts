@@ -84,7 +84,8 @@ async function textFrom(path: string, from: number): Promise<string> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
     const { size } = await file.stat();
-    const start = Math.max(from, size - 2_000);
+    // The file may have been rotated since the start.
+    const start = Math.max(size < from ? 0 : from, size - 2_000);
     const { buffer, bytesRead } = await file.read(Buffer.alloc(Math.max(0, size - start)), 0, null, start);
     return buffer.toString('utf8', 0, bytesRead).trim();
   } finally {
