@@ -92,6 +92,7 @@ export function openPorts(
       },
       dataDir: postgresql.dataDir,
       control: postgresql.control,
+      connectionLimit: postgresql.connectionLimit,
       timeouts: timeoutsOf(config),
       clock: systemClock,
       slotNotes,

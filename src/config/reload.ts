@@ -55,6 +55,7 @@ const fixed: Readonly<Record<string, Part>> = {
   'postgresql.bin_dir': ({ postgresql: { control } }) => (control.kind === 'pg_ctl' ? control.binDir : null),
   'postgresql.commands': ({ postgresql: { control } }) => (control.kind === 'commands' ? control : null),
   'postgresql.pg_ctl_timeout': ({ postgresql }) => postgresql.pgCtlTimeoutSeconds,
+  'postgresql.connection_limit': ({ postgresql }) => postgresql.connectionLimit,
   'postgresql.pgpass': ({ managed }) => managed?.postgresql.pgpass,
   'postgresql.config_dir': ({ managed }) => managed?.postgresql.configDir,
   'postgresql.user': ({ managed }) => managed?.postgresql.user,

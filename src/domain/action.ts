@@ -404,10 +404,11 @@ export function letsWrite(action: Action): boolean {
 
 /**
  * Whether it may take hours without being broken. PostgreSQL creates a logical slot only when the running transactions have
- * ended, and then those that began meanwhile. An agent that stops does not wait for it.
+ * ended, and then those that began meanwhile. An advance reads a whole transaction, whatever its size.
+ * An agent that stops does not wait for it.
  */
 export function mayLast({ kind }: Action): boolean {
-  return kind === 'create_logical_slot' || kind === 'create_template' || kind === 'archive_wal';
+  return kind === 'create_logical_slot' || kind === 'create_template' || kind === 'advance_logical_slot' || kind === 'archive_wal';
 }
 
 /** The name under which failures of an action are counted, without details that change from turn to turn. */

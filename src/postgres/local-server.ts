@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import type { Ledger } from '../domain/local.ts';
 import { majorOf } from '../domain/version.ts';
 import { type ConnectOptions, type Connection, connect } from './connection/client.ts';
@@ -7,16 +8,19 @@ import { dataDirectory } from './files/data-directory.ts';
 import { createFileCopy } from './copy/file-copy.ts';
 import { emptyLedger, readLedgerFile, withPlacedSlots, writeLedgerFile } from './files/ledger.ts';
 import { newerFilesOf } from './files/newer-files.ts';
+import { boundLog } from './files/server-log.ts';
 import { type SeenOnDisk, logicalSlotNames, primaryTimeline, restartPositions, serverLook } from './look/look.ts';
 import { createLooker } from './look/looker.ts';
+import { ownFiles } from './managed/place.ts';
 import { createMonitor } from './monitor/monitor.ts';
+import { createAdvancer } from './slots/advance.ts';
 import { nativeActions } from './slots/native-actions.ts';
 import { watchPlugins } from './look/plugin-watch.ts';
 import { passPositions } from './wal/pass-positions.ts';
 import { createPool } from './connection/pool.ts';
 import { type LocalServer, ServerError } from './port.ts';
 import { settingActions } from './setting-actions.ts';
-import type { LocalServerSettings } from './settings.ts';
+import { defaultConnectionLimit, type LocalServerSettings } from './settings.ts';
 import { slotActions } from './slots/slot-actions.ts';
 import { unseenFiles, watchFilesOnDisk } from './look/slot-files-on-disk.ts';
 import { watchSlotIdentities } from './look/slot-identity.ts';
@@ -27,7 +31,9 @@ import type { Statement } from './connection/statement.ts';
 import { templateActions } from './slots/template-actions.ts';
 import { listenToWrites } from './look/write-watch.ts';
 
-const poolLimits = { maxRunning: 16, maxIdle: 4, idleMs: 15_000 };
+const poolLimits = { maxIdle: 4, idleMs: 15_000 };
+/** One connection for looks, and two for promotions, settings and the like, which must never wait for slots. */
+const connectionsOutsidePool = 3;
 
 /**
  * The real server beside the agent. Nothing is connected before the first call. Without a data directory there is no
@@ -56,6 +62,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   const pool = createPool({
     clock,
     ...poolLimits,
+    maxOpen: (settings.connectionLimit ?? defaultConnectionLimit) - connectionsOutsidePool,
     connect: (database, signal) => open({ statementTimeoutMs: timeouts.advanceMs }, signal, database),
   });
   const ask = <Result>(statement: Statement<Result>, signal: AbortSignal): Promise<Result> =>
@@ -70,13 +77,18 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     });
   const timelineOfStandby = standbyTimeline({ replicationConnection: withEitherRole, ask });
   const patient = (database: string, signal: AbortSignal): Promise<Connection> =>
-    open({ statementTimeoutMs: timeouts.decodeMs }, signal, database);
+    pool.admit('decoding', () => open({ statementTimeoutMs: timeouts.decodeMs }, signal, database), signal);
+  const advancer = createAdvancer({
+    ...{ pool, clock, timeoutMs: timeouts.advanceMs },
+    connect: (database, statementTimeoutMs, signal) => open({ statementTimeoutMs }, signal, database),
+  });
   const missingAmong = watchPlugins(ask, clock);
   const filesOnDisk = directory === null ? null : watchFilesOnDisk(directory);
   const slotIdentities = directory === null ? null : watchSlotIdentities(directory);
 
   const { slotNotes: report } = settings;
   const keeper = directory === null || report === null ? null : createSlotKeeper({ directory, clock, ask, report });
+  const checkLog = directory === null || report === null ? null : boundLog(join(directory.root, ownFiles.log), clock);
 
   /** Known after the first look; it tells whose ledger to read. */
   let systemIdentifier: string | null = null;
@@ -126,10 +138,12 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       ? {}
       : { monitor: createMonitor(directory.root, settings), newerFiles: () => newerFilesOf(directory) }),
     look: async (signal) => {
+      checkLog?.();
       const { row, seen } = await lookWithFiles(signal);
       systemIdentifier = row.systemIdentifier;
       await fileCopy.sawServerRunning();
       keeper?.saw(row);
+      advancer.saw(row);
       const timeline = primaryTimeline(row);
       const found = timeline === null ? await timelineOfStandby(row, signal) : { timeline };
       return { ...serverLook(row, found.timeline, seen), ...found };
@@ -162,11 +176,12 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     ...slotActions({
       pool,
       database: address.database,
-      patient: (database, signal) => open({ statementTimeoutMs: 0 }, signal, database),
-      connect: (database, signal) => open({}, signal, database),
+      patient: (database, signal) => pool.admit('lasting', () => open({ statementTimeoutMs: 0 }, signal, database), signal),
+      connect: (database, signal) => pool.admit('short', () => open({}, signal, database), signal),
+      advance: advancer.advance,
     }),
-    ...templateActions(pool, ask),
-    ...nativeActions({ ask, patient, replicationConnection }),
+    ...templateActions(pool, ask, advancer.advance),
+    ...nativeActions({ ask, patient, replicationConnection: (signal, database) => pool.admit('short', () => replicationConnection(signal, database), signal) }),
     ...settingActions(ask, (signal) => open({}, signal)),
     copySlots: (request, signal) => fileCopy.copySlots(request, signal),
     copyWasInterrupted: () => fileCopy.copyWasInterrupted(),

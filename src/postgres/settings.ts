@@ -86,6 +86,10 @@ export const defaultTimeouts: ServerTimeouts = {
   startMs: 60_000,
 };
 
+export const defaultConnectionLimit = 10;
+/** With fewer, one slot that waits for a transaction would stop all others. */
+export const leastConnectionLimit = 6;
+
 export interface LocalServerSettings {
   readonly member: string;
   readonly address: Address;
@@ -101,6 +105,8 @@ export interface LocalServerSettings {
   /** Null = the agent never stops or starts the server: no file copy. */
   readonly control: ControlSettings | null;
   readonly timeouts: ServerTimeouts;
+  /** For all connections to this server together; absent = `defaultConnectionLimit`. */
+  readonly connectionLimit?: number;
   readonly clock: Clock;
   /**
    * Receives the reason when the slots' positions could not be recorded for restores. Null = they are not recorded by

@@ -15,6 +15,11 @@ import { isSaidAgain } from './loudness.ts';
 export function eventsOf(outcome: Outcome): readonly AgentEvent[] {
   if (outcome.kind === 'failed') {
     const { action, failure } = outcome;
+    // With a SQLSTATE, the server canceled the statement. Without one, it did not answer.
+    if (action.kind === 'advance_logical_slot' && failure.trouble === 'timeout' && failure.sqlstate !== null) {
+      const { slot, target } = action;
+      return [{ kind: 'slot_advance_slow', slot, target, tookMs: outcome.endedAtMs - outcome.startedAtMs }];
+    }
     if (!failure.refused) return [];
     return [{ kind: 'action_refused', action: action.kind, slot: slotOf(action), why: failure.message }];
   }

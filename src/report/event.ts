@@ -145,6 +145,8 @@ export interface EventKinds {
   failover_mark_set: { slot: string; failover: boolean };
   /** An idle slot was moved past WAL that holds nothing for its consumer. */
   idle_slot_moved: { slot: string; position: Lsn };
+  /** PostgreSQL canceled an advance at its timeout. */
+  slot_advance_slow: { slot: string; target: Lsn; tookMs: number };
   /** By ALTER SYSTEM and reload. A value of null = RESET; the database that was put into primary_conninfo is all of it that is shown. */
   settings_changed: { settings: readonly { readonly name: string; readonly value: string | null }[]; why: string };
   /** This server was promoted; `unready` are the logical slots that were not ready at that moment. */

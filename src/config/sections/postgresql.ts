@@ -1,4 +1,4 @@
-import type { Address, ControlSettings, Credentials } from '../../postgres/settings.ts';
+import { type Address, type ControlSettings, type Credentials, defaultConnectionLimit, leastConnectionLimit } from '../../postgres/settings.ts';
 import { formatAddress, isWildcard, parseAddress, parseListen, type HostPort, type ListenAddress } from '../address.ts';
 import {
   anything,
@@ -39,6 +39,7 @@ export interface PostgresConfig {
   readonly control: ControlSettings;
   /** How long the server may take to stop or to start. */
   readonly pgCtlTimeoutSeconds: number;
+  readonly connectionLimit: number;
   /** The agent's own role: `authentication.superuser`. */
   readonly credentials: Credentials;
   /** The role that standbys stream with: `authentication.replication`; null = the agent's own. */
@@ -100,6 +101,7 @@ const shape = {
   pgpass: setting("a password file, as PostgreSQL's `.pgpass`", optional(text('a file name'), null)),
   passfile: optional(text('a file name'), null),
   pg_ctl_timeout: setting('seconds that a stop or a start of the server may take', optional(integer(1, 86_400), 60)),
+  connection_limit: setting('the most connections that the agent opens to this server', optional(integer(leastConnectionLimit, 1_000), defaultConnectionLimit)),
   commands: commandsSection,
   // The program that promotes also sets these.
   parameters: anything,
@@ -148,6 +150,7 @@ interface ReadSection {
   readonly use_unix_socket: boolean;
   readonly passfile: string | null;
   readonly pg_ctl_timeout: number;
+  readonly connection_limit: number;
   readonly commands: ControlSettings | null;
 }
 
@@ -168,6 +171,7 @@ function postgresConfig(section: unknown, read: ReadSection, place: Place): Post
     dataDir: read.data_dir,
     control: read.commands ?? { kind: 'pg_ctl', binDir: read.bin_dir === '' ? null : read.bin_dir, logFile: null },
     pgCtlTimeoutSeconds: read.pg_ctl_timeout,
+    connectionLimit: read.connection_limit,
     credentials: { ...(superuser ?? nobody), passfile },
     replicationCredentials: replication === null ? null : { ...replication, passfile },
   };

@@ -1,4 +1,4 @@
-import { advance } from './advance.ts';
+import type { Advancer } from './advance.ts';
 import { dropInvalidated } from './drop-invalidated.ts';
 import type { Connection } from '../connection/client.ts';
 import { unless } from '../connection/expected-error.ts';
@@ -20,6 +20,7 @@ export type SlotActions = Pick<
 export interface SlotConnections {
   /** For statements that may hang: each running one has its own connection. */
   readonly pool: Pool;
+  readonly advance: Advancer['advance'];
   /** For statements that work in any database. */
   readonly database: string;
   /** A connection without a statement timeout: creating a slot waits for other transactions, which may last for hours. */
@@ -36,7 +37,7 @@ export interface SlotConnections {
  * ends the sessions in that database, and then drops its slots. If a session in another database holds one of them, the
  * startup process fails, and with it the server.
  */
-export function slotActions({ pool, database, patient, connect }: SlotConnections): SlotActions {
+export function slotActions({ pool, advance, database, patient, connect }: SlotConnections): SlotActions {
   return {
     createLogicalSlot: async ({ failover = false, ...slot }, signal) => {
       const connection = await patient(slot.database, signal);
@@ -55,8 +56,8 @@ export function slotActions({ pool, database, patient, connect }: SlotConnection
     createPhysicalSlot: async ({ name }, signal) => {
       await pool.run(database, createPhysicalSlot(name), signal).catch(unless(sqlstate.duplicateObject, null));
     },
-    advanceLogicalSlot: (slot, signal) => advance(pool, slot.database, { ...slot, type: 'logical' }, signal),
-    advancePhysicalSlot: (slot, signal) => advance(pool, database, { ...slot, type: 'physical' }, signal),
+    advanceLogicalSlot: (slot, signal) => advance({ ...slot, type: 'logical' }, signal),
+    advancePhysicalSlot: (slot, signal) => advance({ ...slot, database, type: 'physical' }, signal),
     endReader: async ({ name }, signal) => {
       await pool.run(database, endReader(name), signal);
     },

@@ -1,4 +1,4 @@
-import { advance } from './advance.ts';
+import type { Advancer } from './advance.ts';
 import { unless } from '../connection/expected-error.ts';
 import type { Pool } from '../connection/pool.ts';
 import { type LocalServer, ServerError } from '../port.ts';
@@ -16,14 +16,14 @@ const obstacles: Readonly<Record<CopyObstacle, string>> = {
 };
 
 /** What templates need: both came with PostgreSQL 16. `ask` goes to any database. */
-export function templateActions(pool: Pool, ask: Ask): TemplateActions {
+export function templateActions(pool: Pool, ask: Ask, advance: Advancer['advance']): TemplateActions {
   return {
     copyFromTemplate: async (slot, signal) => {
       const what = `copy slot ${slot.template} as ${slot.name}`;
       await requireMajor(ask, 16, what, signal);
       // If somebody else has just made the slot, it is advanced like any other existing slot.
       const answer = await pool
-        .run(slot.database, copyFromTemplate(slot), signal)
+        .decode(slot.database, (connection) => connection.run(copyFromTemplate(slot), signal), signal)
         .catch(unless(sqlstate.duplicateObject, { isAtTarget: false }));
       if (typeof answer === 'string') {
         const state = answer === 'template_gone' ? sqlstate.undefinedObject : sqlstate.objectNotInPrerequisiteState;
@@ -33,7 +33,7 @@ export function templateActions(pool: Pool, ask: Ask): TemplateActions {
       // No advance to the position where the copy already is. It would release old catalog rows, and the copy may have
       // been made to keep them.
       if (answer.isAtTarget) return target;
-      return (await advance(pool, slot.database, { name, type: 'logical', target }, signal)).position;
+      return (await advance({ database: slot.database, name, type: 'logical', target }, signal)).position;
     },
     logStandbySnapshot: async (signal) => {
       await requireMajor(ask, 16, 'log the running transactions', signal);

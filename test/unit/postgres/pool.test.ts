@@ -15,7 +15,7 @@ interface Opened {
 }
 
 /** A pool whose statements run until the test ends them. */
-function poolOf(limits: { maxRunning: number; maxIdle: number; idleMs: number }) {
+function poolOf(limits: { maxOpen: number; maxIdle: number; idleMs: number }) {
   const scheduler = new VirtualTimeScheduler();
   const opened: Opened[] = [];
   const pool = createPool({
@@ -41,7 +41,7 @@ const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resol
 
 describe('connections for what may hang', () => {
   test('one that hangs delays no other', async () => {
-    const { pool, opened } = poolOf({ maxRunning: 4, maxIdle: 4, idleMs: 1_000 });
+    const { pool, opened } = poolOf({ maxOpen: 4, maxIdle: 4, idleMs: 1_000 });
     void pool.run('a', statement, never);
     const second = pool.run('a', statement, never);
     await settled();
@@ -51,7 +51,7 @@ describe('connections for what may hang', () => {
   });
 
   test('are used again, per database, and closed when idle for long', async () => {
-    const { pool, opened, scheduler } = poolOf({ maxRunning: 4, maxIdle: 1, idleMs: 1_000 });
+    const { pool, opened, scheduler } = poolOf({ maxOpen: 4, maxIdle: 1, idleMs: 1_000 });
     const run = async (database: string): Promise<void> => {
       const running = pool.run(database, statement, never);
       await settled();
@@ -69,7 +69,7 @@ describe('connections for what may hang', () => {
   });
 
   test('beyond the limit a statement waits for its turn, and can be given up', async () => {
-    const { pool, opened } = poolOf({ maxRunning: 1, maxIdle: 1, idleMs: 1_000 });
+    const { pool, opened } = poolOf({ maxOpen: 1, maxIdle: 1, idleMs: 1_000 });
     const first = pool.run('a', statement, never);
     const stop = new AbortController();
     const second = pool.run('a', statement, stop.signal);
@@ -87,7 +87,7 @@ describe('connections for what may hang', () => {
   });
 
   test('a broken one is not used again', async () => {
-    const { pool, opened } = poolOf({ maxRunning: 4, maxIdle: 4, idleMs: 1_000 });
+    const { pool, opened } = poolOf({ maxOpen: 4, maxIdle: 4, idleMs: 1_000 });
     const first = pool.run('a', statement, never);
     await settled();
     opened[0]!.finish[0]!();
@@ -99,7 +99,7 @@ describe('connections for what may hang', () => {
   });
 
   test('closing closes those that are idle, and afterwards nothing runs', async () => {
-    const { pool, opened } = poolOf({ maxRunning: 4, maxIdle: 4, idleMs: 1_000 });
+    const { pool, opened } = poolOf({ maxOpen: 4, maxIdle: 4, idleMs: 1_000 });
     const first = pool.run('a', statement, never);
     await settled();
     opened[0]!.finish[0]!();
@@ -107,5 +107,42 @@ describe('connections for what may hang', () => {
     await pool.close();
     expect(opened[0]!.open).toBe(false);
     await expect(pool.run('a', statement, never)).rejects.toMatchObject({ name: 'ServerError' });
+  });
+});
+
+describe('the limit over all databases', () => {
+  const limits = { maxOpen: 4, maxIdle: 4, idleMs: 1_000 };
+
+  test('includes idle connections, and these are used before they are closed', async () => {
+    const { pool, opened } = poolOf(limits);
+    let most = 0;
+    const note = (): Promise<number> => Promise.resolve((most = Math.max(most, opened.filter(({ open }) => open).length)));
+    const round = (): Promise<unknown> => Promise.all(['a', 'b', 'c', 'd', 'e', 'f'].map((database) => pool.decode(database, note, never)));
+    await round();
+    await round();
+    expect(most).toBe(4);
+    expect(opened).toHaveLength(6 + 2);
+  });
+
+  test('leaves room for advances beside lasting work, and for short statements beside both', async () => {
+    const { pool, opened } = poolOf(limits);
+    const own: Connection = { run: (asked) => Promise.resolve(asked.read([])), isOpen: () => true, close: () => Promise.resolve() };
+    const admitted: Connection[] = [];
+    for (let count = 0; count < 9; count += 1) void pool.admit('lasting', () => Promise.resolve(own), never).then((each) => admitted.push(each));
+    for (const database of ['a', 'b']) void pool.decode(database, (connection) => connection.run(statement, never), never);
+    await settled();
+    void pool.run('c', statement, never);
+    await settled();
+    expect(admitted).toHaveLength(2);
+    expect(opened.map(({ database }) => database)).toEqual(['a', 'c']);
+    await Promise.all([admitted[0]!.close(), admitted[0]!.close()]);
+    await settled();
+    expect([admitted.length, opened.length]).toEqual([3, 2]);
+  });
+
+  test('does not count failed attempts to connect', async () => {
+    const { pool } = poolOf(limits);
+    for (let count = 0; count < 9; count += 1)
+      await expect(pool.admit('lasting', () => Promise.reject(new Error('refused')), never)).rejects.toThrow('refused');
   });
 });

@@ -1,0 +1,122 @@
+import { appendFile, readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import type { SlotPosition } from '../../../src/domain/slot.ts';
+import { unless } from '../../../src/postgres/connection/expected-error.ts';
+import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
+import type { LocalServer } from '../../../src/postgres/port.ts';
+import { defaultTimeouts, type LocalServerSettings } from '../../../src/postgres/settings.ts';
+import { logicalSlots } from '../../../src/view/select.ts';
+import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
+import { Sandbox } from '../../sandbox/processes.ts';
+import { eventually } from '../../support/eventually.ts';
+import { slotNames } from '../../support/many-slots.ts';
+import { testWhere } from '../../support/where.ts';
+import { eachPostgres, localServer, never, superuser } from './servers.ts';
+
+const databases = ['postgres', 'other'];
+const slots = [...slotNames(39), 'null'].map((name, index) => ({ name, database: databases[index % 2]!, plugin: 'pgoutput' }));
+
+describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $version', (postgres) => {
+  let sandbox: Sandbox;
+  let primary: PostgresServer;
+  let standby: PostgresServer;
+
+  const agentOn = async (server: PostgresServer, changed: Partial<LocalServerSettings> = {}): Promise<LocalServer> => {
+    const agent = localServer(server, changed);
+    onTestFinished(() => agent.close());
+    await agent.look(never);
+    return agent;
+  };
+  const write = async (megabytes = 0): Promise<bigint> => {
+    await primary.query(`select pg_logical_emit_message(true, 'test', repeat('x', least(n, 1) << 20)) from generate_series(0, ${megabytes}) n`);
+    const [row] = await primary.query<{ end: string }>(`select pg_current_wal_flush_lsn() - '0/0' as end`);
+    await standby.untilReplayed(primary);
+    return BigInt(row!.end);
+  };
+  const advanceAll = (agent: LocalServer, target: bigint): Promise<readonly SlotPosition[]> =>
+    Promise.all(slots.map((slot) => agent.advanceLogicalSlot({ ...slot, target }, never)));
+  /** The standby's log, with everything that was sent to its collector before. */
+  const wholeLog = async (): Promise<string> => {
+    const mark = `mark ${performance.now()}`;
+    const read = (): Promise<string> => readFile(join(standby.home, 'log', 'postgres.log'), 'utf8');
+    await standby.query(`do $$ begin raise log '${mark}'; end $$`);
+    await eventually(async () => (await read()).includes(mark), { what: 'the mark in the log' });
+    return read();
+  };
+
+  beforeAll(async () => {
+    sandbox = await Sandbox.open();
+    const settings = { max_connections: 12, max_replication_slots: 50, hot_standby_feedback: true };
+    primary = await startPrimary(sandbox, { name: 'one', postgres, settings });
+    await primary.query('create database other');
+    standby = await startStandby(sandbox, { name: 'two', postgres, settings, upstream: primary });
+  });
+  afterAll(() => sandbox.close());
+
+  test('are all created and copied', async () => {
+    const agent = await agentOn(primary);
+    await Promise.all(slots.map((slot) => agent.createLogicalSlot(slot, never)));
+    await write();
+    const { copied } = await (await agentOn(standby)).copySlots({ primaryUrl: primary.connUrl(), slots, replace: [] }, never);
+    expect(copied).toHaveLength(slots.length);
+  });
+
+  test('advance without a line in the server log, and report where they are afterwards', async () => {
+    const agent = await agentOn(standby);
+    await primary.query('checkpoint');
+    const target = await write();
+    const reached = await advanceAll(agent, target);
+    const seen = new Map(logicalSlots(await agent.look(never)).map(({ name, restartLsn, catalogXmin }) => [name, { restartLsn, catalogXmin }]));
+    expect(reached).toEqual(slots.map(({ name }) => ({ position: target, ...seen.get(name) })));
+    expect(await wholeLog()).not.toContain('logical decoding');
+  });
+
+  testWhere(postgres.major >= 15)('a role that may set log_min_messages is silent too, with one statement per database', async () => {
+    await primary.query(`create role agent login replication; grant set on parameter log_min_messages to agent;
+      alter role agent set log_statement = 'all'`);
+    const target = await write();
+    await advanceAll(await agentOn(standby, { credentials: { ...superuser, user: 'agent' } }), target);
+    const log = await wholeLog();
+    expect(log).not.toContain('logical decoding');
+    // On a slow machine a statement postpones some slots.
+    expect(log.match(/pg_replication_slot_advance/g)?.length).toBeLessThan(slots.length / 4);
+  });
+
+  test('a slot that fails does not fail the others in its statement', async () => {
+    const agent = await agentOn(standby);
+    const advance = (name: string): Promise<bigint | null> =>
+      agent.advancePhysicalSlot({ name, target }, never).then(({ position }) => position, unless(sqlstate.objectInUse, null));
+    for (const name of ['first', 'last']) await agent.createPhysicalSlot({ name }, never);
+    const target = await write();
+    await standby.withClient(async (client) => {
+      await client.query(`select pg_create_physical_replication_slot('busy', true, true)`);
+      expect(await Promise.all(['first', 'busy', 'last'].map(advance))).toEqual([target, null, target]);
+    });
+  });
+
+  test('a transaction that takes longer than the timeout is passed in steps', async () => {
+    const agent = localServer(standby, { timeouts: { ...defaultTimeouts, advanceMs: 3 } });
+    onTestFinished(() => agent.close());
+    const target = await write(140);
+    const slot = { ...slots[0]!, target };
+    const observer = await agentOn(standby);
+    const positions = new Set<bigint>();
+    await expect(agent.advanceLogicalSlot(slot, never)).rejects.toMatchObject({ sqlstate: sqlstate.queryCanceled });
+    for (let attempt = 0; attempt < 10 && !positions.has(target); attempt += 1) {
+      // Read from the server, because a statement can time out after it has moved the slot.
+      positions.add(logicalSlots(await observer.look(never)).find(({ name }) => name === slot.name)!.confirmedFlushLsn!);
+      if (!positions.has(target)) await agent.advanceLogicalSlot(slot, never).catch(unless(sqlstate.queryCanceled, null));
+    }
+    const [start = 0n] = positions;
+    expect([...positions]).toEqual([start, start + (128n << 20n), target]);
+  });
+
+  test('the log file in the data directory is rotated', async () => {
+    const log = join(standby.dataDir, 'slotkeeper.postgresql.log');
+    await appendFile(log, Buffer.alloc(17 << 20));
+    await agentOn(standby);
+    await eventually(async () => (await stat(log)).size === 0, { what: 'an empty log' });
+    expect((await stat(`${log}.1`)).uid).toBe((await stat(log)).uid);
+  });
+});
