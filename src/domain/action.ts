@@ -408,7 +408,12 @@ export function letsWrite(action: Action): boolean {
  * An agent that stops does not wait for it.
  */
 export function mayLast({ kind }: Action): boolean {
-  return kind === 'create_logical_slot' || kind === 'create_template' || kind === 'advance_logical_slot' || kind === 'archive_wal';
+  return (
+    kind === 'create_logical_slot' ||
+    kind === 'create_template' ||
+    kind === 'advance_logical_slot' ||
+    kind === 'archive_wal'
+  );
 }
 
 /** The name under which failures of an action are counted, without details that change from turn to turn. */

@@ -176,12 +176,18 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     ...slotActions({
       pool,
       database: address.database,
-      patient: (database, signal) => pool.admit('lasting', () => open({ statementTimeoutMs: 0 }, signal, database), signal),
+      patient: (database, signal) =>
+        pool.admit('lasting', () => open({ statementTimeoutMs: 0 }, signal, database), signal),
       connect: (database, signal) => pool.admit('short', () => open({}, signal, database), signal),
       advance: advancer.advance,
     }),
     ...templateActions(pool, ask, advancer.advance),
-    ...nativeActions({ ask, patient, replicationConnection: (signal, database) => pool.admit('short', () => replicationConnection(signal, database), signal) }),
+    ...nativeActions({
+      ask,
+      patient,
+      replicationConnection: (signal, database) =>
+        pool.admit('short', () => replicationConnection(signal, database), signal),
+    }),
     ...settingActions(ask, (signal) => open({}, signal)),
     copySlots: (request, signal) => fileCopy.copySlots(request, signal),
     copyWasInterrupted: () => fileCopy.copyWasInterrupted(),

@@ -114,7 +114,8 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
         : `Took the mark off the slot ${slot}: PostgreSQL does not synchronise it any more`,
     ),
   idle_slot_moved: ({ slot }) => debug(`Moved the idle slot ${slot} past WAL that holds nothing for its consumer`),
-  slot_advance_slow: ({ slot, tookMs }) => warn(`Advancing the slot ${slot} timed out after ${duration(tookMs)}; continuing in steps with a longer timeout`),
+  slot_advance_slow: ({ slot, tookMs }) =>
+    warn(`Advancing the slot ${slot} timed out after ${duration(tookMs)}; continuing in steps with a longer timeout`),
   settings_changed: ({ settings, why }) => {
     const changes = settings.map(({ name, value }) => (value === null ? `${name} is reset` : `${name} = '${value}'`));
     // `gate_changed` says what consumers wait for.

@@ -2,6 +2,8 @@
 // follow there, what that costs, and beside it, from PostgreSQL 17 on, PostgreSQL's own slot synchronisation; and for how
 // long nobody accepts a write when a leader's server, its agent too, or its whole host is gone, and in a switchover; and what
 // agents that lead a cluster cost their hosts.
+// --parts scale [--slots 1,100,1000 --managers current,8279f3e,patroni --seconds 60]: the cost of many slots, on the first
+// of --versions. A manager is this build, a commit, or Patroni.
 // Everything on this machine, one after the other; also in bench-report.json.
 
 import { writeFile } from 'node:fs/promises';
@@ -10,24 +12,30 @@ import { missingToManage } from '../sandbox/binaries.ts';
 import { findPostgres, oldestMajor } from '../sandbox/locate.ts';
 import { Sandbox } from '../sandbox/processes.ts';
 import { nativeSince } from '../../src/view/slots/method.ts';
+import { slotkeeperScript } from '../sandbox/cluster.ts';
+import { agentOf } from '../suites/upgrade/agent-of.ts';
 import { measureAgents } from './agents.ts';
 import { failoverLines, type FailoverReport } from './failover-report.ts';
 import { measureFailovers } from './failovers.ts';
 import { managedCostLines, type ManagedCosts, measureManagedCost } from './managed-cost.ts';
 import { measureNative } from './native.ts';
 import { reportLines, type VersionReport } from './report.ts';
+import { measureScale, scaleHeading, scaleLine } from './scale.ts';
 
 const { values } = parseArgs({
   options: {
     parts: { type: 'string', default: 'slots,failovers,cost' },
     versions: { type: 'string', default: '15,17' },
     failovers: { type: 'string', default: '20' },
+    slots: { type: 'string', default: '1,100,1000' },
+    managers: { type: 'string', default: 'current,8279f3e,patroni' },
+    seconds: { type: 'string', default: '60' },
     json: { type: 'boolean', default: false },
   },
 });
 const parts = values.parts.split(',');
-if (parts.some((part) => !['slots', 'failovers', 'cost'].includes(part))) {
-  throw new Error(`--parts is ${JSON.stringify(values.parts)}; it lists slots, failovers and cost`);
+if (parts.some((part) => !['slots', 'failovers', 'cost', 'scale'].includes(part))) {
+  throw new Error(`--parts is ${JSON.stringify(values.parts)}; it lists slots, failovers, cost and scale`);
 }
 const majors = values.versions.split(',').map(Number);
 if (majors.some((major) => !Number.isInteger(major) || major < oldestMajor)) {
@@ -38,6 +46,13 @@ if (!Number.isInteger(samples) || samples < 1) {
   throw new Error(`--failovers is ${JSON.stringify(values.failovers)}; it is how often each is measured, 1 at least`);
 }
 
+const slotCounts = values.slots.split(',').map(Number);
+if (slotCounts.some((count) => !Number.isInteger(count) || count < 1))
+  throw new Error(`--slots is ${JSON.stringify(values.slots)}; it lists numbers of slots, each at least 1`);
+const seconds = Number(values.seconds);
+if (!Number.isInteger(seconds) || seconds < 10)
+  throw new Error(`--seconds is ${JSON.stringify(values.seconds)}; it must be a whole number, at least 10`);
+
 const say = (line: string): void => console.error(line);
 const print = (lines: readonly string[]): void => {
   if (!values.json) for (const line of [...lines, '']) console.log(line);
@@ -46,7 +61,8 @@ const print = (lines: readonly string[]): void => {
 const versions = parts.includes('slots') ? await measureSlots() : [];
 const failovers = parts.includes('failovers') ? await measureLeading() : null;
 const cost = parts.includes('cost') ? await measureLeadersCost() : null;
-const report = { versions, failovers, cost };
+const scale = parts.includes('scale') ? await measureManySlots() : [];
+const report = { versions, failovers, cost, scale };
 await writeFile('bench-report.json', `${JSON.stringify(report, null, 2)}\n`);
 if (values.json) console.log(JSON.stringify(report));
 if (failovers !== null && failovers.lost + failovers.missed > 0) process.exitCode = 1;
@@ -92,6 +108,23 @@ async function measureLeadersCost(): Promise<ManagedCosts | null> {
   const costs = await inSandbox((sandbox) => measureManagedCost(sandbox, { major, say }));
   print(managedCostLines(major, costs));
   return costs;
+}
+
+async function measureManySlots(): Promise<readonly object[]> {
+  const major = await versionToLead();
+  if (major === null) return [];
+  const reports: object[] = [];
+  if (!values.json) console.log(`PostgreSQL ${major}; CPU time in seconds per minute\n${scaleHeading}`);
+  for (const manager of values.managers.split(',')) {
+    const program = manager === 'patroni' ? null : manager === 'current' ? slotkeeperScript() : await agentOf(manager);
+    for (const slots of slotCounts) {
+      const result = await inSandbox((sandbox) => measureScale(sandbox, { major, slots, program, seconds }));
+      if (!values.json) console.log(scaleLine(manager, slots, result));
+      if (manager === 'current' && 'failure' in result) process.exitCode = 1;
+      reports.push({ postgres: major, manager, slots, ...result });
+    }
+  }
+  return reports;
 }
 
 /** Each measurement has the machine to itself. */

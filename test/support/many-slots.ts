@@ -20,7 +20,11 @@ export function slotNames(count: number): readonly string[] {
 }
 
 /** A member's View of a cluster with `count` logical slots. `wrap` is applied to every object that describes one slot. */
-export function withManySlots(count: number, situation: ManySlots, wrap = <T extends object>(each: T): T => each): View {
+export function withManySlots(
+  count: number,
+  situation: ManySlots,
+  wrap = <T extends object>(each: T): T => each,
+): View {
   const { member, versionNum = 160_004 } = situation;
   const names = slotNames(count);
   const each = <T>(value: () => T, which?: 'none'): ReadonlyMap<string, T> =>
@@ -42,7 +46,10 @@ export function withManySlots(count: number, situation: ManySlots, wrap = <T ext
   return aView(member, {
     config,
     consul: { ...usual.consul, keys: someKeys({ status, config: aKey(config, { modifyIndex: 21 }) }) },
-    local: { ...usual.local, look: { ...look, versionNum, slots, settings: { ...look.settings, maxReplicationSlots: 2 * count } } },
+    local: {
+      ...usual.local,
+      look: { ...look, versionNum, slots, settings: { ...look.settings, maxReplicationSlots: 2 * count } },
+    },
     ...{ ledger, savedLedger: ledger },
     memory: { ...usual.memory, lastStatus: status.value },
   });

@@ -1,4 +1,10 @@
-import { type Address, type ControlSettings, type Credentials, defaultConnectionLimit, leastConnectionLimit } from '../../postgres/settings.ts';
+import {
+  type Address,
+  type ControlSettings,
+  type Credentials,
+  defaultConnectionLimit,
+  leastConnectionLimit,
+} from '../../postgres/settings.ts';
 import { formatAddress, isWildcard, parseAddress, parseListen, type HostPort, type ListenAddress } from '../address.ts';
 import {
   anything,
@@ -101,7 +107,10 @@ const shape = {
   pgpass: setting("a password file, as PostgreSQL's `.pgpass`", optional(text('a file name'), null)),
   passfile: optional(text('a file name'), null),
   pg_ctl_timeout: setting('seconds that a stop or a start of the server may take', optional(integer(1, 86_400), 60)),
-  connection_limit: setting('the most connections that the agent opens to this server', optional(integer(leastConnectionLimit, 1_000), defaultConnectionLimit)),
+  connection_limit: setting(
+    'the most connections that the agent opens to this server',
+    optional(integer(leastConnectionLimit, 1_000), defaultConnectionLimit),
+  ),
   commands: commandsSection,
   // The program that promotes also sets these.
   parameters: anything,

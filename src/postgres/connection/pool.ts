@@ -27,7 +27,11 @@ export interface Pool {
   /** Runs a short statement. */
   run<Result>(database: string, statement: Statement<Result>, signal: AbortSignal): Promise<Result>;
   /** Lends a connection for work that decodes WAL. */
-  decode<Result>(database: string, work: (connection: Connection) => Promise<Result>, signal: AbortSignal): Promise<Result>;
+  decode<Result>(
+    database: string,
+    work: (connection: Connection) => Promise<Result>,
+    signal: AbortSignal,
+  ): Promise<Result>;
   /** Calls `connect` when there is room. The connection counts until the caller closes it. */
   admit(duration: Duration, connect: () => Promise<Connection>, signal: AbortSignal): Promise<Connection>;
   close(): Promise<void>;
@@ -61,7 +65,9 @@ export function createPool(options: PoolOptions): Pool {
 
   const hasRoom = ({ duration }: Waiter): boolean => {
     if (duration === 'short') return true;
-    return busy.decoding + busy.lasting < maxOpen - 1 && (duration === 'decoding' || busy.lasting < Math.floor(maxOpen / 2));
+    return (
+      busy.decoding + busy.lasting < maxOpen - 1 && (duration === 'decoding' || busy.lasting < Math.floor(maxOpen / 2))
+    );
   };
 
   const take = (entry: Idle): Connection => {
@@ -130,7 +136,11 @@ export function createPool(options: PoolOptions): Pool {
       void connection.close().finally(() => release(duration));
       return;
     }
-    const entry: Idle = { database, connection, expiry: clock.scheduler.schedule(() => void take(entry).close(), idleMs) };
+    const entry: Idle = {
+      database,
+      connection,
+      expiry: clock.scheduler.schedule(() => void take(entry).close(), idleMs),
+    };
     idle.push(entry);
     release(duration);
   };
@@ -141,8 +151,14 @@ export function createPool(options: PoolOptions): Pool {
       throw error;
     });
 
-  const lend = async <Result>(database: string, duration: Duration, work: (connection: Connection) => Promise<Result>, signal: AbortSignal): Promise<Result> => {
-    const connection = (await acquire(database, duration, signal)) ?? (await opened(duration, options.connect(database, signal)));
+  const lend = async <Result>(
+    database: string,
+    duration: Duration,
+    work: (connection: Connection) => Promise<Result>,
+    signal: AbortSignal,
+  ): Promise<Result> => {
+    const connection =
+      (await acquire(database, duration, signal)) ?? (await opened(duration, options.connect(database, signal)));
     try {
       return await work(connection);
     } finally {
@@ -151,7 +167,8 @@ export function createPool(options: PoolOptions): Pool {
   };
 
   return {
-    run: (database, statement, signal) => lend(database, 'short', (connection) => connection.run(statement, signal), signal),
+    run: (database, statement, signal) =>
+      lend(database, 'short', (connection) => connection.run(statement, signal), signal),
     decode: (database, work, signal) => lend(database, 'decoding', work, signal),
     admit: async (duration, connect, signal) => {
       await acquire(null, duration, signal);

@@ -34,7 +34,7 @@ export async function rotateLog(path: string, mostBytes: number): Promise<void> 
       if (process.geteuid?.() === 0) await older.chown(uid, gid);
       const buffer = Buffer.alloc(1024 * 1024);
       // Reads past `size`, to include what the server writes meanwhile.
-      for (let at = Math.max(0, size - 2 * mostBytes); at < size + mostBytes; ) {
+      for (let at = Math.max(0, size - 2 * mostBytes); at < size + mostBytes;) {
         const { bytesRead } = await log.read(buffer, 0, buffer.length, at);
         if (bytesRead === 0) break;
         await older.appendFile(buffer.subarray(0, bytesRead));

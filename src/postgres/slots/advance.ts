@@ -69,7 +69,11 @@ export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOpti
     };
     try {
       const statement = advanceSlots(type, requests, major);
-      const results = await pool.decode(database, (connection) => connection.run(statement, signal).catch(unlessOneFailed), signal);
+      const results = await pool.decode(
+        database,
+        (connection) => connection.run(statement, signal).catch(unlessOneFailed),
+        signal,
+      );
       // Only separate statements show which slot has failed.
       if (results === null) return sendInParts(requests, 1);
       const postponed: Request[] = [];
@@ -89,7 +93,8 @@ export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOpti
   };
 
   const sendQueued = (): void => {
-    const statementOf = ({ name, type, database }: Request): string => (failing.has(name) ? name : `${type} ${database}`);
+    const statementOf = ({ name, type, database }: Request): string =>
+      failing.has(name) ? name : `${type} ${database}`;
     for (const requests of grouped(queued, ({ signal }) => signal).values())
       for (const group of grouped(requests, statementOf).values()) sendInParts(group, mostInStatement);
     queued = [];
@@ -100,7 +105,11 @@ export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOpti
       if (queued.push({ name, type, database, target, signal, resolve, reject }) === 1) setImmediate(sendQueued);
     });
 
-  const step = async ({ name, type, database, target }: Advance, allowedMs: number, signal: AbortSignal): Promise<Advanced | undefined> => {
+  const step = async (
+    { name, type, database, target }: Advance,
+    allowedMs: number,
+    signal: AbortSignal,
+  ): Promise<Advanced | undefined> => {
     const connection = await pool.admit('lasting', () => connect(database, allowedMs, signal), signal);
     runningSteps.add(connection);
     try {
@@ -108,7 +117,8 @@ export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOpti
       await connection.run(endWithClient(), signal).catch(() => null);
       const span = await connection.run(slotSpan(name), signal);
       // A step gains at least as much as it reads again. Equal steps through one transaction would take quadratic time.
-      const end = span === null ? target : minLsn(target, span.confirmed + maxLsn(leastStepBytes, span.confirmed - span.restart));
+      const end =
+        span === null ? target : minLsn(target, span.confirmed + maxLsn(leastStepBytes, span.confirmed - span.restart));
       const startedAtMs = clock.monotonicMs();
       const results = await connection.run(advanceSlots(type, [{ name, target: end }], major), signal);
       if (end === target && clock.monotonicMs() - startedAtMs < timeoutMs / 2) stepping.delete(name);
@@ -139,13 +149,15 @@ export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOpti
       if (!inRecovery) for (const connection of runningSteps) void connection.close();
       if (failing.size + stepping.size === 0) return;
       const names = new Set(slots.map(({ name }) => name));
-      for (const known of [failing, stepping]) for (const name of known.keys()) if (!names.has(name)) known.delete(name);
+      for (const known of [failing, stepping])
+        for (const name of known.keys()) if (!names.has(name)) known.delete(name);
     },
   };
 }
 
 function positionOf({ type, name }: Advance, advanced: Advanced | undefined): SlotPosition {
-  const refusal = (why: string, state: string): ServerError => new ServerError(`advance ${type} slot ${name}: ${why}`, 'refused', state);
+  const refusal = (why: string, state: string): ServerError =>
+    new ServerError(`advance ${type} slot ${name}: ${why}`, 'refused', state);
   if (advanced === undefined) throw refusal('there is no such slot', sqlstate.undefinedObject);
   // A statement for a single slot postpones nothing.
   if (advanced === 'postponed' || advanced.position === null)

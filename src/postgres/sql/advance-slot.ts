@@ -7,7 +7,12 @@ import { type Statement, rowsOf } from '../connection/statement.ts';
 export type Advanced = (Omit<SlotPosition, 'position'> & { readonly position: Lsn | null }) | 'postponed';
 
 const readRows = rowsOf(
-  z.object({ name: z.string(), position: z.string().nullable(), restartLsn: z.string().nullable(), catalogXmin: z.string().nullable() }),
+  z.object({
+    name: z.string(),
+    position: z.string().nullable(),
+    restartLsn: z.string().nullable(),
+    catalogXmin: z.string().nullable(),
+  }),
 );
 
 /** From this version on, a role can be granted the right to change a superuser's setting. */
@@ -19,7 +24,9 @@ const grantSetSince = 15;
  */
 function quietly(major: number): string {
   const isAllowed =
-    major >= grantSetSince ? `has_parameter_privilege('log_min_messages', 'SET')` : `current_setting('is_superuser') = 'on'`;
+    major >= grantSetSince
+      ? `has_parameter_privilege('log_min_messages', 'SET')`
+      : `current_setting('is_superuser') = 'on'`;
   return `(SELECT CASE WHEN ${isAllowed} THEN set_config('log_min_messages', 'fatal', true) ELSE '' END) IS NOT NULL`;
 }
 
@@ -56,7 +63,10 @@ FROM moved LEFT JOIN (
     // One line, for the log of a server where the role may not change the setting.
     text: text.replaceAll(/\n\s*/g, ' '),
     // Quoted, because a slot may be called null.
-    values: [`{${slots.map(({ name }) => `"${name}"`).join()}}`, `{${slots.map(({ target }) => formatLsn(target)).join()}}`],
+    values: [
+      `{${slots.map(({ name }) => `"${name}"`).join()}}`,
+      `{${slots.map(({ target }) => formatLsn(target)).join()}}`,
+    ],
     prepareAs: `slotkeeper_advance_${type}_${major}`,
     read: (rows) =>
       new Map(

@@ -15,7 +15,11 @@ import { testWhere } from '../../support/where.ts';
 import { eachPostgres, localServer, never, superuser } from './servers.ts';
 
 const databases = ['postgres', 'other'];
-const slots = [...slotNames(39), 'null'].map((name, index) => ({ name, database: databases[index % 2]!, plugin: 'pgoutput' }));
+const slots = [...slotNames(39), 'null'].map((name, index) => ({
+  name,
+  database: databases[index % 2]!,
+  plugin: 'pgoutput',
+}));
 
 describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
@@ -29,7 +33,9 @@ describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $
     return agent;
   };
   const write = async (megabytes = 0): Promise<bigint> => {
-    await primary.query(`select pg_logical_emit_message(true, 'test', repeat('x', least(n, 1) << 20)) from generate_series(0, ${megabytes}) n`);
+    await primary.query(
+      `select pg_logical_emit_message(true, 'test', repeat('x', least(n, 1) << 20)) from generate_series(0, ${megabytes}) n`,
+    );
     const [row] = await primary.query<{ end: string }>(`select pg_current_wal_flush_lsn() - '0/0' as end`);
     await standby.untilReplayed(primary);
     return BigInt(row!.end);
@@ -58,7 +64,9 @@ describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $
     const agent = await agentOn(primary);
     await Promise.all(slots.map((slot) => agent.createLogicalSlot(slot, never)));
     await write();
-    const { copied } = await (await agentOn(standby)).copySlots({ primaryUrl: primary.connUrl(), slots, replace: [] }, never);
+    const { copied } = await (
+      await agentOn(standby)
+    ).copySlots({ primaryUrl: primary.connUrl(), slots, replace: [] }, never);
     expect(copied).toHaveLength(slots.length);
   });
 
@@ -67,26 +75,36 @@ describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $
     await primary.query('checkpoint');
     const target = await write();
     const reached = await advanceAll(agent, target);
-    const seen = new Map(logicalSlots(await agent.look(never)).map(({ name, restartLsn, catalogXmin }) => [name, { restartLsn, catalogXmin }]));
+    const seen = new Map(
+      logicalSlots(await agent.look(never)).map(({ name, restartLsn, catalogXmin }) => [
+        name,
+        { restartLsn, catalogXmin },
+      ]),
+    );
     expect(reached).toEqual(slots.map(({ name }) => ({ position: target, ...seen.get(name) })));
     expect(await wholeLog()).not.toContain('logical decoding');
   });
 
-  testWhere(postgres.major >= 15)('a role that may set log_min_messages is silent too, with one statement per database', async () => {
-    await primary.query(`create role agent login replication; grant set on parameter log_min_messages to agent;
+  testWhere(postgres.major >= 15)(
+    'a role that may set log_min_messages is silent too, with one statement per database',
+    async () => {
+      await primary.query(`create role agent login replication; grant set on parameter log_min_messages to agent;
       alter role agent set log_statement = 'all'`);
-    const target = await write();
-    await advanceAll(await agentOn(standby, { credentials: { ...superuser, user: 'agent' } }), target);
-    const log = await wholeLog();
-    expect(log).not.toContain('logical decoding');
-    // On a slow machine a statement postpones some slots.
-    expect(log.match(/pg_replication_slot_advance/g)?.length).toBeLessThan(slots.length / 4);
-  });
+      const target = await write();
+      await advanceAll(await agentOn(standby, { credentials: { ...superuser, user: 'agent' } }), target);
+      const log = await wholeLog();
+      expect(log).not.toContain('logical decoding');
+      // On a slow machine a statement postpones some slots.
+      expect(log.match(/pg_replication_slot_advance/g)?.length).toBeLessThan(slots.length / 4);
+    },
+  );
 
   test('a slot that fails does not fail the others in its statement', async () => {
     const agent = await agentOn(standby);
     const advance = (name: string): Promise<bigint | null> =>
-      agent.advancePhysicalSlot({ name, target }, never).then(({ position }) => position, unless(sqlstate.objectInUse, null));
+      agent
+        .advancePhysicalSlot({ name, target }, never)
+        .then(({ position }) => position, unless(sqlstate.objectInUse, null));
     for (const name of ['first', 'last']) await agent.createPhysicalSlot({ name }, never);
     const target = await write();
     await standby.withClient(async (client) => {
@@ -105,8 +123,11 @@ describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $
     await expect(agent.advanceLogicalSlot(slot, never)).rejects.toMatchObject({ sqlstate: sqlstate.queryCanceled });
     for (let attempt = 0; attempt < 10 && !positions.has(target); attempt += 1) {
       // Read from the server, because a statement can time out after it has moved the slot.
-      positions.add(logicalSlots(await observer.look(never)).find(({ name }) => name === slot.name)!.confirmedFlushLsn!);
-      if (!positions.has(target)) await agent.advanceLogicalSlot(slot, never).catch(unless(sqlstate.queryCanceled, null));
+      positions.add(
+        logicalSlots(await observer.look(never)).find(({ name }) => name === slot.name)!.confirmedFlushLsn!,
+      );
+      if (!positions.has(target))
+        await agent.advanceLogicalSlot(slot, never).catch(unless(sqlstate.queryCanceled, null));
     }
     const [start = 0n] = positions;
     expect([...positions]).toEqual([start, start + (128n << 20n), target]);

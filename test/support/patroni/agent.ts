@@ -14,7 +14,11 @@ export interface Manager {
 }
 
 /** A Patroni for the member's server, with the file of its slotkeeper. */
-export function patroniOf(sandbox: Sandbox, { python, modules }: Patroni, { name, agent }: SandboxMember): Manager {
+export function patroniOf(
+  sandbox: Sandbox,
+  { python, modules }: Patroni,
+  { name, agent }: SandboxMember,
+): Manager & { pid(): number | undefined } {
   const logFile = join(dirname(agent.configFile), 'patroni.log');
   let running: SandboxProcess | null = null;
   return {
@@ -35,6 +39,7 @@ export function patroniOf(sandbox: Sandbox, { python, modules }: Patroni, { name
     kill: async () => {
       await running?.kill();
     },
+    pid: () => running?.pid,
     log: () => readFile(logFile, 'utf8').catch(() => ''),
   };
 }

@@ -105,7 +105,7 @@ describe("an agent's configuration", () => {
         dataDir: '/data',
         control: { kind: 'pg_ctl', binDir: null, logFile: null },
         pgCtlTimeoutSeconds: 60,
-connectionLimit: 10,
+        connectionLimit: 10,
         credentials: {
           user: 'postgres',
           password: null,

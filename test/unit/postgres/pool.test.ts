@@ -116,8 +116,10 @@ describe('the limit over all databases', () => {
   test('includes idle connections, and these are used before they are closed', async () => {
     const { pool, opened } = poolOf(limits);
     let most = 0;
-    const note = (): Promise<number> => Promise.resolve((most = Math.max(most, opened.filter(({ open }) => open).length)));
-    const round = (): Promise<unknown> => Promise.all(['a', 'b', 'c', 'd', 'e', 'f'].map((database) => pool.decode(database, note, never)));
+    const note = (): Promise<number> =>
+      Promise.resolve((most = Math.max(most, opened.filter(({ open }) => open).length)));
+    const round = (): Promise<unknown> =>
+      Promise.all(['a', 'b', 'c', 'd', 'e', 'f'].map((database) => pool.decode(database, note, never)));
     await round();
     await round();
     expect(most).toBe(4);
@@ -126,10 +128,16 @@ describe('the limit over all databases', () => {
 
   test('leaves room for advances beside lasting work, and for short statements beside both', async () => {
     const { pool, opened } = poolOf(limits);
-    const own: Connection = { run: (asked) => Promise.resolve(asked.read([])), isOpen: () => true, close: () => Promise.resolve() };
+    const own: Connection = {
+      run: (asked) => Promise.resolve(asked.read([])),
+      isOpen: () => true,
+      close: () => Promise.resolve(),
+    };
     const admitted: Connection[] = [];
-    for (let count = 0; count < 9; count += 1) void pool.admit('lasting', () => Promise.resolve(own), never).then((each) => admitted.push(each));
-    for (const database of ['a', 'b']) void pool.decode(database, (connection) => connection.run(statement, never), never);
+    for (let count = 0; count < 9; count += 1)
+      void pool.admit('lasting', () => Promise.resolve(own), never).then((each) => admitted.push(each));
+    for (const database of ['a', 'b'])
+      void pool.decode(database, (connection) => connection.run(statement, never), never);
     await settled();
     void pool.run('c', statement, never);
     await settled();

@@ -156,7 +156,11 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
     'info',
     'Marked the slot orders: PostgreSQL synchronises it to the standbys',
   ],
-  slot_advance_slow: [{ slot: 'orders', target: 1n, tookMs: 10_000 }, 'warn', 'Advancing the slot orders timed out after 10 s; continuing in steps with a longer timeout'],
+  slot_advance_slow: [
+    { slot: 'orders', target: 1n, tookMs: 10_000 },
+    'warn',
+    'Advancing the slot orders timed out after 10 s; continuing in steps with a longer timeout',
+  ],
   idle_slot_moved: [
     { slot: 'orders', position: 1n },
     'debug',
