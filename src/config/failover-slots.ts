@@ -106,7 +106,10 @@ const fields = object(
     restart: setting(
       'whether a standby may be restarted to get a slot',
       optional(choice('allow', 'never'), defaults.restart),
-      { fallback: '`allow` below 16 and with `method: file_copy`, else `never`' },
+      {
+        fallback:
+          '`allow` below 16, with `method: file_copy`, and with `ha: manage` unless `method` is `template`; else `never`',
+      },
     ),
     template_databases: setting(
       'databases in which slots are going to be made: each standby gets its template before the first of them',

@@ -11,7 +11,13 @@ export interface TimelineSwitch {
 export interface CopyRequest {
   /** Connection URL of the primary as its member key gives it; the agent's own credentials are added. */
   readonly primaryUrl: string;
-  readonly slots: readonly { readonly name: string; readonly database: string; readonly plugin: string }[];
+  readonly slots: readonly {
+    readonly name: string;
+    readonly database: string;
+    readonly plugin: string;
+    /** PostgreSQL 17+: the copy is handed to PostgreSQL's own synchronisation. */
+    readonly synced?: boolean;
+  }[];
   /** Logical slots of this server to remove in the same restart, because they will be replaced. */
   readonly replace: readonly string[];
 }

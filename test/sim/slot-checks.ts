@@ -164,7 +164,7 @@ export class SlotChecks implements ServerChanges {
   #checkNew(server: PgServer, slot: LogicalPgSlot, excused: Lsn = 0n): void {
     this.#requireUsable(server, slot.name);
     if (slot.confirmed > excused) this.#checkPosition(server, slot.name, slot.confirmed);
-    if (this.#isNative(server, slot.name))
+    if (!slot.synced && this.#isNative(server, slot.name))
       this.#broken('method', server, `slot ${slot.name} was made although PostgreSQL synchronises it`);
   }
 
@@ -221,7 +221,7 @@ export class SlotChecks implements ServerChanges {
       slot.type === 'logical' &&
       slot.invalidation !== null &&
       !this.#always((past) => !past.recreateLost || !past.logical.has(name));
-    if (isWreck) return;
+    if (isWreck || (slot.type === 'physical' && slot.invalidation !== null)) return;
     if (slot.madeBy !== 'agent') this.#broken('S4', server, `slot ${name}, which somebody else made, was dropped`);
     if (this.#always((past) => past.logical.has(name) || past.physical.includes(name)))
       this.#broken('S4', server, `declared slot ${name} was dropped`);

@@ -44,7 +44,7 @@ export function copyJob(
     read: () => {
       const primary = source();
       from = primary;
-      read = request.slots.flatMap(({ name }) => {
+      read = request.slots.flatMap(({ name, synced = false }) => {
         const slot = primary.logical(name);
         if (slot === undefined || slot.creating || slot.invalidation !== null) {
           skipped.push({ name, why: 'the primary has no such slot, or it is not usable there' });
@@ -52,8 +52,8 @@ export function copyJob(
         }
         // Memory is ahead of the file for the confirmed position only.
         const identity = server.nextSlotIdentity();
-        // The copy is not PostgreSQL's own, whoever made the slot before its server was promoted.
-        const asSaved: LogicalPgSlot = { ...slot, ...slot.saved, identity, active: false, synced: false };
+        // The copy is PostgreSQL's own only on request, whoever made the slot before its server was promoted.
+        const asSaved: LogicalPgSlot = { ...slot, ...slot.saved, identity, active: false, synced };
         return [{ slot: asSaved, hasSnapshot: primary.snapshots.has(slot.saved.restart) }];
       });
       if (read.length === 0) return { value: { copied, skipped, downMs: 0 } };

@@ -3,11 +3,12 @@ import type { Action } from '../../domain/action.ts';
 import { leaderName, noKeys } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import type { Method } from '../../domain/slot.ts';
 import { majorOf, versionText } from '../../domain/version.ts';
 import { followsRemoteSlots } from '../../view/lead/standby-cluster.ts';
 import type { FollowedSlot } from '../../view/select.ts';
 import { configOf, ownUpstream, sessionId } from '../../view/select.ts';
-import { mayRestartFor } from '../../view/slots/method.ts';
+import { mayRestartFor, methodsOf } from '../../view/slots/method.ts';
 import type { View, LocalView } from '../../view/view.ts';
 import { mayStart } from '../may-start.ts';
 import type { Intent } from '../intent.ts';
@@ -57,7 +58,7 @@ export function planCopy(
   if (missing.length > 0 && view.nowMs - view.memory.missing.sinceMs < batchMs) return held;
   const upstream = upstreamWithout(view, missing);
   if (upstream !== null) return [hold(subject, { code: 'upstream_first', upstream }), ...held];
-  const copy = copyAction(sessionId(view.session) ?? '', url, due, damaged);
+  const copy = copyAction(sessionId(view.session) ?? '', url, due, damaged, methodsOf(view, look));
   // During the back-off after a failure, the turn is free for other standbys.
   const answer = mayStart(view, copy);
   if (answer.kind === 'wait') return [hold(subject, answer.why), ...held];
@@ -77,13 +78,19 @@ function copyAction(
   primaryUrl: string,
   due: readonly FollowedSlot[],
   damaged: readonly FollowedSlot[],
+  methodOf: (slot: FollowedSlot) => Method,
 ): Action {
   return {
     kind: 'copy_slots',
     session,
     request: {
       primaryUrl,
-      slots: due.map((slot) => ({ name: slot.name, database: slot.report.database, plugin: slot.report.plugin })),
+      slots: due.map((slot) => ({
+        name: slot.name,
+        database: slot.report.database,
+        plugin: slot.report.plugin,
+        ...(methodOf(slot) === 'native' ? { synced: true } : {}),
+      })),
       replace: due.filter((slot) => damaged.includes(slot)).map((slot) => slot.name),
     },
   };

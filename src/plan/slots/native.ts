@@ -77,7 +77,10 @@ function hasToBeSet(view: View, look: ServerLook): boolean {
  */
 export function isSynchronisedHere(view: View, look: ServerLook): boolean {
   if (!isNativePossible(view, look)) return false;
-  if (look.settings.syncReplicationSlots === true && logicalSlots(look).some((slot) => slot.synced)) return true;
+  // A managed standby gets such slots before its first start, while the setting is still off.
+  const isBrought = view.self.ha === 'manage' && configOf(view)?.failoverSlots.method === 'auto';
+  if ((look.settings.syncReplicationSlots === true || isBrought) && logicalSlots(look).some((slot) => slot.synced))
+    return true;
   if (excludedBecause(view) !== null) return false;
   return configOf(view)?.failoverSlots.method === 'native' || nativeSlots(view, look).length > 0;
 }

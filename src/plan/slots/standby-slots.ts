@@ -28,6 +28,7 @@ import { act, hold } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
 import { planCopy } from './copy.ts';
 import { dropUnused } from './drop-unused.ts';
+import { stuckNativeSlots } from './native-copies.ts';
 import { planTemplateCopies, planTemplates } from './templates.ts';
 
 /** How long a slot may stay ahead of its consumer before it is replaced. Most consumers pass it long before. */
@@ -73,12 +74,10 @@ export function planStandbySlots(view: View): readonly Intent[] {
   return [
     ...left.map(({ name }) => hold(`slot ${name}`, { code: 'name_taken_by_consumer' })),
     ...ours.flatMap((slot) => [...inTheWay(look, slot), ...endReader(view, slot), ...advance(view, look, slot)]),
-    ...planCopy(
-      view,
-      look,
-      toFileCopy.filter(isMissing),
-      toFileCopy.filter((slot) => damaged.has(slot)),
-    ),
+    ...planCopy(view, look, toFileCopy.filter(isMissing), [
+      ...toFileCopy.filter((slot) => damaged.has(slot)),
+      ...stuckNativeSlots(view, look),
+    ]),
     ...planTemplates(view, look, fromTemplate),
     ...planTemplateCopies(
       view,
@@ -96,6 +95,8 @@ export function planStandbySlots(view: View): readonly Intent[] {
  */
 function isFileCopyDue(view: View, look: ServerLook, slot: FollowedSlot): boolean {
   if (!mayRestartFor(view, look) || templateFor(look, slot).kind !== 'newer') return false;
+  // Unless operators have asked for restarts, a consumer that moves is waited for.
+  if (configOf(view)?.failoverSlots.restart === null && !isConsumerIdle(view, slot.name)) return false;
   return view.nowMs - view.memory.missing.sinceMs >= consumerTimeoutMs;
 }
 

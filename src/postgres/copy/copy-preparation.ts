@@ -6,6 +6,7 @@ import { majorOf } from '../../domain/version.ts';
 import { foreignTimeline } from '../wal/archive-timeline.ts';
 import { walSource } from '../wal/wal-source.ts';
 import type { CopyWork } from './copy.ts';
+import { fetchBacklog } from './copy-backlog.ts';
 import { type CopyTarget, checkSlots } from './copy-check.ts';
 import {
   type FetchedSlot,
@@ -26,6 +27,9 @@ import { copyTarget } from '../sql/copy-target.ts';
 import type { LookRow } from '../sql/look.ts';
 import { recoveryTarget } from '../sql/recovery-target.ts';
 import type { Statement } from '../connection/statement.ts';
+
+/** How long one attempt fetches old WAL. A promotion of this standby has to wait for it. */
+const backlogMs = 10_000;
 
 export interface CopyPreparation {
   readonly settings: LocalServerSettings;
@@ -100,7 +104,7 @@ interface Fetched {
 }
 
 async function fetchAll(
-  { settings }: CopyPreparation,
+  { settings, directory }: CopyPreparation,
   request: CopyRequest,
   here: LookRow,
   target: CopyTarget,
@@ -114,9 +118,20 @@ async function fetchAll(
     const lacking = lackingWal(slots, request, target);
     if (lacking.length === 0) return { slots, skipped, wal: [], target };
     const origin = { systemIdentifier: here.systemIdentifier, major, ...(await lineOf(primary, signal)) };
-    const { files, why } = await fetchWal(primary, lacking, target, origin, signal);
-    const walFiles = new Set([...target.walFiles, ...files.map(({ name }) => name.slice(8))]);
-    return { slots, skipped, wal: files, target: { ...target, walFiles, walTrouble: why } };
+    const untilMs = settings.clock.monotonicMs() + backlogMs;
+    const hasTime = (): boolean => settings.clock.monotonicMs() < untilMs;
+    const backlog = {
+      directory,
+      starts: lacking,
+      end: target.replayedLsn ?? 0n,
+      segmentBytes: target.walSegmentBytes,
+      hasTime,
+    };
+    const unfinished = await fetchBacklog(primary, backlog, origin, signal);
+    const onDisk = await walFileSuffixes(directory);
+    const { files, why } = await fetchWal(primary, lacking, { ...target, walFiles: onDisk }, origin, signal);
+    const walFiles = new Set([...onDisk, ...files.map(({ name }) => name.slice(8))]);
+    return { slots, skipped, wal: files, target: { ...target, walFiles, walTrouble: unfinished ?? why } };
   } finally {
     await primary.close();
   }

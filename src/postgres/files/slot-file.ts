@@ -111,10 +111,19 @@ export function parseSlotFile(bytes: Uint8Array, major: number): SlotState {
  * advance or drop a copy that has this flag. `bytes`: a file that parseSlotFile accepts.
  */
 export function withoutSyncedMark(bytes: Buffer, major: number): Buffer {
+  return withSyncedByte(bytes, major, 0);
+}
+
+/** The state file with the `synced` flag, so that PostgreSQL's own synchronisation advances and drops the copy. */
+export function withSyncedMark(bytes: Buffer, major: number): Buffer {
+  return withSyncedByte(bytes, major, 1);
+}
+
+function withSyncedByte(bytes: Buffer, major: number, value: 0 | 1): Buffer {
   const { synced } = layoutOf(major);
-  if (synced === null || bytes[synced] === 0) return bytes;
+  if (synced === null || bytes[synced] === value) return bytes;
   const copy = Buffer.from(bytes);
-  copy[synced] = 0;
+  copy[synced] = value;
   copy.writeUInt32LE(crc32c(copy.subarray(uncheckedBytes)), 4);
   return copy;
 }

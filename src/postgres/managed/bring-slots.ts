@@ -5,6 +5,7 @@ import type { CopyResult, FirstSlots } from '../../domain/local.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import { backupStart, isUnstartedCopy } from '../files/backup-label.ts';
 import type { Connection } from '../connection/client.ts';
+import { fetchBacklog } from '../copy/copy-backlog.ts';
 import { whyNotThisSlot } from '../copy/copy-check.ts';
 import { type FetchedSlot, connectToPrimary, fetchSlots, lineOf, verifyPrimary } from '../copy/copy-source.ts';
 import { clearStaging, placeSlot, placeSnapshots, placeWal, removeSlot, stage } from '../copy/copy-staging.ts';
@@ -29,6 +30,8 @@ import { majorOf } from './own-server.ts';
 
 /** After this time the server is started without slots, which is better than no server. */
 const longestMs = 10_000;
+/** The further time for old WAL, used only while its files keep arriving. */
+const backlogMs = 60_000;
 
 /**
  * Puts the primary's slots into a copy of its data, or of a standby's, that has never been started. The copy has every
@@ -45,13 +48,15 @@ export async function bringSlots(work: ManagedContext, request: FirstSlots, sign
   const start = await backupStart(directory);
   if (start === null || !(await isUnstartedCopy(directory)) || (await postmasterPid(directory)) !== null)
     throw new ServerError('copy slots: this is no copy that waits for its first start', 'other', null);
-  const limited = withTimeout(signal, longestMs);
+  const limited = withTimeout(signal, longestMs + backlogMs);
+  const untilMs = settings.clock.monotonicMs() + backlogMs;
+  const hasTime = (): boolean => settings.clock.monotonicMs() < untilMs;
   const here = { systemIdentifier: await systemIdentifierIn(directory), major: await majorOf(work) };
   const primary = await connectToPrimary(request.primaryUrl, settings, limited);
   let found: Found;
   try {
     await verifyPrimary(primary, here, limited);
-    found = await find(primary, request, { ...here, directory, from: start.lsn }, limited);
+    found = await find(primary, request, { ...here, directory, from: start.lsn, hasTime }, limited);
   } finally {
     await primary.close();
   }
@@ -115,6 +120,7 @@ async function find(
   copy: {
     readonly directory: DataDirectory;
     readonly from: Lsn;
+    readonly hasTime: () => boolean;
     readonly systemIdentifier: string;
     readonly major: number;
   },
@@ -136,6 +142,9 @@ async function find(
     if (why !== null) skipped.push({ name: slot.name, why });
     return why === null;
   });
+  const origin = { ...copy, ...(await lineOf(primary, signal)), written: { lsn, pageBytes } };
+  const backlog = { ...copy, starts: slots.map(({ state }) => state.restartLsn), end: copy.from, segmentBytes };
+  const stopped = await fetchBacklog(primary, backlog, origin, signal);
   const walFilesHere = await walFileSuffixes(copy.directory);
   /** The WAL files that are missing for a slot: all between the start of the copy and the slot's restart position, in either order. */
   const lackingFor = ({ state: { restartLsn } }: FetchedSlot, files: ReadonlySet<string>): readonly Lsn[] =>
@@ -154,13 +163,13 @@ async function find(
           primary,
           [copy.from, ...starts],
           { walSegmentBytes: segmentBytes, walFiles: walFilesHere, replayedLsn: starts.reduce(maxLsn, copy.from) },
-          { ...copy, ...(await lineOf(primary, signal)), written: { lsn, pageBytes } },
+          origin,
           signal,
         );
   const walFilesThen = new Set([...walFilesHere, ...files.map(({ name }) => name.slice(8))]);
   const whole = slots.filter((slot) => lackingFor(slot, walFilesThen).length === 0);
   for (const slot of slots.filter((each) => !whole.includes(each))) {
-    const cause = isNear(slot) ? (why ?? 'it went') : `more than ${mostBytes / 1024 / 1024} MiB of it`;
+    const cause = isNear(slot) ? (why ?? 'it went') : (stopped ?? `more than ${mostBytes / 1024 / 1024} MiB of it`);
     skipped.push({ name: slot.name, why: `the copy lacks WAL that the slot needs: ${cause}` });
   }
   const unfinished = walFileSuffix(lsn, segmentBytes);

@@ -91,5 +91,7 @@ export function mayRestartFor(view: View, look: ServerLook): boolean {
   if (config === null) return false;
   const { restart, method } = config.failoverSlots;
   const isOnlyWay = method === 'file_copy' || majorOf(look.versionNum) < templatesSince;
-  return restart === null ? isOnlyWay : restart === 'allow';
+  // A slot whose consumer is away may be too old for every other method.
+  const isLastResort = view.self.ha === 'manage' && method !== 'template';
+  return restart === null ? isOnlyWay || isLastResort : restart === 'allow';
 }

@@ -141,7 +141,7 @@ function scopeOf({ withSlots, pause, recreateLost, failoverMark }: LeadScopeConf
     logical: new Map(withSlots ? [['orders', orders]] : []),
     physical: [],
     pause,
-    restart: null,
+    restart: 'allow',
     method: 'auto',
     templateDatabases: [],
     gate: null,

@@ -52,7 +52,6 @@ describe('a copy of a server that has not been started', () => {
   const members = new Map([...managedKeys().members, ['alpha', ofMajor16] as const]);
   test.each([
     ['it has been started before', { local: down(aDisk({ state: 'shut down in recovery' }, { isStandby: true })) }],
-    ['slots need no restart', { keys: managedKeys({ members }) }],
     ['it is never to lead', { self: { tags: { ...noTags, nofailover: true } } }],
     ['there is no slot', { keys: managedKeys({ status: statusKey({ logical: new Map() }) }) }],
     [
@@ -66,6 +65,18 @@ describe('a copy of a server that has not been started', () => {
   ])('is started at once where %s', (_, pieces) => {
     expect(kindsOf(fresh(pieces))).not.toContain('bring_slots');
     expect(kindsOf(fresh(pieces))).toContain('start_server');
+  });
+
+  test('gets them from 16 on by default', () => {
+    expect(kindsOf(fresh({ keys: managedKeys({ members }) }))).toContain('bring_slots');
+  });
+
+  test('leaves failover slots to PostgreSQL, except on a cascading standby', () => {
+    const status = statusKey({ logical: new Map([['orders', aLogicalReport({ failover: true })]]) });
+    const keys = managedKeys({ status });
+    expect(first(fresh({ keys })).request.slots[0]?.synced).toBe(true);
+    const self = { tags: { ...noTags, replicatefrom: 'gamma' } };
+    expect(first(fresh({ keys, self })).request.slots[0]).not.toHaveProperty('synced');
   });
 
   test('gets them from 16 on where they are copied by file', () => {
