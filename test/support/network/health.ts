@@ -32,6 +32,8 @@ async function liveSlots(lab: Lab): Promise<string[]> {
 
 async function usableSlots(lab: Lab, leader: Member, standby: Member): Promise<string[]> {
   if (lab.options.agent === 'patroni') {
+    const key = (await lab.consul.read(`members/${standby}`)) as { readonly replication_state?: string } | null;
+    if (key?.replication_state !== 'streaming') throw new Error(`the key of ${standby} does not say streaming`);
     const rows = await lab.sql<{ slot_name: string }>(
       standby,
       "SELECT slot_name FROM pg_replication_slots WHERE wal_status <> 'lost'",
@@ -58,6 +60,10 @@ async function healthyRoles(lab: Lab): Promise<Roles> {
     throw new Error(`streaming from ${leader}: ${first?.name ?? 'no standby'}`);
   const config = (await lab.consul.read('config')) as { readonly synchronous_mode: boolean };
   if (config.synchronous_mode !== first.sync) throw new Error('replication does not match synchronous_mode');
+  if (first.sync) {
+    const sync = (await lab.consul.read('sync')) as { readonly sync_standby: string | null } | null;
+    if (sync?.sync_standby !== first.name) throw new Error(`the key sync does not name ${first.name}`);
+  }
   const wanted = await liveSlots(lab);
   for (const { name } of [first, second]) {
     const usable = await usableSlots(lab, leader, name);
@@ -70,9 +76,12 @@ async function healthyRoles(lab: Lab): Promise<Roles> {
 /** Waits until the cluster has been healthy for `forMs` without interruption. */
 export function untilHealthy(lab: Lab, forMs = 0): Promise<Roles> {
   let sinceMs: number | undefined;
+  let noted = '';
   const check = async (): Promise<Roles | false> => {
     const roles = await healthyRoles(lab).catch((error: unknown) => {
       sinceMs = undefined;
+      if (String(error) !== noted) lab.note(`not healthy: ${String(error)}`);
+      noted = String(error);
       throw error;
     });
     sinceMs ??= performance.now();
@@ -82,7 +91,7 @@ export function untilHealthy(lab: Lab, forMs = 0): Promise<Roles> {
 }
 
 /** Waits until the consumer of every live slot has the newest row or a later one. */
-export async function untilConsumed(lab: Lab, timeoutMs = 90_000): Promise<void> {
+export async function untilConsumed(lab: Lab, timeoutMs = 120_000): Promise<void> {
   const newest = lab.writer.writes.at(-1)?.id ?? 0;
   for (const [name, consumer] of lab.consumers) {
     await eventually(

@@ -2,13 +2,15 @@
 // kills everything inside and frees the interfaces, firewall rules, mounts and shared memory. The sandbox kills it on close, and the
 // sandbox's reaper does after a crash. Nothing has a global name, so labs cannot collide.
 
+import { readdirSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Sandbox, SandboxProcess } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { asServerUser, resolveCommand } from '../../sandbox/server-user.ts';
-import { childrenOf, signalProcess } from '../../sandbox/system.ts';
+import { signalProcess } from '../../sandbox/system.ts';
 import { eventually } from '../eventually.ts';
 
 export interface Program {
@@ -49,11 +51,27 @@ export async function requireNamespaces(): Promise<void> {
   });
 }
 
+/** Searches upward from the parent's id. Reading every process would delay a fault by seconds on a busy machine. */
+function childOf(parent: number): number | undefined {
+  const pids = readdirSync('/proc')
+    .map(Number)
+    .filter(Number.isInteger)
+    .sort((a, b) => a - b);
+  return [...pids.filter((pid) => pid > parent), ...pids.filter((pid) => pid < parent)].find((pid) => {
+    try {
+      return readFileSync(`/proc/${pid}/status`, 'utf8').includes(`\nPPid:\t${parent}\n`);
+    } catch {
+      return false;
+    }
+  });
+}
+
 /** The program behind a process that `Machine.spawn` returned, which is only its `nsenter`. */
 export async function programPid(started: SandboxProcess): Promise<number | undefined> {
   while (started.running) {
-    const [pid] = await childrenOf(started.pid);
+    const pid = childOf(started.pid);
     if (pid !== undefined) return pid;
+    await delay(10);
   }
   return undefined;
 }

@@ -63,7 +63,9 @@ function failover(fault: (trial: Trial) => Promise<void>): Scenario {
     play: async (trial) => {
       await fault(trial);
       await takeover(trial);
+      const fromMs = performance.now();
       await untilConsumed(trial.lab);
+      trial.figures['s more for consumers'] = (performance.now() - fromMs) / 1_000;
     },
   };
 }
