@@ -8,6 +8,7 @@ import type { Removals, RetiringSlot, SlotDrop } from './slot-drop.ts';
 import type { SlotRequests } from './slot-requests.ts';
 import type { Gap, SlotVerdict, Undone } from './slot.ts';
 import type { NewerFormat } from './stored-format.ts';
+import type { WalReserve } from './wal-skip.ts';
 import type { Xid } from './xid.ts';
 
 /** Consul's metadata of a key. The indexes are Raft indexes; they serve for fencing, and to tell new values from old. */
@@ -90,6 +91,8 @@ export interface StatusExtras {
    * it. Null = no logical slot exists, or the leader's version is too old.
    */
   readonly ceiling: Lsn | null;
+  /** Skipped WAL that slots on the primary still retain, and that standbys must keep too; absent = none. */
+  readonly walReserve?: WalReserve;
   /** The state of the gate on the primary; null = none is kept. */
   readonly gate: GateReport | null;
   /**

@@ -1,6 +1,8 @@
 import type { Lsn } from './lsn.ts';
 import type { Slot } from './slot.ts';
 import { majorOf } from './version.ts';
+import type { HeldReserve } from './wal-skip.ts';
+import type { SkipWindow } from './wal-skip.ts';
 
 export type Role = 'primary' | 'standby';
 
@@ -45,7 +47,7 @@ export interface ServerSettings {
   readonly hotStandbyFeedback: boolean;
   /** Empty = streams without a slot. */
   readonly primarySlotName: string;
-  /** slotkeeper has promoted this server, and has not opened it to writers yet (`promotion-door.ts`). */
+  /** slotkeeper has promoted this server, and has not opened it to writers yet (`closed-file.ts`). */
   readonly closedToWriters: boolean;
   /** Whether `restore_command` is set; false below PostgreSQL 12, where SQL can't show it. */
   readonly restoresFromArchive: boolean;
@@ -66,6 +68,10 @@ export interface ServerSettings {
   readonly outputPlugins: readonly string[] | null;
   /** `max_slot_wal_keep_size`; null = unlimited, or older than PostgreSQL 13. */
   readonly maxSlotWalKeepBytes: bigint | null;
+  /** Skipped WAL that is kept in addition to that limit; absent = none. */
+  readonly walReserve?: HeldReserve;
+  /** `allow_alter_system` is off. */
+  readonly forbidsAlterSystem?: true;
   readonly synchronousStandbyNames: string;
   /** `synchronous_commit` as sessions get it by default; null = the agent's own role has another value. */
   readonly synchronousCommit: string | null;
@@ -145,6 +151,10 @@ export interface ServerLook {
   readonly configReadAtWallMs?: number;
   /** Primary: `pg_current_wal_lsn()`, written. Standby: null. */
   readonly currentLsn: Lsn | null;
+  /** Primary: a running total of the bytes that WAL switches have left unused; absent = none are known. */
+  readonly paddingBytes?: bigint;
+  /** Primary: the checked WAL skip with which slotkeeper began this timeline; absent = none, or not checked yet. */
+  readonly skipWindow?: SkipWindow;
   /** Standby: the highest received (flushed) and replayed positions. Primary: null. */
   readonly receivedLsn: Lsn | null;
   readonly replayedLsn: Lsn | null;

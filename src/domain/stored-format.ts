@@ -23,6 +23,7 @@ export const formatVersions = {
   upgrade: 1,
   guard: 1,
   holder: 1,
+  walSkip: 1,
 } as const satisfies Readonly<Record<string, number>>;
 
 export type StoredFormat = keyof typeof formatVersions;

@@ -113,6 +113,8 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
   const remote = section('remote');
   const otherSite = section('other_site');
   const walSegmentBytes = countField(object, 'wal_segment_bytes', [1, 2 ** 30], complain, place);
+  const until = lsnField(object, 'reserve_until', complain, place);
+  const bytes = lsnField(object, 'reserve_bytes', complain, place);
   const declared = readNames(object, 'declared', complain);
   const retiring = readMap(section('retiring'), `${place}.retiring`, (value, name, at) =>
     readRetiring(value, name, complain, at),
@@ -133,6 +135,7 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
     ),
     templateLsn: lsnField(object, 'template_lsn', complain, place),
     ceiling: lsnField(object, 'ceiling', complain, place),
+    ...(until === null || bytes === null ? {} : { walReserve: { until, bytes } }),
     gate: gate === null ? null : readGateReport(gate, complain, `${place}.gate`),
     ...(remote === null ? {} : { remote: readRemote(remote, complain, `${place}.remote`) }),
     ...(otherSite === null ? {} : { otherSite: readRemote(otherSite, complain, `${place}.other_site`) }),
@@ -234,6 +237,9 @@ function extrasToJson(extras: StatusExtras): JsonObject {
     ...(extras.unprotected.size === 0 ? {} : { unprotected: mapToJson(extras.unprotected, lsnToJson) }),
     ...(extras.templateLsn === null ? {} : { template_lsn: lsnToJson(extras.templateLsn) }),
     ...(extras.ceiling === null ? {} : { ceiling: lsnToJson(extras.ceiling) }),
+    ...(extras.walReserve === undefined
+      ? {}
+      : { reserve_until: lsnToJson(extras.walReserve.until), reserve_bytes: lsnToJson(extras.walReserve.bytes) }),
     ...(extras.gate === null ? {} : { gate: gateReportToJson(extras.gate) }),
     ...(extras.remote === undefined ? {} : { remote: remoteToJson(extras.remote) }),
     ...(extras.otherSite === undefined ? {} : { other_site: remoteToJson(extras.otherSite) }),

@@ -84,6 +84,10 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     means: 'Consumers have a position that is too far ahead to be reached, from before a restored backup perhaps.',
     toDo: 'Give those consumers new slots and a new snapshot.',
   },
+  skip_exceeds_limit: {
+    means: 'The WAL skip is omitted to keep a slot valid. Consumers that were ahead of this primary miss changes.',
+    toDo: 'Raise `max_slot_wal_keep_size`, and check `slotkeeper slots --history` for gaps.',
+  },
   no_privilege_to_pass: {
     means: 'Consumers that were ahead of this primary skip changes.',
     toDo: 'Run the `GRANT` that `slotkeeper doctor` names, and give consumers that have read since the failover a new snapshot.',

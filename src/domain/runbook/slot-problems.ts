@@ -44,6 +44,12 @@ export const slotProblems = {
     toDo: 'Drop slots that nobody needs, or raise `max_replication_slots` on every member and restart them.',
     inShort: 'raise `max_replication_slots` on every member and restart them',
   },
+  wal_skip_limited: {
+    means:
+      'After a failover to this standby, the WAL skip would exceed `max_slot_wal_keep_size`, and the agent cannot make room with `ALTER SYSTEM`. The skip would be omitted, so a consumer that is ahead could miss changes.',
+    toDo: 'Raise `max_slot_wal_keep_size` or let the consumer catch up. An agent that is a superuser, with `allow_alter_system` on, makes room itself.',
+    over: 'The warning disappears from `slotkeeper status`.',
+  },
   wal_retention: {
     means:
       'A slot holds more WAL than `max_slot_wal_keep_size` allows. The next checkpoint may remove it, and then the consumer loses changes.',

@@ -30,7 +30,8 @@ export function roomReason(look: ServerLook): Reason {
 export function retentionObstacle(look: ServerLook, restartLsn: Lsn): Reason | null {
   const { maxSlotWalKeepBytes } = look.settings;
   const held = (positionOf(look) ?? 0n) - restartLsn;
-  if (maxSlotWalKeepBytes === null || held <= maxSlotWalKeepBytes) return null;
+  const reserved = look.settings.walReserve?.bytes ?? 0n;
+  if (maxSlotWalKeepBytes === null || held <= maxSlotWalKeepBytes + reserved) return null;
   return { code: 'too_much_wal', start: restartLsn, held, allowed: maxSlotWalKeepBytes };
 }
 

@@ -10,6 +10,7 @@ import { passingOf, readBeyond } from '../../view/slots/positions.ts';
 import type { Promotion, View, Memory } from '../../view/view.ts';
 import { gapsAfterDrops, historyWithDrops, vanishedSlots } from './drop-history.ts';
 import { wantedLost } from './status.ts';
+import { isInCheckedWindow, windowGaps } from './window-gaps.ts';
 
 /** How long the agent waits for the history file of a new timeline, which is read right after the first look. */
 const historyAwaitedMs = 5_000;
@@ -28,6 +29,7 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
     ...remadeGaps(view.memory, look),
     ...gapsAfterDrops(view.memory, look),
     ...skippedGaps(view, look),
+    ...windowGaps(view, look),
   ];
   const fresh = unique(gaps).filter((gap) => !isRecorded(view.memory, gap));
   if (promotion === null && fresh.length === 0)
@@ -107,7 +109,9 @@ function skippedGaps(view: View, look: ServerLook): Gap[] {
   const { skipped, ahead } = view.memory.positions;
   const from = beginningOf(view.local, look) ?? view.memory.promotion?.before.reached ?? null;
   const passing = passingOf(view);
-  const gaps = [...skipped].flatMap(([slot, { read, to }]) => (from !== null && read > from ? [{ slot, to }] : []));
+  const gaps = [...skipped].flatMap(([slot, { read, to }]) =>
+    from !== null && read > from && !isInCheckedWindow(look, read) ? [{ slot, to }] : [],
+  );
   if (passing.kind === 'impossible') {
     const known = view.memory.promotion === null ? [] : readBeyond(view.memory.promotion);
     for (const [slot, to] of new Map([...known, ...ahead])) gaps.push({ slot, to });

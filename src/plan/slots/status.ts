@@ -74,6 +74,7 @@ export function wantedStatus(view: View): Status | null {
   const slots = new Map<string, Lsn>(remote?.positions);
   for (const slot of followed) if (slot.confirmedFlushLsn !== null) slots.set(slot.name, slot.confirmedFlushLsn);
   for (const [name, lsn] of physicalPositions(view, look, end)) slots.set(name, lsn);
+  const reserve = look.role === 'primary' ? look.settings.walReserve : undefined;
   const extras: StatusExtras = {
     term: leader.modifyIndex,
     timeline: look.timeline,
@@ -84,6 +85,7 @@ export function wantedStatus(view: View): Status | null {
     unprotected: new Map(unprotectedSlots(view, look).map((slot) => [slot.name, slot.confirmedFlushLsn ?? 0n])),
     templateLsn: remote === null ? templateLsn(look, end) : remote.templateLsn,
     ceiling: remote === null ? wantedCeiling(view, look, end) : remote.ceiling,
+    ...(reserve === undefined ? {} : { walReserve: { until: reserve.until, bytes: reserve.bytes } }),
     gate: gateReport(view),
     ...retirementReport(view),
     ...(remote === null ? {} : { remote: remote.remote }),
@@ -290,7 +292,7 @@ export function statusChange(before: Status | null, wanted: Status): StatusChang
   if (!sameKeys(from.lost, to.lost) || !sameKeys(from.logical, to.logical) || !sameKeys(from.physical, to.physical))
     return 'slots';
   if (!equal(from.declared, to.declared) || !equal(from.retiring, to.retiring)) return 'slots';
-  if (!sameKeys(from.unprotected, to.unprotected)) return 'slots';
+  if (!sameKeys(from.unprotected, to.unprotected) || !equal(from.walReserve, to.walReserve)) return 'slots';
   if (!sameKeys(before.slots, wanted.slots) || !equal(from.gate, to.gate)) return 'slots';
   if (!equal(before.retainSlots, wanted.retainSlots) || before.currentSite !== wanted.currentSite) return 'slots';
   for (const [name, slot] of to.logical) if (isOther(from.logical.get(name), slot)) return 'slots';

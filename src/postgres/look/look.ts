@@ -9,6 +9,7 @@ import {
 } from '../../domain/server.ts';
 import type { LogicalSlot, PhysicalSlot, Slot } from '../../domain/slot.ts';
 import { databaseOf, hasPassword, upstreamOf } from '../connection/conninfo.ts';
+import { parseReserve } from '../sql/wal-reserve.ts';
 import type { FilesAt } from './slot-files-on-disk.ts';
 import type { LookRow, SlotRow } from '../sql/look.ts';
 
@@ -70,6 +71,7 @@ export function restartPositions(row: LookRow): readonly Lsn[] {
 function settingsOf(row: LookRow['settings']): ServerSettings {
   const { primaryConninfo: conninfo, failoverSlotsExtension: extension, maxSlotWalKeepBytes: keepBytes } = row;
   const upstream = conninfo === null ? null : upstreamOf(conninfo);
+  const walReserve = parseReserve(row.walReserve ?? '');
   return {
     walLevel: row.walLevel,
     effectiveWalLevel: row.effectiveWalLevel,
@@ -90,6 +92,8 @@ function settingsOf(row: LookRow['settings']): ServerSettings {
     outputPlugins: row.outputPlugins === null ? null : namesIn(row.outputPlugins),
     // PostgreSQL's word for "unlimited" is -1.
     maxSlotWalKeepBytes: keepBytes === null || keepBytes.startsWith('-') ? null : BigInt(keepBytes),
+    ...(walReserve === undefined ? {} : { walReserve }),
+    ...(row.allowAlterSystem === false ? { forbidsAlterSystem: true } : {}),
     synchronousStandbyNames: row.synchronousStandbyNames,
     synchronousCommit: row.synchronousCommit,
     fsync: row.fsync,

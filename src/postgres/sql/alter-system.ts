@@ -7,7 +7,8 @@ import { literal } from './quote.ts';
  * without a restart. A list is one literal, with commas between the names, as in the file.
  */
 export function alterSystem(change: {
-  readonly name: AlterableSetting | 'hot_standby_feedback' | 'primary_conninfo';
+  readonly name:
+    AlterableSetting | 'hot_standby_feedback' | 'primary_conninfo' | 'wal_keep_size' | 'slotkeeper.wal_reserve';
   readonly value: string | null;
 }): Statement<null> {
   const { name, value } = change;

@@ -58,6 +58,8 @@ const lookRow = z.object({
     hotStandbyFeedback: z.boolean(),
     primarySlotName: z.string().nullable(),
     closedToWriters: z.boolean(),
+    walReserve: z.string().nullish(),
+    allowAlterSystem: z.boolean().nullish(),
     restoreCommand: z.boolean(),
     primaryConninfo: z.string().nullable(),
     syncReplicationSlots: z.boolean().nullable(),
@@ -264,6 +266,8 @@ SELECT (pg_catalog.json_build_object(
     'hotStandbyFeedback', pg_catalog.current_setting('hot_standby_feedback')::boolean,
     'primarySlotName', pg_catalog.current_setting('primary_slot_name', true),
     'closedToWriters', coalesce(pg_catalog.current_setting('slotkeeper.closed', true), '') = 'on',
+    'walReserve', pg_catalog.current_setting('slotkeeper.wal_reserve', true),
+    'allowAlterSystem', pg_catalog.current_setting('allow_alter_system', true)::boolean,
     'restoreCommand', coalesce(pg_catalog.current_setting('restore_command', true), '') <> '',
     'primaryConninfo', CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE')
       THEN pg_catalog.current_setting('primary_conninfo', true) END,${newerSettings(major)},${settingsOfCommits}),

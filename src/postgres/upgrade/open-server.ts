@@ -1,12 +1,11 @@
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import { postmasterPid } from '../files/data-directory.ts';
 import { replaceFile } from '../files/durable-file.ts';
+import { writeClosedFile } from '../managed/closed-file.ts';
 import { allowStart } from '../managed/start-permission.ts';
 import { clearLeftLock } from '../managed/left-lock.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
 import { connectLocally } from '../managed/own-server.ts';
-import { ownFiles } from '../managed/place.ts';
 import { launch } from '../managed/postmaster.ts';
 import { removeRecoverySignals } from '../managed/recovery-signal.ts';
 import { configOptions, textOf } from '../managed/server-conf.ts';
@@ -37,7 +36,7 @@ export async function openServer(
     if (isOpen) return;
     await stopFast(place.directory, null, settings.clock, signal);
   }
-  await rm(join(place.configDir, ownFiles.closed), { force: true });
+  await writeClosedFile(work, 'open');
   // Removes all signal files, not only our mark: if somebody has started the data, it has become a standby's.
   await removeRecoverySignals(place.directory);
   await clearLeftLock(work, signal);

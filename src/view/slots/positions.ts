@@ -11,6 +11,7 @@ import { isTemplateName } from '../../domain/template.ts';
 import { leaseMs } from '../lead/lease.ts';
 import { freshLook, logicalSlots } from '../select.ts';
 import type { Promotion, View, Memory, Failure } from '../view.ts';
+import { slotsLostBySkip } from './wal-limit.ts';
 
 /**
  * A consumer may have read more from the old primary than the new one has. It reconnects with its old position, and PostgreSQL
@@ -55,13 +56,20 @@ export function furthestRead({ optime, slots, extras }: Status): Lsn | null {
 }
 
 /** The position that a standby must pass if it is promoted now, before clients may write. Null = none, or it is too far ahead. */
-export function beyondAtPromotion(view: View): Lsn | null {
+export function dueAtPromotion(view: View): Lsn | null {
   const look = freshLook(view.local);
   const told = view.memory.lead.failsafe.ceiling ?? 0n;
   const status = view.memory.lastStatus;
   const beyond = maxLsn(told, (status === null ? null : furthestRead(status)) ?? 0n);
   const end = (look === null ? null : furthestOf(look)) ?? 0n;
   return beyond > end && beyond - end <= mostPassedBytes ? beyond : null;
+}
+
+/** The position that a promotion skips to: `dueAtPromotion`, unless the skip would cost a slot. */
+export function beyondAtPromotion(view: View): Lsn | null {
+  const look = freshLook(view.local);
+  const beyond = dueAtPromotion(view);
+  return look === null || beyond === null || slotsLostBySkip(look, beyond).length === 0 ? beyond : null;
 }
 
 /** Whether this primary must still move its WAL past a position that a consumer may have. */
@@ -93,6 +101,8 @@ function readOfFormerLeader(memory: Memory, look: ServerLook): Lsn | null {
 function unpassableBecause(failures: ReadonlyMap<string, Failure>, look: ServerLook, bytes: bigint): Reason | null {
   if (bytes > mostPassedBytes) return { code: 'positions_out_of_reach', bytes };
   if (!look.privileges.switchWal) return { code: 'no_privilege_to_pass' };
+  const [slot] = slotsLostBySkip(look, (look.currentLsn ?? 0n) + bytes);
+  if (slot !== undefined) return { code: 'skip_exceeds_limit', slot };
   const failure = failures.get('pass_positions');
   return failure !== undefined && failure.count >= mostAttempts
     ? { code: 'told', as: null, text: failure.message }
@@ -116,7 +126,9 @@ export function positionsAfterLook(view: View, before: ServerLook | null, look: 
   // A look reads the end of the WAL before the slots. So only positions from the previous look are certainly beyond it.
   for (const { name, confirmedFlushLsn } of isSame ? logicalSlots(before) : [])
     if (confirmedFlushLsn !== null && confirmedFlushLsn > end) ahead.set(name, confirmedFlushLsn);
-  return { pace: paceAfter(view.nowMs, known.pace, end), ahead, skipped: isSame ? known.skipped : new Map() };
+  // A WAL switch moves the position without writing anything. Our own skip must not enlarge the next one.
+  const pace = paceAfter(view.nowMs, closedBecause(view) === null ? known.pace : null, end - (look.paddingBytes ?? 0n));
+  return { pace, ahead, skipped: isSame ? known.skipped : new Map() };
 }
 
 function paceAfter(nowMs: number, before: PositionMemory['pace'], end: Lsn): PositionMemory['pace'] {

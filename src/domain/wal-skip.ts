@@ -1,0 +1,31 @@
+import { type Lsn, maxLsn } from './lsn.ts';
+
+/** The WAL between a promotion and the end of its skip. A consumer that was ahead misses what commits there. */
+export interface SkipWindow {
+  readonly from: Lsn;
+  readonly beyond: Lsn;
+  /** The logical slots that the server had when it was promoted. */
+  readonly slots: readonly string[];
+  /** `unknown`: the WAL could not be read. */
+  readonly commits: 'none' | 'some' | 'unknown';
+}
+
+/** Skipped WAL that must not count against `max_slot_wal_keep_size`: `bytes` more are kept until every slot is past `until`. */
+export interface WalReserve {
+  readonly until: Lsn;
+  readonly bytes: bigint;
+}
+
+/** A reserve that is in effect on a server. */
+export interface HeldReserve extends WalReserve {
+  /** The `max_slot_wal_keep_size` to which it was added. */
+  readonly limitBytes: bigint;
+  readonly sinceWallMs: number;
+}
+
+/** The reserve that also covers a skip from `end` past `beyond`. A skip ends at the next segment boundary. */
+export function reserveWithSkip(held: WalReserve | undefined, end: Lsn, beyond: Lsn, segmentBytes: number): WalReserve {
+  const { until, bytes } = held ?? { until: 0n, bytes: 0n };
+  const added = beyond - maxLsn(end, until);
+  return added <= 0n ? { until, bytes } : { until: beyond, bytes: bytes + added + BigInt(segmentBytes) };
+}

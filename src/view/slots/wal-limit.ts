@@ -1,0 +1,27 @@
+import type { Lsn } from '../../domain/lsn.ts';
+import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
+import { isTemplateName } from '../../domain/template.ts';
+import { logicalSlots } from '../select.ts';
+
+/** Whether the agent can exempt skipped WAL from `max_slot_wal_keep_size` on this server. */
+export function canReserveWal({ privileges, settings }: ServerLook): boolean {
+  return privileges.superuser && settings.forbidsAlterSystem !== true;
+}
+
+/** The logical slots that `max_slot_wal_keep_size` invalidates after a skip past `beyond`, unless WAL is reserved. */
+export function slotsOverLimit(look: ServerLook, beyond: Lsn): readonly string[] {
+  const limit = look.settings.maxSlotWalKeepBytes;
+  if (limit === null) return [];
+  // PostgreSQL compares whole segments, and the skip ends in the one after `beyond`.
+  const segment = BigInt(look.settings.walSegmentBytes ?? defaultWalSegmentBytes);
+  const oldestKept = (beyond / segment + 1n - limit / segment) * segment;
+  return logicalSlots(look)
+    .filter(({ name, temporary, walStatus }) => !temporary && !isTemplateName(name) && walStatus !== 'lost')
+    .filter(({ restartLsn }) => restartLsn !== null && restartLsn < oldestKept)
+    .map(({ name }) => name);
+}
+
+/** The slots that a skip past `beyond` would cost. Such a skip is not made (S9.12). */
+export function slotsLostBySkip(look: ServerLook, beyond: Lsn): readonly string[] {
+  return canReserveWal(look) ? [] : slotsOverLimit(look, beyond);
+}
