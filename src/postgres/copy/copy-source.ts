@@ -12,6 +12,7 @@ import {
   checkSnapshotFile,
   parseSlotFile,
   withoutSyncedMark,
+  withSyncedMark,
 } from '../files/slot-file.ts';
 import type { LocalServerSettings } from '../settings.ts';
 import { controlTimeline } from '../sql/control-timeline.ts';
@@ -110,6 +111,7 @@ async function fetchSlot(
   const skipped = (why: string): Fetched => ({ skipped: { name: wanted.name, why } });
   // The name becomes part of file paths on both servers.
   if (!slotNamePattern.test(wanted.name)) return skipped('PostgreSQL would not take this name');
+  const marked = wanted.synced === true ? withSyncedMark : withoutSyncedMark;
   const readState = (): Promise<Buffer> => primary.run(readBinaryFile(`pg_replslot/${wanted.name}/state`), signal);
   try {
     let before = parseSlotFile(await readState(), major);
@@ -118,7 +120,7 @@ async function fetchSlot(
       const stateFile = await readState();
       const state = parseSlotFile(stateFile, major);
       if (state.restartLsn === before.restartLsn)
-        return { slot: { name: wanted.name, state, stateFile: withoutSyncedMark(stateFile, major), snapshotFile } };
+        return { slot: { name: wanted.name, state, stateFile: marked(stateFile, major), snapshotFile } };
       before = state;
     }
     return skipped(`its restart position moved each of ${attempts} times that its files were read`);
