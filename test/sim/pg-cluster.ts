@@ -1,4 +1,5 @@
 import type { Lsn } from '../../src/domain/lsn.ts';
+import { majorOf } from '../../src/domain/version.ts';
 import { runSyncWorker } from './native-sync.ts';
 import type { PgServer } from './pg-server.ts';
 import { least, takeFeedback } from './pg-slot.ts';
@@ -80,7 +81,7 @@ export class PgCluster {
     if (standby.primarySlotName !== '') {
       const slot = upstream.slots.get(standby.primarySlotName);
       if (slot === undefined) return 'no such physical slot';
-      if (slot.invalidation !== null) return 'requested WAL segment has been removed';
+      if (slot.invalidation !== null && majorOf(upstream.setup.versionNum) >= 18) return 'the slot is invalidated';
     }
     if (!upstream.branch.contains(standby.branch, standby.received)) return 'it has diverged';
     if (standby.received < upstream.oldestWal) return 'requested WAL segment has been removed';
@@ -122,7 +123,10 @@ export class PgCluster {
     }
     if (available > standby.received) standby.received = available;
     const slot = upstream.slots.get(standby.primarySlotName);
-    if (slot?.type === 'physical') slot.restart = standby.received;
+    if (slot?.type !== 'physical') return;
+    slot.restart = standby.received;
+    // Streaming makes an invalidated slot valid again, but not on 16 and 17 (FACTS 2).
+    if (majorOf(upstream.setup.versionNum) < 16) slot.invalidation = null;
   }
 
   #replay(standby: PgServer): void {
@@ -144,7 +148,7 @@ export class PgCluster {
     const last = this.#feedbackAtMs.get(standby.name);
     if (last !== undefined && now - last < this.#feedbackEveryMs) return;
     this.#feedbackAtMs.set(standby.name, now);
-    const below = [...standby.physicalSlots()];
+    const below = [...standby.physicalSlots()].filter((each) => each.invalidation === null);
     const xmin = least([standby.nextXid, ...below.map((each) => each.xmin)]);
     const catalogXmin = least([
       ...standby.logicalSlots().map((each) => (each.invalidation === null ? each.catalogXmin : null)),

@@ -137,8 +137,8 @@ export class PgServer {
   /** Removes what nobody is protected from losing. */
   vacuum(): void {
     const slots = [...this.slots.values()].flatMap((slot) => {
-      if (slot.type === 'physical') return [slot.xmin, slot.catalogXmin];
-      return slot.invalidation === null ? [slot.catalogXmin] : [];
+      if (slot.invalidation !== null) return [];
+      return slot.type === 'physical' ? [slot.xmin, slot.catalogXmin] : [slot.catalogXmin];
     });
     const horizon = least([this.nextXid, ...this.running.keys(), ...slots]);
     if (horizon === null || horizon <= this.catalogHorizon) return;

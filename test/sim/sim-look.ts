@@ -96,6 +96,7 @@ function rowOf(server: PgServer, slot: PgSlot): Slot {
       active: slot.active,
       temporary: false,
       walStatus: slot.invalidation !== null ? 'lost' : slot.restart === null ? null : 'reserved',
+      ...(slot.invalidation === null ? {} : { invalidation: slot.invalidation }),
     };
   }
   const isMarked = slot.invalidation !== null && majorOf(server.setup.versionNum) >= 16;

@@ -163,11 +163,12 @@ export function simServer(
       }),
     // No consumer of this world goes to a standby.
     endReader: (_slot, signal) => call(signal, () => undefined),
-    dropSlot: ({ name, type, role = server.role }, signal) =>
+    dropSlot: ({ name, type, role = server.role, ifInvalidated = false }, signal) =>
       call(signal, () => {
         const slot = server.slots.get(name);
         if (slot === undefined) return true;
-        if (slot.type !== type || slot.active || server.role !== role || (slot.type === 'logical' && slot.temporary))
+        const isKept = ifInvalidated ? slot.invalidation === null : slot.active;
+        if (slot.type !== type || isKept || server.role !== role || (slot.type === 'logical' && slot.temporary))
           return false;
         if (slot.type === 'logical') requireNotSynced(server, slot);
         changes.dropped(server, name, type);

@@ -23,6 +23,30 @@ export const slotScenes = {
     },
   },
 
+  /** The standbys are cut off until their physical slots are invalidated on every server. Their WAL is still to be had. */
+  memberSlotsInvalidated: {
+    config: { synchronousMode: 'off' },
+    hasSlots: true,
+    lastsMs: 60_000,
+    happens: (world, random) => {
+      const cut = (isCut: boolean): void => {
+        for (const member of world.members) setStream(world, member, isCut);
+      };
+      world.time.in(12_000, () => cut(true));
+      world.time.in(13_000, () => {
+        for (const { host } of world.members)
+          for (const slot of host.server.physicalSlots()) slot.invalidation = 'wal_removed';
+        world.time.in(random.pick([0, 3_000]), () => cut(false));
+      });
+    },
+    endsWith: (world) => () => {
+      const left = world.members.filter(({ host }) =>
+        [...host.server.physicalSlots()].some((slot) => slot.invalidation !== null),
+      );
+      return left.length === 0 ? null : `invalidated slots remain on ${left.map(({ name }) => name).join(', ')}`;
+    },
+  },
+
   /** A slot is read from, and the leader goes before anybody else can have it. */
   slotGoesWithItsLeader: {
     config: { synchronousMode: 'off', promotionGuard: 'off', withSlots: false, recreateLost: true },
