@@ -35,6 +35,7 @@ import type { Observation } from './observation.ts';
 import { afterRestore, restoredAfterWrite } from './restored.ts';
 import { findSlot, sessionId } from './select.ts';
 import { isAdvance, withFinishedAdvances, withStartedAdvances } from './slots/advances.ts';
+import { asPrimaryAfterDisk } from './slots/as-primary.ts';
 import { rememberClusterSlots } from './slots/cluster-slots.ts';
 import { ledgerAfterLook, ledgerAfterOutcome } from './slots/ledger.ts';
 import { nativeAfterOutcome, rememberNative } from './slots/native-memory.ts';
@@ -282,7 +283,7 @@ function withDisk(view: View, disk: DiskState, startedAtMs: number): View {
   return {
     ...view,
     local: { ...view.local, disk },
-    memory: { ...view.memory, lead: leadAfterDisk(view.memory, disk) },
+    memory: { ...view.memory, lead: leadAfterDisk(view.memory, disk), asPrimary: asPrimaryAfterDisk(view, disk) },
     unconfirmed: filtered(view.unconfirmed, (entry) => !isConfirmed(entry)),
   };
 }

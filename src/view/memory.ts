@@ -19,6 +19,8 @@ import {
   membersWaiting,
   reportsPromptly,
 } from './select.ts';
+import { arrivalsAfterLook } from './slots/arrivals.ts';
+import { asPrimaryAfterLook } from './slots/as-primary.ts';
 import { firstPositionsAtPromotion, firstPositionsBetween } from './slots/first-positions.ts';
 import { excludedBecause } from './slots/exclusion.ts';
 import { standingUnderNobody, withMissedPromotion } from './slots/missed-promotion.ts';
@@ -82,6 +84,8 @@ export function noMemory(nowMs: number): Memory {
     feedbackRenewedAtMs: null,
     gate: { slots: null, lastChange: null },
     positions: noPositions,
+    arrivals: null,
+    asPrimary: null,
     statusBudget: { tokens: statusBurst, atMs: nowMs },
     statusWrittenAtMs: null,
     memberWrittenAtMs: null,
@@ -121,7 +125,8 @@ export function memoryAfterLook(view: View, look: ServerLook, startedAtMs: numbe
   const feedback = before?.startedAtWallMs === look.startedAtWallMs ? view.memory.feedback : null;
   const membersIndex = { proven: startedAtMs >= nextAtMs ? next : proven, next, nextAtMs };
   const positions = positionsAfterLook(view, before, look);
-  const memory = { ...view.memory, feedback, membersIndex, positions };
+  const [arrivals, asPrimary] = [arrivalsAfterLook(view, look), asPrimaryAfterLook(view, look)];
+  const memory = { ...view.memory, feedback, membersIndex, positions, arrivals, asPrimary };
   if (before !== null && before.systemIdentifier !== look.systemIdentifier) return memory;
   if (look.role === 'standby') {
     const movedAtMs = before !== null && movedSlots(before, look) ? view.nowMs : memory.movedAtMs;

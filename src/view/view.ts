@@ -20,6 +20,8 @@ import type { SlotVerdict } from '../domain/slot.ts';
 import type { Xid } from '../domain/xid.ts';
 import type { DataMemory } from './lead/data-memory.ts';
 import type { ReplacedSync, SeenRequest } from './lead/handover-memory.ts';
+import type { Arrivals } from './slots/arrivals.ts';
+import type { AsPrimary } from './slots/as-primary.ts';
 
 /** This member, as the agent's configuration file describes it. A reload changes only the tags, the site and `managed`. */
 export interface Self {
@@ -368,6 +370,10 @@ export interface Memory {
   readonly feedback: { readonly mode: FeedbackMode; readonly atMs: number } | null;
   readonly gate: GateMemory;
   readonly positions: PositionMemory;
+  /** Null = this server is a standby. */
+  readonly arrivals: Arrivals | null;
+  /** Null = this server is not known to have been a primary. */
+  readonly asPrimary: AsPrimary | null;
   readonly native: NativeMemory;
   readonly feedbackHurriedAtMs: number | null;
   /** When hot_standby_feedback was last switched off for a moment, so that it begins anew. */

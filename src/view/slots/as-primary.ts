@@ -1,0 +1,83 @@
+import type { DiskState, TermOnDisk } from '../../domain/disk.ts';
+import type { FormerPrimaryReport } from '../../domain/former-primary.ts';
+import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { logicalSlots } from '../select.ts';
+import type { View } from '../view.ts';
+import { confirmedPositions } from './arrivals.ts';
+
+/**
+ * How far consumers read while this server was a primary. It outlives a rewind or a new copy. The agent inspects the data
+ * before either, so neither has to wait for it.
+ */
+export interface AsPrimary extends FormerPrimaryReport {
+  /** The last poll of the running primary; null = this run of the agent made none. */
+  readonly polled: { readonly look: ServerLook; readonly atMs: number } | null;
+  /** The slots were read after the server stopped. Later positions may be the agent's own advances. */
+  readonly isFinal: boolean;
+}
+
+/** After a longer time without a poll, a consumer may have come and gone unnoticed. */
+const unwatchedMs = 10_000;
+
+/** The memory after a poll. */
+export function asPrimaryAfterLook(view: View, look: ServerLook): AsPrimary | null {
+  const known = view.memory.asPrimary;
+  if (look.role === 'primary') return whileRunning(view, look);
+  if (known?.end != null) return known;
+  const isSameData = known?.polled != null && sharesSlot(known.polled.look, look);
+  const timeline = isSameData ? known.timeline : timelineOfTerm(view, view.memory.lead.data.writtenUnder);
+  if (timeline === look.timeline && look.replayedLsn !== null)
+    return afterStop(view, timeline, look.replayedLsn, confirmedPositions(look));
+  // It follows a later timeline without a rewind, so it wrote nothing beyond the branch point.
+  const follows = isSameData && look.timeline > known.timeline && look.receiver?.status === 'streaming';
+  const branch = view.consul.keys?.history?.value?.find((line) => line.timeline === timeline);
+  return follows && branch !== undefined ? { ...known, end: branch.lsn, isFinal: true } : known;
+}
+
+/** The memory after an inspection of the stopped server's data. */
+export function asPrimaryAfterDisk(view: View, disk: DiskState): AsPrimary | null {
+  const known = view.memory.asPrimary;
+  if (disk.kind !== 'cluster' || disk.isCopy || disk.consumers === undefined) return known;
+  const { control, consumers, term } = disk;
+  if (control.systemIdentifier !== (view.consul.keys?.initialize?.value ?? control.systemIdentifier)) return known;
+  const timeline = Math.max(control.timeline, control.minRecoveryEndTimeline ?? 0);
+  // Before its first checkpoint, the control file of a promoted server can still name the previous timeline.
+  const written = timelineOfTerm(view, term);
+  const wasStandby = control.state === 'in archive recovery' || control.state === 'shut down in recovery';
+  const isOwn = written === null ? !wasStandby : written === timeline;
+  return isOwn ? afterStop(view, timeline, consumers.end, consumers.confirmed) : known;
+}
+
+function whileRunning({ memory, nowMs }: View, look: ServerLook): AsPrimary {
+  const read = confirmedPositions(look);
+  const raise = (slot: string, position: Lsn): void => {
+    if (position > (read.get(slot) ?? position)) read.set(slot, position);
+  };
+  // A consumer has changes long before it confirms them.
+  for (const { slotName, sentLsn } of look.replication) if (slotName !== null && sentLsn !== null) raise(slotName, sentLsn);
+  if (memory.asPrimary?.timeline === look.timeline) for (const [slot, position] of memory.asPrimary.read) raise(slot, position);
+  return { timeline: look.timeline, end: null, read, idle: [], polled: { look, atMs: nowMs }, isFinal: false };
+}
+
+function afterStop({ memory, nowMs }: View, timeline: number, end: Lsn | null, saved: ReadonlyMap<string, Lsn>): AsPrimary {
+  const known = memory.asPrimary?.timeline === timeline ? memory.asPrimary : null;
+  if (known?.isFinal === true) return { ...known, end: known.end ?? end };
+  const read = new Map(known?.read);
+  for (const [slot, position] of saved) read.set(slot, maxLsn(position, read.get(slot) ?? 0n));
+  const polled = known?.polled ?? null;
+  const watched = polled !== null && nowMs - polled.atMs < unwatchedMs ? logicalSlots(polled.look) : [];
+  const idle = watched.filter(({ active }) => !active).map(({ name }) => name);
+  return { timeline, end, read, idle, polled, isFinal: true };
+}
+
+/** No slot survives a rewind or a new copy. An identity without a birth time is an inode number, which a new slot may reuse. */
+function sharesSlot(before: ServerLook, look: ServerLook): boolean {
+  const identities = new Set(logicalSlots(before).map(({ identity }) => identity));
+  return logicalSlots(look).some(({ identity }) => identity?.includes('-') === true && identities.has(identity));
+}
+
+function timelineOfTerm({ consul, self }: View, onDisk: TermOnDisk | null): number | null {
+  if (onDisk?.member !== self.name) return null;
+  return consul.keys?.terms?.value?.find(({ term }) => term === onDisk.term)?.timeline ?? null;
+}
