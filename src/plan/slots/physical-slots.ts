@@ -26,6 +26,7 @@ import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
 import { hasRoom, roomReason } from './budget.ts';
+import { slotOfPromotedSite, slotsOfDepartedClients } from './departed-clients.ts';
 import { dropUnused } from './drop-unused.ts';
 import { physicalReplacements } from './invalidated-physical.ts';
 
@@ -63,7 +64,7 @@ export function planStandbyPhysicalSlots(view: View): readonly Intent[] {
 export function planForgottenXmin(view: View): readonly Intent[] {
   const look = freshLook(view.local);
   if (look?.role !== 'standby') return [];
-  return slotsWithForgottenXmin(view, look).map((slot) => dropUnused(view, slot, { code: 'xmin_left_behind' }));
+  return [...new Set([...slotsWithForgottenXmin(view, look), ...slotsOfDepartedClients(view, look)])].map((slot) => dropUnused(view, slot, { code: 'xmin_left_behind' }));
 }
 
 /** On a primary, only slots that slotkeeper made. */
@@ -130,6 +131,8 @@ export function planPhysicalAdvances(view: View): readonly Intent[] {
 function targetOf(view: View, look: ServerLook, name: string): Lsn | null {
   const here = positionOf(look);
   if (here === null) return null;
+  // That site has written this WAL itself.
+  if (name === slotOfPromotedSite(view, look)) return here;
   const ofMembers = membersOf(view.consul, name).map((member) => toldByMember(view.memory, member));
   const published = look.role === 'standby' ? currentStatus(view.consul.keys)?.slots.get(name) : undefined;
   const isShared = ofMembers.length > 1;
