@@ -103,10 +103,18 @@ function undoneEvents(before: View | null, next: View): AgentEvent[] {
   const told = new Set(known.map(({ timeline }) => timeline));
   const fresh = history.filter(({ timeline }) => !told.has(timeline));
   const isEcho = isToldByLeader(next);
-  return fresh.flatMap(({ undone = [], formerSite: site }): AgentEvent[] => [
-    ...(site === undefined ? [] : [{ kind: 'site_taken_over', site, isEcho } as const]),
-    ...undone.map((each) => ({ kind: 'slot_undone', undone: each, isEcho }) as const),
-  ]);
+  // An entry gets more ranges when the former primary or a consumer returns.
+  const reported = new Set(
+    known.flatMap(({ timeline, undone = [] }) => undone.map(({ slot }) => `${timeline} ${slot}`)),
+  );
+  return [
+    ...fresh
+      .flatMap(({ formerSite }) => formerSite ?? [])
+      .map((site) => ({ kind: 'site_taken_over', site, isEcho }) as const),
+    ...history
+      .flatMap(({ timeline, undone = [] }) => undone.filter(({ slot }) => !reported.has(`${timeline} ${slot}`)))
+      .map((undone) => ({ kind: 'slot_undone', undone, isEcho }) as const),
+  ];
 }
 
 function openGaps(view: View | null): readonly Gap[] {

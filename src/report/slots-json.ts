@@ -1,6 +1,7 @@
 import { currentStatus } from '../cluster/members.ts';
 import { saidVerdict } from '../domain/check.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../domain/cluster.ts';
+import type { Unverified } from '../domain/former-primary.ts';
 import { formatLsn, type Lsn } from '../domain/lsn.ts';
 import type { FormerSite } from '../domain/remote-slots.ts';
 import type { Gap, Undone, Verdict } from '../domain/slot.ts';
@@ -92,8 +93,14 @@ export function historyToJson(entries: readonly SlotHistoryEntry[]): readonly Js
     gaps: entry.gaps.map(gapToJson),
     ...(entry.drops === undefined ? {} : { drops: entry.drops.map(dropToJson) }),
     ...(entry.undone === undefined ? {} : { undone: entry.undone.map(undoneToJson) }),
+    ...(entry.unverified === undefined ? {} : { unverified: unverifiedToJson(entry.unverified) }),
+    ...(entry.writableFrom === undefined ? {} : { writable_from: formatLsn(entry.writableFrom) }),
     ...(entry.formerSite === undefined ? {} : { former_site: formerSiteToJson(entry.formerSite) }),
   }));
+}
+
+function unverifiedToJson({ timeline, slots, end }: Unverified): JsonFields {
+  return { timeline, slots, end: end === undefined ? null : formatLsn(end) };
 }
 
 function formerSiteToJson({ reached, end, heardAt }: FormerSite): JsonFields {

@@ -4,6 +4,7 @@ import { formatLsn } from '../../domain/lsn.ts';
 import type { Gap } from '../../domain/slot.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
 import { mayHaveDiscarded } from '../../report/slot-drops.ts';
+import { unverifiedText } from '../../report/unverified.ts';
 import { formerSiteText } from '../../report/words/slots.ts';
 import { verdictColours } from './slot-rows.ts';
 import { type Cell, type Fitting, left, right, type Table, tableLines } from '../terminal/table.ts';
@@ -55,35 +56,41 @@ function dropRow({ timeline, timestamp, leader }: SlotHistoryEntry, drop: SlotDr
   ];
 }
 
-function slotNames({ slots, gaps }: SlotHistoryEntry): readonly string[] {
-  return [...new Set([...slots, ...gaps].map(({ slot }) => slot))].sort();
+function slotNames({ slots, gaps, undone = [], unverified }: SlotHistoryEntry): readonly string[] {
+  return [...new Set([...[...slots, ...gaps, ...undone].map(({ slot }) => slot), ...(unverified?.slots ?? [])])].sort();
 }
 
 const notThere: SaidVerdict = { kind: 'lost', reason: 'it was not there' };
 
 function rowOf(
-  { timeline, timestamp, leader, slots, gaps, undone = [] }: SlotHistoryEntry,
+  { timeline, timestamp, leader, slots, gaps, undone = [], unverified }: SlotHistoryEntry,
   name: string,
 ): readonly Cell[] {
   const found = slots.find(({ slot }) => slot === name);
-  const verdict = found === undefined ? notThere : saidVerdict(found.verdict);
   const own = gaps.filter(({ slot }) => slot === name);
+  // A slot that still exists can have a gap with an end.
+  const absent = own.some(({ to }) => to === null) ? notThere : null;
+  const verdict = found === undefined ? absent : saidVerdict(found.verdict);
   const vain = undone
     .filter(({ slot }) => slot === name)
     .map((range) => `its consumer has read ${describeRange(range)} of the former primary, which this one never had`);
+  const doubt = vain.length === 0 && unverified?.slots.includes(name) === true ? [unverifiedText(unverified)] : [];
+  const unread: Cell = doubt.length === 0 ? 'nothing' : { text: 'unknown', colour: 'yellow' };
+  const withoutGap: Cell = vain.length === 0 ? unread : { text: 'changes already read', colour: 'red' };
   const reasons = new Set([
-    ...(verdict.reason === undefined ? [] : [verdict.reason]),
+    ...(verdict?.reason === undefined ? [] : [verdict.reason]),
     ...own.map(({ why }) => why),
     ...vain,
+    ...doubt,
   ]);
   return [
     timeline,
     timestamp,
     leader,
     name,
-    { text: verdictWords[verdict.kind], colour: verdictColours[verdict.kind] },
+    verdict === null ? '' : { text: verdictWords[verdict.kind], colour: verdictColours[verdict.kind] },
     found?.position == null ? '' : formatLsn(found.position),
-    own.length === 0 ? 'nothing' : { text: own.map(describeRange).join(', '), colour: 'red' },
+    own.length === 0 ? withoutGap : { text: own.map(describeRange).join(', '), colour: 'red' },
     [...reasons].join('; '),
   ];
 }

@@ -18,7 +18,12 @@ export function slotsOfDepartedClients(view: View, look: ServerLook): readonly P
   return physicalSlots(look)
     .filter(({ active, xmin, catalogXmin }) => !active && (xmin !== null || catalogXmin !== null))
     .filter(({ name }) => view.config?.slots.get(name)?.type === 'physical')
-    .filter((slot) => onLeader?.get(slot.name)?.active === true || slot.name === slotOfPromotedSite(view, look) || stoppedAtSiteChange(view, look, slot));
+    .filter(
+      (slot) =>
+        onLeader?.get(slot.name)?.active === true ||
+        slot.name === slotOfPromotedSite(view, look) ||
+        stoppedAtSiteChange(view, look, slot),
+    );
 }
 
 /** The slot of the site that followed this cluster and is now followed by it; null = none, or not known. */

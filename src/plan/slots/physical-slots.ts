@@ -64,7 +64,9 @@ export function planStandbyPhysicalSlots(view: View): readonly Intent[] {
 export function planForgottenXmin(view: View): readonly Intent[] {
   const look = freshLook(view.local);
   if (look?.role !== 'standby') return [];
-  return [...new Set([...slotsWithForgottenXmin(view, look), ...slotsOfDepartedClients(view, look)])].map((slot) => dropUnused(view, slot, { code: 'xmin_left_behind' }));
+  return [...new Set([...slotsWithForgottenXmin(view, look), ...slotsOfDepartedClients(view, look)])].map((slot) =>
+    dropUnused(view, slot, { code: 'xmin_left_behind' }),
+  );
 }
 
 /** On a primary, only slots that slotkeeper made. */

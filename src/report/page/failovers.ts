@@ -4,6 +4,7 @@ import { verdictWords } from '../../domain/check.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../../domain/cluster.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import type { SlotVerdict } from '../../domain/slot.ts';
+import { unknownSlots, unverifiedText } from '../unverified.ts';
 import { timeOf } from './figures.ts';
 import { failoversOf, leaderBefore, type Failover } from '../failovers.ts';
 import { type DatedDrop, describeDrop, dropsOf, mayHaveDiscarded } from '../slot-drops.ts';
@@ -36,6 +37,7 @@ function failoverItem({ timeline, isPromotion, leader, timestamp, slots }: Failo
       <small>timeline ${timeline}</small>
     </p>
     ${slots === null ? null : fatesOf(slots)}
+    ${slots?.unverified === undefined || unknownSlots(slots).size === 0 ? null : html`<p class="quiet">Unknown: ${unverifiedText(slots.unverified)}.</p>`}
     ${slots?.formerSite === undefined ? null : html`<p class="quiet">${formerSiteText(slots.formerSite)}.</p>`}
   </li>`;
 }

@@ -31,7 +31,8 @@ export interface Arrivals {
 export function claimedPositions(look: ServerLook): ReadonlyMap<string, Lsn> {
   const claimed = confirmedPositions(look);
   for (const { slotName, startLsn } of look.replication)
-    if (slotName !== null && startLsn !== undefined && startLsn > (claimed.get(slotName) ?? startLsn)) claimed.set(slotName, startLsn);
+    if (slotName !== null && startLsn !== undefined && startLsn > (claimed.get(slotName) ?? startLsn))
+      claimed.set(slotName, startLsn);
   return claimed;
 }
 
@@ -54,7 +55,8 @@ export function arrivalsAfterLook(view: View, look: ServerLook): Arrivals | null
   // A poll reads the end of the WAL before the slots, so only positions from the previous poll are certainly beyond it.
   const previous = known === arrivals ? view.local.look : null;
   for (const [slot, start] of previous === null ? [] : claimedPositions(previous))
-    if (start > maxLsn(end, ahead.get(slot)?.start ?? 0n)) ahead.set(slot, { position: known.positions.get(slot) ?? 0n, start });
+    if (start > maxLsn(end, ahead.get(slot)?.start ?? 0n))
+      ahead.set(slot, { position: known.positions.get(slot) ?? 0n, start });
   const positions = new Map<string, Lsn>();
   for (const [slot, claimed] of claimedPositions(look)) {
     const position = claimed <= end ? confirmed.get(slot) : known.positions.get(slot);
@@ -69,7 +71,9 @@ function beginWatching(view: View, look: ServerLook): Arrivals {
   const isOfAnother = formerTimeline < look.timeline && formerTimeline !== asPrimary?.timeline;
   // A consumer can be quicker than the first poll.
   const earlier = view.local.look === null ? lastStatus?.slots : confirmedPositions(view.local.look);
-  const initial = new Map([...confirmedPositions(look)].map(([slot, position]) => [slot, minLsn(position, earlier?.get(slot) ?? position)]));
+  const initial = new Map(
+    [...confirmedPositions(look)].map(([slot, position]) => [slot, minLsn(position, earlier?.get(slot) ?? position)]),
+  );
   return {
     timeline: look.timeline,
     formerStatus: isOfAnother ? lastStatus : null,
@@ -81,7 +85,12 @@ function beginWatching(view: View, look: ServerLook): Arrivals {
   };
 }
 
-function firstConnections(view: View, look: ServerLook, known: Arrivals, confirmed: ReadonlyMap<string, Lsn>): Pick<Arrivals, 'awaited' | 'first'> {
+function firstConnections(
+  view: View,
+  look: ServerLook,
+  known: Arrivals,
+  confirmed: ReadonlyMap<string, Lsn>,
+): Pick<Arrivals, 'awaited' | 'first'> {
   if (known.awaited.size === 0) return { awaited: known.awaited, first: known.first };
   const [awaited, first] = [new Set(known.awaited), new Map(known.first)];
   const starts = new Map(look.replication.map(({ slotName, startLsn }) => [slotName, startLsn]));

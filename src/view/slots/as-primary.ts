@@ -55,12 +55,19 @@ function whileRunning({ memory, nowMs }: View, look: ServerLook): AsPrimary {
     if (position > (read.get(slot) ?? position)) read.set(slot, position);
   };
   // A consumer has changes long before it confirms them.
-  for (const { slotName, sentLsn } of look.replication) if (slotName !== null && sentLsn !== null) raise(slotName, sentLsn);
-  if (memory.asPrimary?.timeline === look.timeline) for (const [slot, position] of memory.asPrimary.read) raise(slot, position);
+  for (const { slotName, sentLsn } of look.replication)
+    if (slotName !== null && sentLsn !== null) raise(slotName, sentLsn);
+  if (memory.asPrimary?.timeline === look.timeline)
+    for (const [slot, position] of memory.asPrimary.read) raise(slot, position);
   return { timeline: look.timeline, end: null, read, idle: [], polled: { look, atMs: nowMs }, isFinal: false };
 }
 
-function afterStop({ memory, nowMs }: View, timeline: number, end: Lsn | null, saved: ReadonlyMap<string, Lsn>): AsPrimary {
+function afterStop(
+  { memory, nowMs }: View,
+  timeline: number,
+  end: Lsn | null,
+  saved: ReadonlyMap<string, Lsn>,
+): AsPrimary {
   const known = memory.asPrimary?.timeline === timeline ? memory.asPrimary : null;
   if (known?.isFinal === true) return { ...known, end: known.end ?? end };
   const read = new Map(known?.read);
