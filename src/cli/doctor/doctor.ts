@@ -16,6 +16,7 @@ import { memberFindings, reportedFindings } from './member-checkup.ts';
 import { groupsFinding } from './server-groups.ts';
 import { paint, type Colour, type Fitting } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
+import { subscriptionFindings } from './subscription-checkup.ts';
 import { upkeepFindings } from './upkeep-checkup.ts';
 import { programVersion } from '../version.ts';
 
@@ -64,6 +65,7 @@ export async function diagnoseFrom(turn: Turn, config: AgentConfig, signal: Abor
     ...units.map((unit) => bootUnitFinding(config.name, unit)),
     ...(await consulFindings(config, signal)),
     ...(await upkeepFindings(config, signal)),
+    ...(await subscriptionFindings(turn.view, config, signal)),
     ...(await examine(turn, signal, memberAccess(config))),
   ];
 }
