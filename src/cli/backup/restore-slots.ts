@@ -89,7 +89,7 @@ const unknownSlots = (notedAt: string): string =>
   'archive lacks WAL that would tell.';
 
 export function restoredLines(
-  { end, notedAt, isCurrent, slots, consumersAt, archives }: RestoredSlots,
+  { end, notedAt, isCurrent, slots, consumersAt, archives, warnings = [] }: RestoredSlots,
   fitting: Fitting,
 ): readonly string[] {
   const columns = [left('Slot'), right('Goes on at'), right('Changes waiting'), left('Lost')];
@@ -114,5 +114,6 @@ export function restoredLines(
     ...(notedAt === null || isCurrent ? [] : noteLines(' ! ', unknownSlots(formatLsn(notedAt)), fitting)),
     ...(consumersAt > end ? noteLines(' ', ahead, fitting) : [`The restored data ends at ${formatLsn(end)}.`]),
     ...(archives ? noteLines(' ! ', sharedArchive, fitting) : []),
+    ...warnings.flatMap((warning) => noteLines(' ! ', warning, fitting)),
   ];
 }

@@ -18,6 +18,7 @@ import { passPositions } from '../wal/pass-positions.ts';
 import { onwardObstacle } from '../wal/wal-room.ts';
 import { archiveOf, steady } from './archive.ts';
 import { lastNote } from './last-note.ts';
+import { forgetMemberSettings, inheritedSettings } from './member-state.ts';
 import { endOfOriginal } from './original-end.ts';
 import {
   endRecovery,
@@ -53,6 +54,8 @@ export interface RestoredSlots {
   readonly consumersAt: Lsn;
   /** Whether the server will archive WAL. With the restored settings, it does so to the same place as the original. */
   readonly archives: boolean;
+  /** About settings of the operator that depend on the original. */
+  readonly warnings?: readonly string[];
 }
 
 /**
@@ -148,6 +151,7 @@ export async function restoreSlots(
   await remember(kept, lost);
   await endRecovery(work, signal);
   await forgetScope(directory);
+  await forgetMemberSettings(directory);
   await markRestored(directory);
   return {
     end,
@@ -156,6 +160,7 @@ export async function restoreSlots(
     slots,
     consumersAt,
     archives: quiet['archive_mode'] === 'on',
+    warnings: await inheritedSettings(work, signal),
   };
 }
 

@@ -36,6 +36,7 @@ const markHeader = '# slotkeeper: this is the data of a primary.';
  */
 const mark = `${markHeader}
 # Only its agent starts it as a primary, since another member may lead by now. Started in any other way it is a standby.
+# In a restored backup, remove this file before the first start, or the recovery never ends.
 # Where slotkeeper is not to run any more: pg_ctl promote, or remove this file while the server is stopped.
 standby_mode = 'on'
 `;

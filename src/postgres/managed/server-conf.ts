@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { equal } from '../../base/equal.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { isMissing, replaceFile, syncDirectory, writeSynced } from '../files/durable-file.ts';
@@ -16,6 +17,7 @@ import {
   withoutSettings,
 } from './conf-text.ts';
 import type { ManagedContext } from './managed-context.ts';
+import { memberConfHeader, memberConfName, memberSettings } from './member-conf.ts';
 import { ownFiles } from './place.ts';
 import { usableParameters } from './start-check.ts';
 import { signalFilesSince } from './recovery-signal.ts';
@@ -72,18 +74,21 @@ async function writeFiles(
   // The plan now stands for the file that a failed start has set aside.
   if (hba !== null) await rm(join(configDir, hbaName + rejectedSuffix), { force: true });
   const present = (await textOf(join(configDir, mainName))) ?? '';
-  const former = settingsIn(present);
+  const presentOfMember = present.includes(memberConfName) ? await textOf(join(configDir, memberConfName)) : null;
+  const former = settingsIn(`${present}\n${presentOfMember ?? ''}`);
   const usable = await usableParameters(work, planned.parameters, former, signal);
   const plan = { ...planned, parameters: usable.parameters };
   const wanted = wantedSettings(work, plan, major);
   const { settings, refused, isChecked } =
-    serverConf(work, wanted, major) === present
+    equal(confFiles(work, plan, wanted, major), { main: present, ofMember: presentOfMember })
       ? { settings: wanted, refused: [], isChecked: true }
       : await acceptedSettings(former, wanted, (draft) => isAccepted(work, serverConf(work, draft, major), signal));
   const isEnforced = ([name]: readonly [string, string]): boolean =>
     name === 'synchronous_standby_names' ? plan.synchronousStandbyNames !== null : !isChecked && isOfRole(name);
   const taken = new Map([...[...settings].filter((one) => !isEnforced(one)), ...[...wanted].filter(isEnforced)]);
-  const text = serverConf(work, taken, major);
+  const { main: text, ofMember } = confFiles(work, plan, taken, major);
+  // First, so that the synchronous standbys are never missing from both files.
+  if (ofMember !== null) changes.push(await write(memberConfName, ofMember));
   const isOthers = (name: string): boolean =>
     name === 'synchronous_standby_names' && plan.synchronousStandbyNames === null;
   const own = new Set([...settingsOfSafety].filter((name) => !isOthers(name)));
@@ -130,8 +135,22 @@ function wantedSettings({ place }: ManagedContext, plan: ServerPlan, major: numb
   return new Map(known.map(([name, value]) => [name.toLowerCase(), value]));
 }
 
-function serverConf(work: ManagedContext, values: ReadonlyMap<string, string>, major: number): string {
-  const taken = [...values].sort(([a], [b]) => (a < b ? -1 : 1));
+/** The texts of `postgresql.conf` and of the member's own file; null = the latter is not needed. */
+function confFiles(work: ManagedContext, plan: ServerPlan, values: ReadonlyMap<string, string>, major: number): { readonly main: string; readonly ofMember: string | null } {
+  const own = memberSettings(work.place, plan, values);
+  if (own.size === 0) return { main: serverConf(work, values, major), ofMember: null };
+  const shared = new Map([...values].filter(([name]) => !own.has(name)));
+  return {
+    main: serverConf(work, shared, major, [`include_if_exists ${quoted(memberConfName)}`]),
+    ofMember: fileOf([memberConfHeader, ...sortedLines(own)]),
+  };
+}
+
+function sortedLines(values: ReadonlyMap<string, string>): readonly string[] {
+  return [...values].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, value]) => settingLine(name, value));
+}
+
+function serverConf(work: ManagedContext, values: ReadonlyMap<string, string>, major: number, includes: readonly string[] = []): string {
   return fileOf([
     ownHeader,
     ...authenticationDefaults(work),
@@ -139,7 +158,8 @@ function serverConf(work: ManagedContext, values: ReadonlyMap<string, string>, m
     ...(existsSync(join(work.place.configDir, ownFiles.authentication))
       ? [`include_if_exists ${quoted(ownFiles.authentication)}`]
       : []),
-    ...taken.map(([name, value]) => settingLine(name, value)),
+    ...sortedLines(values),
+    ...includes,
     ...(major >= signalFilesSince ? [`include_if_exists ${quoted(ownFiles.upstream)}`] : []),
     `include_if_exists ${quoted(ownFiles.closed)}`,
   ]);

@@ -1,10 +1,11 @@
 import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
-import { ownershipOf } from '../files/data-directory.ts';
+import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
 import { isOfRecovery, settingsOfSafety } from '../managed/conf-text.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
+import { memberConfName } from '../managed/member-conf.ts';
 import { connectLocally, majorOf } from '../managed/own-server.ts';
 import { ownPrefix } from '../managed/place.ts';
 import { textOf } from '../managed/server-conf.ts';
@@ -25,7 +26,18 @@ const schema = z.object({
 });
 export type WorkingSettings = z.infer<typeof schema>;
 
-const noteOf = ({ place }: ManagedContext): string => join(place.directory.root, `${ownPrefix}working-settings`);
+const noteName = `${ownPrefix}working-settings`;
+const noteOf = ({ place }: ManagedContext): string => join(place.directory.root, noteName);
+
+/** The paths that the configuration files had on the member that last ran on this data; empty = unknown. */
+export async function recordedFiles({ root }: DataDirectory): Promise<readonly string[]> {
+  const path = join(root, noteName);
+  try {
+    return schema.parse(parseStored('workingSettings', (await textOf(path)) ?? '', path)).files;
+  } catch {
+    return [];
+  }
+}
 
 /** Null = nothing usable is recorded for this member and major version. */
 export async function readWorkingSettings(work: ManagedContext): Promise<WorkingSettings | null> {
@@ -98,6 +110,6 @@ export async function recordWorkingSettings(
 function isOperators({ place }: ManagedContext, file: string): boolean {
   const name = basename(file);
   return (
-    file !== join(place.configDir, 'postgresql.conf') && name !== 'postgresql.auto.conf' && !name.startsWith(ownPrefix)
+    file !== join(place.configDir, 'postgresql.conf') && name !== 'postgresql.auto.conf' && name !== memberConfName && !name.startsWith(ownPrefix)
   );
 }

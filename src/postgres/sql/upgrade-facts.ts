@@ -149,6 +149,8 @@ export interface FileSetting {
   readonly name: string;
   readonly value: string;
   readonly file: string;
+  /** Whether the agent writes it from its configuration. */
+  readonly isGenerated?: boolean;
 }
 
 /** In the order in which PostgreSQL reads them: the last one of a name wins. */

@@ -6,6 +6,8 @@ import type { FileSetting } from '../sql/upgrade-facts.ts';
 /** Settings for the files of the new cluster. Those of ALTER SYSTEM are separate, because they override the others. */
 export interface CarriedSettings {
   readonly main: ReadonlyMap<string, string>;
+  /** Kept apart from the operator's, so that the agent's next `postgresql.conf` replaces them. */
+  readonly generated: ReadonlyMap<string, string>;
   readonly auto: ReadonlyMap<string, string>;
 }
 
@@ -26,14 +28,15 @@ const notCarried: ReadonlySet<string> = new Set([
 /** The settings in the old server's files that are also valid for the new one. `refused`: settings that the new version does not accept. */
 export function carriedSettings(settings: readonly FileSetting[], refused: ReadonlySet<string>): CarriedSettings {
   const main = new Map<string, string>();
+  const generated = new Map<string, string>();
   const auto = new Map<string, string>();
-  for (const { name: given, value, file } of settings) {
+  for (const { name: given, value, file, isGenerated = false } of settings) {
     const name = given.toLowerCase();
     const isOurs = basename(file) === ownFiles.closed || isOfRecovery(name) || notCarried.has(name);
     if (isOurs || refused.has(name)) continue;
-    (basename(file) === 'postgresql.auto.conf' ? auto : main).set(name, value);
+    (basename(file) === 'postgresql.auto.conf' ? auto : isGenerated ? generated : main).set(name, value);
   }
-  return { main, auto };
+  return { main, generated, auto };
 }
 
 export function settingsText(settings: ReadonlyMap<string, string>): string {

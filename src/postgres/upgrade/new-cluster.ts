@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { isAbsolute, join } from 'node:path';
+import { majorOf } from '../../domain/version.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { isMissing, replaceFile } from '../files/durable-file.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
@@ -68,12 +69,23 @@ export async function makeNewCluster(
     });
     if (contents !== null) await replaceFile(join(root, path), contents, owner);
   }
-  const refused = await configure(target, original.settings, signal);
+  const refused = await configure(target, withOriginLimit(original, major), signal);
   const obstacle = await startObstacle(target, [], signal);
   if (obstacle !== null) throw new Error(`the new version would not start: ${obstacle}`);
   await tryStart(target, signal);
   await expectPlugins(emptyWork(target, server.superuser), original.plugins, signal);
   return refused;
+}
+
+const originLimitSince = 18;
+const defaultOriginLimit = 10;
+
+/** Replication origins were limited by `max_replication_slots` before they got a setting of their own. */
+function withOriginLimit({ server, settings }: Original, major: number): readonly FileSetting[] {
+  const { value = '' } = settings.findLast(({ name }) => name.toLowerCase() === 'max_replication_slots') ?? {};
+  const isNew = majorOf(server.versionNum) < originLimitSince && major >= originLimitSince;
+  const limit = { name: 'max_active_replication_origins', value, file: '' };
+  return isNew && Number(value) > defaultOriginLimit ? [...settings, limit] : settings;
 }
 
 /** The agent's own role and database come with the data. The empty cluster has only those that initdb creates. */
@@ -103,6 +115,10 @@ export function initdbOptions(server: OldServer, major: number, isOpenToGroup: b
   ];
 }
 
+const untilAgent = `# Written by slotkeeper upgrade; the agent replaces this file.
+include 'postgresql.base.conf'
+`;
+
 async function configure(
   target: ManagedContext,
   settings: readonly FileSetting[],
@@ -113,11 +129,12 @@ async function configure(
   const owner = await ownershipOf(target.place.directory);
   const ofInitdb = await readFile(main, 'utf8');
   const all = carriedSettings(settings, new Set());
-  const wanted = new Map([...all.main, ...all.auto]);
+  const wanted = new Map([...all.main, ...all.generated, ...all.auto]);
   const write = async (taken: ReadonlyMap<string, string>): Promise<void> => {
     const carried = carriedSettings(settings, new Set([...wanted.keys()].filter((name) => !taken.has(name))));
     const header = '# Taken over from the version before by slotkeeper upgrade';
-    await replaceFile(main, `${ofInitdb}\n${header}\n${settingsText(carried.main)}`, owner);
+    await replaceFile(join(root, 'postgresql.base.conf'), `${ofInitdb}\n${header}\n${settingsText(carried.main)}`, owner);
+    await replaceFile(main, `${untilAgent}${settingsText(carried.generated)}`, owner);
     await replaceFile(join(root, 'postgresql.auto.conf'), settingsText(carried.auto), owner);
   };
   const accepted = await acceptedSettings(new Map(), wanted, async (draft) => {
@@ -138,9 +155,9 @@ export async function keepWaitingForStandbys(
   settings: readonly FileSetting[],
 ): Promise<void> {
   const name = 'synchronous_standby_names';
-  const value = settings.findLast((setting) => setting.name.toLowerCase() === name)?.value ?? '';
+  const { value = '', isGenerated = false } = settings.findLast((setting) => setting.name.toLowerCase() === name) ?? {};
   if (value === '') return;
-  const file = join(directory.root, 'postgresql.auto.conf');
+  const file = join(directory.root, isGenerated ? 'postgresql.conf' : 'postgresql.auto.conf');
   const text = `${await readFile(file, 'utf8')}${settingsText(new Map([[name, value]]))}`;
   await replaceFile(file, text, await ownershipOf(directory));
 }

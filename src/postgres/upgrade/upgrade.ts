@@ -20,6 +20,7 @@ import { majorOf as majorOnData } from '../managed/own-server.ts';
 import { stopFast, stopImmediately } from '../managed/stop-server.ts';
 import { endLeftProgram, mark, unfinishedWork, unmark } from '../managed/unfinished.ts';
 import { majorOf } from '../../domain/version.ts';
+import type { ReplicationOrigin } from '../sql/replication-origins.ts';
 import { consumerSlots, fileSettings, type ConsumerSlot, heldWal, upgradeFacts } from '../sql/upgrade-facts.ts';
 import { passPositions } from '../wal/pass-positions.ts';
 import { endOfWal } from '../sql/skip-segment.ts';
@@ -30,7 +31,9 @@ import { drain, expectDrained } from './drain.ts';
 import { inDatabase } from './in-database.ts';
 import { makeNewCluster, type NewCluster, type Original, quiet } from './new-cluster.ts';
 import { openServer } from './open-server.ts';
+import { carryOrigins, originsOf } from './origins.ts';
 import { type PgUpgrade, runPgUpgrade } from './pg-upgrade.ts';
+import { withSources } from './setting-sources.ts';
 import { makeSuccessors } from './successors.ts';
 
 export interface UpgradeOptions extends Pick<PgUpgrade, 'binDir' | 'jobs' | 'mode'> {
@@ -50,7 +53,7 @@ export async function lookAtOriginal(old: ManagedContext, signal: AbortSignal): 
     const slots = await connection.run(consumerSlots(), signal);
     return {
       server: await connection.run(upgradeFacts(), signal),
-      settings: await connection.run(fileSettings(), signal),
+      settings: await withSources(old.place, await connection.run(fileSettings(), signal)),
       slots,
       plugins: [...new Set(slots.map(({ plugin }) => plugin))],
       end: await connection.run(endOfWal(), signal),
@@ -143,8 +146,10 @@ export async function upgradeData(
   await unmarkPrimary(directory);
   tell('look again whether a consumer lacks anything');
   let slots: readonly ConsumerSlot[] = [];
+  let origins: readonly ReplicationOrigin[] = [];
   const look = async (alone: Parameters<typeof expectDrained>[1]): Promise<void> => {
     slots = await expectDrained(old, alone, confirmed, major, signal);
+    origins = await originsOf(old, alone, signal);
   };
   await withPrivateServer(old, look, signal, quiet(major));
   const end = await endOfStopped(old, signal);
@@ -153,6 +158,7 @@ export async function upgradeData(
   if (script !== null) tell(`(extensions want to be brought up to date later: psql -f ${script})`);
   tell('make the slots in the new cluster');
   await makeSuccessors(target, slots, end, signal);
+  await carryOrigins(target, origins, signal);
   // A server that somebody starts on the old data by hand is a standby, and accepts no writes.
   await endOfStopped(old, signal);
   await markPrimary(directory, major);

@@ -37,6 +37,7 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
     ha: 'manage',
     major,
     dynamicConfig: {
+      postgresql: { parameters: { work_mem: '13MB', max_replication_slots: 14 } },
       slots: { orders: { type: 'logical', database: 'postgres', plugin: 'pgoutput' } },
       // PostgreSQL has its own say then in what consumers get, and when.
       failover_slots: major < nativeSince ? {} : { method: 'native', standby_slot_names: 'all' },
@@ -90,6 +91,8 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
     await server.query('create table orders (id bigint primary key)');
     await server.query('create publication orders for table orders');
     await server.query(`select pg_create_logical_replication_slot('audit', 'test_decoding')`);
+    await server.query("select pg_replication_origin_create('site' || n) from generate_series(0, 12) as n");
+    await server.query("select pg_replication_origin_advance('site' || n, '5/A0') from generate_series(1, 12) as n");
     const { sandbox } = cluster();
     const postgres = await findPostgres(major);
     subscriber = await startPrimary(sandbox, { name: 'warehouse', postgres, settings: {}, layout: 'own' });
@@ -145,6 +148,17 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
     expect(missing).toBe(0);
     const seconds = (longestGapMs(writer.acknowledged, beganAt) / 1_000).toFixed(1);
     console.info(`${seconds} s without writes${how.map((option) => `, with ${option}`).join('')}`);
+  });
+
+  test('replication origins keep their positions, and a removed parameter returns to its default', async () => {
+    const { server } = member();
+    const origins = await server.query(
+      'select pg_replication_origin_progress(roname, false)::text as at, count(*)::int from pg_replication_origin group by 1 order by 1',
+    );
+    expect.soft(origins).toEqual([{ at: '5/A0', count: 12 }, { at: null, count: 1 }]);
+    expect(await server.query('show work_mem')).toEqual([{ work_mem: '13MB' }]);
+    await slotkeeper(member(), 'edit-config', '--force', '--set', 'postgresql.parameters.work_mem=null');
+    await expect.poll(() => server.query('show work_mem'), { timeout: 30_000 }).toEqual([{ work_mem: '4MB' }]);
   });
 
   test('the standbys copy it, and have its slots', async () => {

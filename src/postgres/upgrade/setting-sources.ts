@@ -1,0 +1,25 @@
+import { realpath } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { alteredByAgent } from '../managed/altered-settings.ts';
+import { isGeneratedConf, memberConfName } from '../managed/member-conf.ts';
+import type { Place } from '../managed/place.ts';
+import { textOf } from '../managed/server-conf.ts';
+import type { FileSetting } from '../sql/upgrade-facts.ts';
+
+/**
+ * Marks the settings that the agent has generated, and omits those that it has set with ALTER SYSTEM. The new cluster
+ * has no ledger, so it would take the latter for the operator's and never reset them.
+ */
+export async function withSources(place: Place, settings: readonly FileSetting[]): Promise<readonly FileSetting[]> {
+  const real = (path: string): Promise<string> => realpath(path).catch(() => path);
+  const main = await real(join(place.configDir, 'postgresql.conf'));
+  const isMainGenerated = isGeneratedConf(await textOf(main));
+  const altered = await alteredByAgent(place.directory);
+  const kept = settings.filter(({ name, file }) => basename(file) !== 'postgresql.auto.conf' || !altered.has(name));
+  return Promise.all(
+    kept.map(async (setting) => ({
+      ...setting,
+      isGenerated: basename(setting.file) === memberConfName || (isMainGenerated && (await real(setting.file)) === main),
+    })),
+  );
+}
