@@ -13,7 +13,11 @@ const unsynchronized: readonly string[] = ['off', 'false', 'no', '0', 'local'];
 const warning = { member: null, subject: 'subscription', state: 'warning' } as const;
 
 /** Subscriptions into a synchronous cluster whose rows a failover can lose. Never rejects. */
-export async function subscriptionFindings(view: View, { postgresql }: AgentConfig, signal: AbortSignal): Promise<readonly Finding[]> {
+export async function subscriptionFindings(
+  view: View,
+  { postgresql }: AgentConfig,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
   const isSynchronous = configOf(view)?.lead.synchronousMode === true || synchronyIn(view.consul.keys).kind !== 'off';
   const connection = await connect(postgresql.address, postgresql.credentials, timeouts, signal).catch(() => null);
   // A server that does not answer is reported separately.
@@ -30,7 +34,10 @@ export async function subscriptionFindings(view: View, { postgresql }: AgentConf
 }
 
 /** `isSynchronous`: according to Consul, which also tells a standby. */
-export function commitFindings({ waitsForStandbys, subscriptions }: SubscriptionCommits, { isSynchronous }: { readonly isSynchronous: boolean }): readonly Finding[] {
+export function commitFindings(
+  { waitsForStandbys, subscriptions }: SubscriptionCommits,
+  { isSynchronous }: { readonly isSynchronous: boolean },
+): readonly Finding[] {
   if (!isSynchronous && !waitsForStandbys) return [];
   return subscriptions
     .filter(({ synchronousCommit }) => unsynchronized.includes(synchronousCommit.toLowerCase()))

@@ -60,7 +60,8 @@ export async function inheritedSettings(work: ManagedContext, signal: AbortSigna
   for (const [name, who] of Object.entries(waiting)) {
     // Older servers do not have the second setting.
     const value = await settingOf(work, name, signal).catch(() => '');
-    if (value !== '') warnings.push(`${name} is '${value}'. ${who} will wait until those standbys exist or you reset it.`);
+    if (value !== '')
+      warnings.push(`${name} is '${value}'. ${who} will wait until those standbys exist or you reset it.`);
   }
   const hba = await settingOf(work, 'hba_file', signal).catch(() => null);
   if (hba === null) return warnings;

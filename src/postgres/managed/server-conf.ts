@@ -79,10 +79,12 @@ async function writeFiles(
   const usable = await usableParameters(work, planned.parameters, former, signal);
   const plan = { ...planned, parameters: usable.parameters };
   const wanted = wantedSettings(work, plan, major);
-  const { settings, refused, isChecked } =
-    equal(confFiles(work, plan, wanted, major), { main: present, ofMember: presentOfMember })
-      ? { settings: wanted, refused: [], isChecked: true }
-      : await acceptedSettings(former, wanted, (draft) => isAccepted(work, serverConf(work, draft, major), signal));
+  const { settings, refused, isChecked } = equal(confFiles(work, plan, wanted, major), {
+    main: present,
+    ofMember: presentOfMember,
+  })
+    ? { settings: wanted, refused: [], isChecked: true }
+    : await acceptedSettings(former, wanted, (draft) => isAccepted(work, serverConf(work, draft, major), signal));
   const isEnforced = ([name]: readonly [string, string]): boolean =>
     name === 'synchronous_standby_names' ? plan.synchronousStandbyNames !== null : !isChecked && isOfRole(name);
   const taken = new Map([...[...settings].filter((one) => !isEnforced(one)), ...[...wanted].filter(isEnforced)]);
@@ -136,7 +138,12 @@ function wantedSettings({ place }: ManagedContext, plan: ServerPlan, major: numb
 }
 
 /** The texts of `postgresql.conf` and of the member's own file; null = the latter is not needed. */
-function confFiles(work: ManagedContext, plan: ServerPlan, values: ReadonlyMap<string, string>, major: number): { readonly main: string; readonly ofMember: string | null } {
+function confFiles(
+  work: ManagedContext,
+  plan: ServerPlan,
+  values: ReadonlyMap<string, string>,
+  major: number,
+): { readonly main: string; readonly ofMember: string | null } {
   const own = memberSettings(work.place, plan, values);
   if (own.size === 0) return { main: serverConf(work, values, major), ofMember: null };
   const shared = new Map([...values].filter(([name]) => !own.has(name)));
@@ -150,7 +157,12 @@ function sortedLines(values: ReadonlyMap<string, string>): readonly string[] {
   return [...values].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, value]) => settingLine(name, value));
 }
 
-function serverConf(work: ManagedContext, values: ReadonlyMap<string, string>, major: number, includes: readonly string[] = []): string {
+function serverConf(
+  work: ManagedContext,
+  values: ReadonlyMap<string, string>,
+  major: number,
+  includes: readonly string[] = [],
+): string {
   return fileOf([
     ownHeader,
     ...authenticationDefaults(work),

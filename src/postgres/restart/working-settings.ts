@@ -110,6 +110,9 @@ export async function recordWorkingSettings(
 function isOperators({ place }: ManagedContext, file: string): boolean {
   const name = basename(file);
   return (
-    file !== join(place.configDir, 'postgresql.conf') && name !== 'postgresql.auto.conf' && name !== memberConfName && !name.startsWith(ownPrefix)
+    file !== join(place.configDir, 'postgresql.conf') &&
+    name !== 'postgresql.auto.conf' &&
+    name !== memberConfName &&
+    !name.startsWith(ownPrefix)
   );
 }

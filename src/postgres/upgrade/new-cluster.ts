@@ -133,7 +133,11 @@ async function configure(
   const write = async (taken: ReadonlyMap<string, string>): Promise<void> => {
     const carried = carriedSettings(settings, new Set([...wanted.keys()].filter((name) => !taken.has(name))));
     const header = '# Taken over from the version before by slotkeeper upgrade';
-    await replaceFile(join(root, 'postgresql.base.conf'), `${ofInitdb}\n${header}\n${settingsText(carried.main)}`, owner);
+    await replaceFile(
+      join(root, 'postgresql.base.conf'),
+      `${ofInitdb}\n${header}\n${settingsText(carried.main)}`,
+      owner,
+    );
     await replaceFile(main, `${untilAgent}${settingsText(carried.generated)}`, owner);
     await replaceFile(join(root, 'postgresql.auto.conf'), settingsText(carried.auto), owner);
   };

@@ -19,7 +19,8 @@ export async function withSources(place: Place, settings: readonly FileSetting[]
   return Promise.all(
     kept.map(async (setting) => ({
       ...setting,
-      isGenerated: basename(setting.file) === memberConfName || (isMainGenerated && (await real(setting.file)) === main),
+      isGenerated:
+        basename(setting.file) === memberConfName || (isMainGenerated && (await real(setting.file)) === main),
     })),
   );
 }

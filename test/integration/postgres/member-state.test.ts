@@ -18,7 +18,8 @@ describe.each((await completePostgres()).slice(-1))('a base backup of a synchron
   let leader: ManagedMember;
   const program = (name: string, args: readonly string[], password = ''): Promise<string> =>
     run(join(postgres.binDir, name), args, { ...serverUser(), cwd: '/', env: { PGPASSWORD: password } });
-  const setting = async (root: string, name: string): Promise<string> => (await program('postgres', ['-D', root, '-C', name])).trim();
+  const setting = async (root: string, name: string): Promise<string> =>
+    (await program('postgres', ['-D', root, '-C', name])).trim();
 
   beforeAll(async () => {
     sandbox = await Sandbox.open();
@@ -41,8 +42,15 @@ describe.each((await completePostgres()).slice(-1))('a base backup of a synchron
     const { dataDir, port, home } = restored;
     await program('pg_ctl', ['start', '-D', dataDir, '-l', join(home, 'log'), '-o', `-p ${port}`]);
     const names = ['synchronous_standby_names', 'restart_after_crash', 'hba_file', 'work_mem'];
-    const [found] = await restored.query(`select ${names.map((name) => `current_setting('${name}') as ${name}`).join()}`);
-    expect(found).toEqual({ synchronous_standby_names: '', restart_after_crash: 'on', hba_file: join(dataDir, 'pg_hba.conf'), work_mem: '13MB' });
+    const [found] = await restored.query(
+      `select ${names.map((name) => `current_setting('${name}') as ${name}`).join()}`,
+    );
+    expect(found).toEqual({
+      synchronous_standby_names: '',
+      restart_after_crash: 'on',
+      hba_file: join(dataDir, 'pg_hba.conf'),
+      work_mem: '13MB',
+    });
     await restored.query('create table written (id int)');
   }
 
@@ -83,7 +91,10 @@ describe.each((await completePostgres()).slice(-1))('a base backup of a synchron
     await appendFile(join(restored.dataDir, 'postgresql.conf'), `hba_file = '${restored.home}/etc/pg_hba.conf'\n`);
     await appendFile(join(restored.dataDir, 'postgresql.auto.conf'), "synchronous_standby_names = 'barman'\n");
     expect(JSON.parse(await restoreSlots(restored))).toMatchObject({
-      warnings: [expect.stringContaining("synchronous_standby_names is 'barman'"), expect.stringContaining('does not exist')],
+      warnings: [
+        expect.stringContaining("synchronous_standby_names is 'barman'"),
+        expect.stringContaining('does not exist'),
+      ],
     });
   });
 });

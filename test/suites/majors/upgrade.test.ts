@@ -155,7 +155,10 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
     const origins = await server.query(
       'select pg_replication_origin_progress(roname, false)::text as at, count(*)::int from pg_replication_origin group by 1 order by 1',
     );
-    expect.soft(origins).toEqual([{ at: '5/A0', count: 12 }, { at: null, count: 1 }]);
+    expect.soft(origins).toEqual([
+      { at: '5/A0', count: 12 },
+      { at: null, count: 1 },
+    ]);
     expect(await server.query('show work_mem')).toEqual([{ work_mem: '13MB' }]);
     await slotkeeper(member(), 'edit-config', '--force', '--set', 'postgresql.parameters.work_mem=null');
     await expect.poll(() => server.query('show work_mem'), { timeout: 30_000 }).toEqual([{ work_mem: '4MB' }]);
