@@ -69,6 +69,8 @@ export interface LedgerSlot {
    * transaction ran, or has moved its restart position here.
    */
   readonly decodable: boolean;
+  /** The restart position at which the slot's rewrite mappings were proved complete; absent = they were not. */
+  readonly mappingsFrom?: Lsn;
   /** The restart position when the slot was first seen here: a later one proves that it has moved. */
   readonly firstRestartLsn: Lsn | null;
   readonly incarnation: Lsn | null;

@@ -63,7 +63,13 @@ export interface LogicalSlot {
   readonly startsWithoutSnapshot: boolean | null;
   /** Whether the WAL segment with `restartLsn` is on this server's disk; null = the agent could not check. */
   readonly walOnDisk: boolean | null;
+  /** Absent on a primary, and where the agent cannot read the data directory. */
+  readonly mappings?: MappingState;
 }
+
+/** Whether `pg_logical/mappings` has the files for every catalog rewrite after a slot's restart position. */
+export type MappingState =
+  { readonly kind: 'complete' | 'checking' } | { readonly kind: 'failed'; readonly why: string };
 
 /** Why PostgreSQL has invalidated the slot; null = it is valid. */
 export function invalidationOf(slot: LogicalSlot): string | null {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Ledger } from '../domain/local.ts';
+import { defaultWalSegmentBytes } from '../domain/server.ts';
 import { majorOf } from '../domain/version.ts';
 import { type ConnectOptions, type Connection, connect } from './connection/client.ts';
 import { createSlotKeeper } from './backup/slot-keeper.ts';
@@ -12,6 +13,8 @@ import { boundLog } from './files/server-log.ts';
 import { type SeenOnDisk, logicalSlotNames, primaryTimeline, restartPositions, serverLook } from './look/look.ts';
 import { createLooker } from './look/looker.ts';
 import { ownFiles } from './managed/place.ts';
+import { createMappingCheck } from './mappings/mapping-check.ts';
+import { rebuildMappings } from './mappings/write-mappings.ts';
 import { createMonitor } from './monitor/monitor.ts';
 import { createAdvancer } from './slots/advance.ts';
 import { nativeActions } from './slots/native-actions.ts';
@@ -89,6 +92,18 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   const { slotNotes: report } = settings;
   const keeper = directory === null || report === null ? null : createSlotKeeper({ directory, clock, ask, report });
   const checkLog = directory === null || report === null ? null : boundLog(join(directory.root, ownFiles.log), clock);
+  // Like the notes, this writes files, which `plan` and `doctor` must not do.
+  const mappings =
+    directory === null || report === null
+      ? null
+      : createMappingCheck({
+          clock,
+          readLedger: (look) => readLedgerFile(directory, { member, systemIdentifier: look.systemIdentifier }),
+          rebuild: (starts, look, signal) => {
+            const segmentBytes = look.settings.walSegmentBytes ?? defaultWalSegmentBytes;
+            return rebuildMappings(directory, { starts, until: look.replayedLsn ?? 0n, segmentBytes }, signal);
+          },
+        });
 
   /** Known after the first look; it tells whose ledger to read. */
   let systemIdentifier: string | null = null;
@@ -146,7 +161,8 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       advancer.saw(row);
       const timeline = primaryTimeline(row);
       const found = timeline === null ? await timelineOfStandby(row, signal) : { timeline };
-      return { ...serverLook(row, found.timeline, seen), ...found };
+      const look = { ...serverLook(row, found.timeline, seen), ...found };
+      return mappings?.annotate(look) ?? look;
     },
     glance: (signal) => looker.glance(signal),
     onLost: (heard) => {
@@ -205,6 +221,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     },
     close: async () => {
       await keeper?.idle();
+      await mappings?.close();
       await Promise.all([looker.close(), pool.close()]);
     },
   };

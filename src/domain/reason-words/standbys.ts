@@ -12,6 +12,8 @@ export const standbyReasons = {
   agent_started: () => 'the agent has just started',
   snapshot_missing: ({ snapshot }: { readonly snapshot: string }) =>
     `decoding may start too late: the snapshot ${snapshot} is not here, and restart_lsn has not moved yet`,
+  mappings_unchecked: () => 'its WAL is being checked for catalog rewrites',
+  mappings_missing: ({ message }: { readonly message: string }) => `could not rebuild pg_logical/mappings: ${message}`,
 
   no_catalog_xmin: () => 'it protects no catalog rows yet',
   protection_not_confirmed: () => 'the primary has not confirmed yet that catalog rows are protected all the way',

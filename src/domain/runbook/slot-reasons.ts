@@ -163,6 +163,17 @@ export const standbyReasonEntries: Readonly<Record<keyof typeof standbyReasons, 
     byItself: 'It is over when the slot has moved on, mostly within a minute.',
     toDo: `To speed it up, run \`CHECKPOINT\` on the primary. If it lasts: ${startConsumer}`,
   },
+  mappings_unchecked: {
+    means:
+      'The agent reads the WAL that the slot retains, and rebuilds any file that is missing in `pg_logical/mappings`.',
+    byItself: 'It ends when that WAL has been read. Each slot is checked once.',
+  },
+  mappings_missing: {
+    means:
+      'After `VACUUM FULL` or `CLUSTER` of a catalog, decoding needs these files. Without them it can fail or omit columns.',
+    byItself: 'The agent retries.',
+    toDo: "Run the agent as the server's user or as root. If WAL is missing or invalid, drop the slot on this standby so that it is copied again.",
+  },
   no_catalog_xmin: { means: 'The slot here has just been made, and protects no catalog rows yet.' },
   protection_not_confirmed: {
     means:

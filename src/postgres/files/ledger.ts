@@ -43,6 +43,7 @@ const ledgerFile = z.object({
       name: z.string(),
       made: z.boolean(),
       decodable: z.boolean(),
+      mappingsFrom: lsn.exactOptional(),
       firstRestartLsn: lsn.nullable(),
       incarnation: lsn.nullable(),
       identity: z.string().nullable().default(null),
@@ -94,7 +95,14 @@ export function withPlacedSlots(ledger: Ledger, placed: readonly PlacedSlot[]): 
   const slots = new Map(ledger.slots);
   for (const { name, restartLsn, ...known } of placed) {
     const { made = false, incarnation = null } = { ...slots.get(name), ...known };
-    slots.set(name, { made, decodable: true, firstRestartLsn: restartLsn, incarnation, identity: null });
+    slots.set(name, {
+      made,
+      decodable: true,
+      mappingsFrom: restartLsn,
+      firstRestartLsn: restartLsn,
+      incarnation,
+      identity: null,
+    });
   }
   return { ...ledger, slots };
 }
@@ -114,6 +122,7 @@ export function encodeLedger(ledger: Ledger): string {
     name,
     made: slot.made,
     decodable: slot.decodable,
+    ...(slot.mappingsFrom === undefined ? {} : { mappingsFrom: formatLsn(slot.mappingsFrom) }),
     firstRestartLsn: textOf(slot.firstRestartLsn),
     incarnation: textOf(slot.incarnation),
     identity: slot.identity,

@@ -11,6 +11,8 @@ import type { LogicalSlot } from '../../domain/slot.ts';
  */
 export function undecodableBecause(ledger: Ledger | null, slot: LogicalSlot): Reason | null {
   if (ledger === null) return { code: 'agent_started' };
+  if (slot.mappings?.kind === 'checking') return { code: 'mappings_unchecked' };
+  if (slot.mappings?.kind === 'failed') return { code: 'mappings_missing', message: slot.mappings.why };
   if (ledger.slots.get(slot.name)?.decodable === true) return null;
   const snapshot = slot.restartLsn === null ? 'of its start' : snapshotFileName(slot.restartLsn);
   // A slot that starts where no transaction ran needs no snapshot; the ledger then says `decodable`.

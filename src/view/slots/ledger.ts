@@ -100,7 +100,14 @@ function provenBy(look: ServerLook, slot: LogicalSlot, before: LedgerSlot): Ledg
   const moved = first !== null && slot.restartLsn !== null && slot.restartLsn > first;
   const starts = slot.snapshotOnDisk === true || slot.startsWithoutSnapshot === true;
   const decodable = before.decodable || look.role === 'primary' || starts || moved;
-  return { ...before, decodable, firstRestartLsn: first, identity: slot.identity ?? before.identity };
+  const mappingsFrom = before.mappingsFrom ?? (slot.mappings?.kind === 'complete' ? slot.restartLsn : null);
+  return {
+    ...before,
+    ...(mappingsFrom === null ? {} : { mappingsFrom }),
+    decodable,
+    firstRestartLsn: first,
+    identity: slot.identity ?? before.identity,
+  };
 }
 
 /** The ledger after a successful action. */
@@ -130,6 +137,7 @@ export function ledgerAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
           made: report?.made ?? false,
           // Its snapshot was copied too, or the primary has none there, and decoding starts as it would on the primary.
           decodable: true,
+          mappingsFrom: slot.restartLsn,
           firstRestartLsn: slot.restartLsn,
           incarnation: report?.incarnation ?? null,
           identity: null,
@@ -188,6 +196,7 @@ function sameSlots(a: ReadonlyMap<string, LedgerSlot>, b: ReadonlyMap<string, Le
     if (
       other?.made !== slot.made ||
       other.decodable !== slot.decodable ||
+      other.mappingsFrom !== slot.mappingsFrom ||
       other.firstRestartLsn !== slot.firstRestartLsn ||
       other.incarnation !== slot.incarnation ||
       other.identity !== slot.identity

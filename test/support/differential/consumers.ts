@@ -25,7 +25,11 @@ export const allSlots: readonly TestSlot[] = [
 
 export async function createSlots(server: PostgresServer, slots: readonly TestSlot[]): Promise<void> {
   for (const { name, plugin, twoPhase } of slots)
-    await server.query('select pg_create_logical_replication_slot($1, $2, false, $3)', [name, plugin, twoPhase], database);
+    await server.query(
+      'select pg_create_logical_replication_slot($1, $2, false, $3)',
+      [name, plugin, twoPhase],
+      database,
+    );
 }
 
 /** Commits a transaction, so that all earlier WAL is flushed, and returns the end of the WAL. */

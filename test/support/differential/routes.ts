@@ -41,7 +41,11 @@ async function observedPair(trial: Trial, method: Method, more: Readonly<Record<
   return { cluster, primary, standby: cluster.member('beta').server };
 }
 
-async function failOver({ cluster, primary, standby }: Pair, slots: readonly TestSlot[], method: Method): Promise<void> {
+async function failOver(
+  { cluster, primary, standby }: Pair,
+  slots: readonly TestSlot[],
+  method: Method,
+): Promise<void> {
   const backlogs = await backlogsOf(primary, slots);
   await untilReady(cluster, namesOf(slots), ['beta'], 'alpha');
   const reports = (await cluster.read()).members.get('beta')?.value?.slots;
@@ -86,7 +90,8 @@ async function foreignCopy(trial: Trial): Promise<void> {
 }
 
 async function untilTemplate(standby: PostgresServer): Promise<void> {
-  const hasOne = async (): Promise<boolean> => [...(await slotsOn(standby)).values()].some(({ confirmed }) => confirmed !== null);
+  const hasOne = async (): Promise<boolean> =>
+    [...(await slotsOn(standby)).values()].some(({ confirmed }) => confirmed !== null);
   await eventually(hasOne, { what: `a template on ${standby.name}`, timeoutMs });
 }
 
@@ -126,7 +131,10 @@ async function native(trial: Trial): Promise<void> {
 /** Catalogs are rewritten before and after the base backup. */
 async function restore(trial: Trial): Promise<void> {
   const archive = await trial.sandbox.makeFolder('archive', 'server');
-  const cluster = await trial.cluster({ members: alone, settings: { archive_mode: true, archive_command: `cp %p ${archive}/%f` } });
+  const cluster = await trial.cluster({
+    members: alone,
+    settings: { archive_mode: true, archive_command: `cp %p ${archive}/%f` },
+  });
   const { server, agent } = cluster.member('alpha');
   await trial.workload.createSchema(server);
   await createSlots(server, allSlots);
@@ -159,7 +167,11 @@ async function restore(trial: Trial): Promise<void> {
 }
 
 /** Starts only alpha, with the schema and the slots. */
-async function managed(trial: Trial, members: readonly MemberSpec[], more: Readonly<Record<string, unknown>> = {}): Promise<SandboxCluster> {
+async function managed(
+  trial: Trial,
+  members: readonly MemberSpec[],
+  more: Readonly<Record<string, unknown>> = {},
+): Promise<SandboxCluster> {
   const cluster = await trial.cluster({ ha: 'manage', members, dynamicConfig: { failover_slots: everySlot, ...more } });
   const { agent, server } = cluster.member('alpha');
   await agent.start();
@@ -171,7 +183,10 @@ async function managed(trial: Trial, members: readonly MemberSpec[], more: Reado
 }
 
 async function untilWritable(server: PostgresServer): Promise<void> {
-  await eventually(() => server.query('create temporary table probe ()'), { what: `${server.name} to accept writes`, timeoutMs });
+  await eventually(() => server.query('create temporary table probe ()'), {
+    what: `${server.name} to accept writes`,
+    timeoutMs,
+  });
 }
 
 async function switchOver(cluster: SandboxCluster, from: string, to: string): Promise<void> {
@@ -186,7 +201,10 @@ async function switchOver(cluster: SandboxCluster, from: string, to: string): Pr
 /** The source of the clone is a standby that has no slots, and so has kept nothing for them. */
 async function clone(trial: Trial): Promise<void> {
   const tags = { clonefrom: true, nofailover: true };
-  const cluster = await managed(trial, twoStandbys.map((member) => (member.name === 'beta' ? { ...member, tags } : member)));
+  const cluster = await managed(
+    trial,
+    twoStandbys.map((member) => (member.name === 'beta' ? { ...member, tags } : member)),
+  );
   const primary = cluster.member('alpha').server;
   await cluster.member('beta').agent.start();
   await untilWhole(cluster, ['alpha', 'beta']);

@@ -53,7 +53,12 @@ export class Trial {
   }
 
   /** For copies that become ready only when their consumers move. */
-  async workUntilReady(cluster: SandboxCluster, member: string, primary: PostgresServer, slots: readonly TestSlot[]): Promise<void> {
+  async workUntilReady(
+    cluster: SandboxCluster,
+    member: string,
+    primary: PostgresServer,
+    slots: readonly TestSlot[],
+  ): Promise<void> {
     const deadline = performance.now() + 2 * timeoutMs;
     while (performance.now() < deadline) {
       await this.work(primary, slots, 1);

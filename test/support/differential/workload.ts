@@ -60,7 +60,9 @@ export class Workload {
     addColumn: (table) => {
       const [type, value] = this.random.pick(columnTypes);
       const name = this.#name('c');
-      return [`${insert(table)}; alter table ${table} add ${name} ${type}; insert into ${table} (${name}) values (${value})`];
+      return [
+        `${insert(table)}; alter table ${table} add ${name} ${type}; insert into ${table} (${name}) values (${value})`,
+      ];
     },
     renameAndDropColumn: (table) => {
       const name = this.#name('c');
@@ -77,7 +79,11 @@ export class Workload {
       return [`create table ${name} as select 1 as a, 'calm'::mood as b`, `drop table ${name}`];
     },
     tableRewrite: (table) => [
-      this.random.pick([`alter table ${table} alter n type numeric using n + 1`, `vacuum full ${table}`, `truncate ${table}`]),
+      this.random.pick([
+        `alter table ${table} alter n type numeric using n + 1`,
+        `vacuum full ${table}`,
+        `truncate ${table}`,
+      ]),
       insert(table),
     ],
     toast: (table) => [
@@ -104,13 +110,17 @@ export class Workload {
       return [`begin; ${insert('pending', 3)}; prepare transaction '${name}'`, ...older];
     },
     catalogRewrite: () => [`vacuum full ${this.random.pick(catalogs)}`],
-    nestedCatalogRewrite: () => [`begin; savepoint s; cluster pg_index using pg_index_indexrelid_index; ${this.random.pick(['commit', 'rollback'])}`],
+    nestedCatalogRewrite: () => [
+      `begin; savepoint s; cluster pg_index using pg_index_indexrelid_index; ${this.random.pick(['commit', 'rollback'])}`,
+    ],
     catalogVacuum: () => ['vacuum pg_class, pg_attribute, pg_type'],
     checkpoint: () => [...(this.random.chance(0.3) ? ['select pg_switch_wal()'] : []), 'checkpoint'],
   };
 
   #finish(): readonly string[] {
-    return this.#prepared.splice(0).map((name) => `${this.random.chance(0.8) ? 'commit' : 'rollback'} prepared '${name}'`);
+    return this.#prepared
+      .splice(0)
+      .map((name) => `${this.random.chance(0.8) ? 'commit' : 'rollback'} prepared '${name}'`);
   }
 
   #name(prefix: string): string {

@@ -1,0 +1,132 @@
+import type { Clock } from '../../base/clock.ts';
+import { describeError } from '../../base/errors.ts';
+import type { Ledger } from '../../domain/local.ts';
+import { type Lsn, minLsn } from '../../domain/lsn.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { type LogicalSlot, type MappingState, type Slot, invalidationOf } from '../../domain/slot.ts';
+import type { Mappings } from './read-mappings.ts';
+
+export interface MappingCheck {
+  /** The look with `mappings` set on a standby's slots. Starts a check of those that are not proved yet. Never throws. */
+  annotate(look: ServerLook): Promise<ServerLook>;
+  close(): Promise<void>;
+}
+
+export interface MappingAccess {
+  readonly clock: Clock;
+  readonly readLedger: (look: ServerLook) => Promise<Ledger>;
+  /** Completes the files for the WAL that the server has replayed. */
+  readonly rebuild: (starts: readonly Lsn[], look: ServerLook, signal: AbortSignal) => Promise<Mappings['lackingFor']>;
+}
+
+/** A slot that keeps PostgreSQL from deleting the mappings after its restart position. */
+type Holder = LogicalSlot & { readonly restartLsn: Lsn };
+
+/** A look waits this long for the check that it started, so that a new slot is usually ready at once. */
+const awaitedMs = 250;
+/** A failed check is repeated after this time, or after ten times its duration. */
+const retryMs = 5_000;
+
+/**
+ * Proves once for each slot on a standby that its rewrite mappings are complete, and rebuilds missing ones (FACTS 2). This covers
+ * slots that came from PostgreSQL's synchronisation, another tool or an earlier release. A proof lasts as long as its slot.
+ */
+export function createMappingCheck({ clock, readLedger, rebuild }: MappingAccess): MappingCheck {
+  const closing = new AbortController();
+  let known = new Map<string, { readonly slot: Holder; state: MappingState }>();
+  let running: Promise<void> | null = null;
+  let retryAtMs = -Infinity;
+
+  const unproved = () => [...known.values()].filter(({ state }) => state.kind !== 'complete');
+
+  const check = async (look: ServerLook): Promise<void> => {
+    const startedAtMs = clock.monotonicMs();
+    const entries = unproved();
+    const starts = new Map(look.slots.filter(isHolder).map(({ name, restartLsn }) => [name, restartLsn]));
+    const startOf = (slot: Holder): Lsn => starts.get(slot.name) ?? slot.restartLsn;
+    const lackingFor = await rebuild(
+      entries.map(({ slot }) => startOf(slot)),
+      look,
+      closing.signal,
+    ).catch(
+      (error: unknown): Mappings['lackingFor'] =>
+        () =>
+          describeError(error),
+    );
+    for (const entry of entries.filter(({ state }) => state.kind !== 'complete')) {
+      const why = lackingFor(startOf(entry.slot));
+      entry.state = why === null ? complete : { kind: 'failed', why };
+    }
+    const nowMs = clock.monotonicMs();
+    retryAtMs = nowMs + Math.max(retryMs, 10 * (nowMs - startedAtMs));
+  };
+
+  const briefly = (work: Promise<void>): Promise<void> =>
+    new Promise((resolve) => {
+      const timer = clock.scheduler.schedule(() => resolve(), awaitedMs);
+      void work.then(() => {
+        timer.unsubscribe();
+        resolve();
+      });
+    });
+
+  const entryOf = (slot: Holder) => {
+    const entry = known.get(slot.name);
+    return entry?.slot.identity === slot.identity && entry.slot.restartLsn <= slot.restartLsn ? entry : undefined;
+  };
+
+  return {
+    annotate: async (look) => {
+      const holders = look.slots.filter(isHolder);
+      const isStandby = look.role === 'standby';
+      const hasNew = isStandby && holders.some((slot) => entryOf(slot) === undefined);
+      const ledger = hasNew ? await readLedger(look).catch(() => null) : null;
+      const firstState = (slot: Holder): MappingState =>
+        !isStandby || isProvedBy(ledger, slot) ? complete : { kind: 'checking' };
+      known = new Map(holders.map((slot) => [slot.name, entryOf(slot) ?? { slot, state: firstState(slot) }]));
+      if (!isStandby) return look;
+
+      // A proved slot also keeps the mappings of every slot that restarts later.
+      const proved = holders
+        .filter((slot) => entryOf(slot)?.state.kind === 'complete')
+        .map(({ restartLsn }) => restartLsn);
+      const keptFrom = proved.length === 0 ? null : proved.reduce(minLsn);
+      for (const slot of holders) {
+        const entry = entryOf(slot);
+        if (entry !== undefined && keptFrom !== null && slot.restartLsn >= keptFrom) entry.state = complete;
+      }
+      const isDue = unproved().some(({ state }) => state.kind === 'checking' || clock.monotonicMs() >= retryAtMs);
+      if (isDue && running === null && look.replayedLsn !== null) {
+        running = check(look).finally(() => (running = null));
+        await briefly(running);
+      }
+      const withState = (slot: Slot): Slot =>
+        isHolder(slot) ? { ...slot, mappings: entryOf(slot)?.state ?? { kind: 'checking' } } : slot;
+      return { ...look, slots: look.slots.map(withState) };
+    },
+    close: async () => {
+      closing.abort();
+      await running;
+    },
+  };
+}
+
+const complete: MappingState = { kind: 'complete' };
+
+/** An agent that cannot see `pg_wal` cannot check anything. */
+function isHolder(slot: Slot): slot is Holder {
+  return (
+    slot.type === 'logical' &&
+    !slot.temporary &&
+    slot.restartLsn !== null &&
+    slot.walOnDisk !== null &&
+    invalidationOf(slot) === null
+  );
+}
+
+function isProvedBy(ledger: Ledger | null, { name, identity, restartLsn }: Holder): boolean {
+  const entry = ledger?.slots.get(name);
+  if (entry?.mappingsFrom === undefined || restartLsn < entry.mappingsFrom) return false;
+  // A slot that was just placed has no recorded identity yet.
+  return entry.identity === null || entry.identity === identity;
+}

@@ -1,0 +1,90 @@
+import { expect, test } from 'vitest';
+import type { Ledger } from '../../../src/domain/local.ts';
+import type { Lsn } from '../../../src/domain/lsn.ts';
+import type { ServerLook } from '../../../src/domain/server.ts';
+import type { LogicalSlot } from '../../../src/domain/slot.ts';
+import { decodeLedger, encodeLedger, withPlacedSlots } from '../../../src/postgres/files/ledger.ts';
+import { createMappingCheck } from '../../../src/postgres/mappings/mapping-check.ts';
+import { logicalSlots } from '../../../src/view/select.ts';
+import { undecodableBecause } from '../../../src/view/slots/decodable.ts';
+import { ledgerAfterLook, nothingKnown } from '../../../src/view/slots/ledger.ts';
+import { systemClock } from '../../support/system-clock.ts';
+import { aLedger, aLogicalSlot, aPrimaryLook, aStandbyLook } from '../../support/turns.ts';
+
+const empty = aLedger('beta', { slots: new Map() });
+const slot = (name: string, restartLsn: Lsn, identity = name): LogicalSlot =>
+  aLogicalSlot({ name, restartLsn, identity, walOnDisk: true, snapshotOnDisk: true });
+
+function anAgent(ledger: Ledger = empty) {
+  const world = {
+    nowMs: 0,
+    scans: [] as (readonly Lsn[])[],
+    result: (): Promise<string | null> => Promise.resolve(null),
+  };
+  const check = createMappingCheck({
+    clock: { ...systemClock, monotonicMs: () => world.nowMs },
+    readLedger: () => Promise.resolve(decodeLedger(encodeLedger(ledger))),
+    rebuild: async (starts) => {
+      world.scans.push(starts);
+      const why = await world.result();
+      return () => why;
+    },
+  });
+  const see = (...slots: LogicalSlot[]): Promise<ServerLook> => check.annotate(aStandbyLook({ slots }));
+  return { world, check, see };
+}
+
+function reasonsIn(look: ServerLook): readonly (string | null)[] {
+  const ledger = ledgerAfterLook(empty, look, nothingKnown);
+  return logicalSlots(look).map((each) => undecodableBecause(ledger, each)?.code ?? null);
+}
+
+test('a slot is not ready until its WAL has been read, and looks continue meanwhile', async () => {
+  const { world, check, see } = anAgent();
+  let finish = (_why: null): void => undefined;
+  world.result = () => new Promise((resolve) => (finish = resolve));
+  expect(reasonsIn(await see(slot('a', 100n)))).toEqual(['mappings_unchecked']);
+  expect(reasonsIn(await see(slot('a', 100n)))).toEqual(['mappings_unchecked']);
+  finish(null);
+  await check.close();
+  expect(reasonsIn(await see(slot('a', 200n)))).toEqual([null]);
+  expect(world.scans).toEqual([[100n]]);
+});
+
+test.each([
+  ['unreadable WAL', () => Promise.resolve('the WAL is missing')],
+  ['a failed write', () => Promise.reject(new Error('permission denied'))],
+])('after %s it is not ready, and is checked again from its new position', async (_, result) => {
+  const { world, see } = anAgent();
+  world.result = result;
+  expect(reasonsIn(await see(slot('a', 100n)))).toEqual(['mappings_missing']);
+  world.result = () => Promise.resolve(null);
+  expect(reasonsIn(await see(slot('a', 150n)))).toEqual(['mappings_missing']);
+  world.nowMs = 5_000;
+  expect(reasonsIn(await see(slot('a', 200n)))).toEqual([null]);
+  expect(world.scans).toEqual([[100n], [200n]]);
+});
+
+test('a proved slot covers later slots only, and only while it is valid', async () => {
+  const { world, see } = anAgent();
+  await see(slot('a', 100n));
+  await see(slot('a', 200n), slot('later', 200n), slot('earlier', 150n));
+  await see({ ...slot('a', 200n), invalidation: 'rows_removed' }, slot('b', 300n));
+  expect(world.scans).toEqual([[100n], [150n], [300n]]);
+});
+
+test('a proof survives a restart of the agent, but not the replacement of its slot', async () => {
+  const { world, see } = anAgent(ledgerAfterLook(empty, await anAgent().see(slot('a', 100n)), nothingKnown)!);
+  await see(slot('a', 200n));
+  await see(slot('a', 300n, 'another'));
+  await see(slot('a', 50n, 'another'));
+  expect(world.scans).toEqual([[300n], [50n]]);
+});
+
+test('slots that the agent placed, and those of a former primary, need no check', async () => {
+  const { world, check, see } = anAgent(withPlacedSlots(empty, [{ name: 'placed', restartLsn: 50n }]));
+  await check.annotate(aPrimaryLook({ slots: [slot('own', 100n)] }));
+  await see(slot('own', 100n));
+  expect(reasonsIn(await see(slot('own', 100n), slot('placed', 50n)))).toEqual([null, null]);
+  expect(world.scans).toEqual([]);
+});
