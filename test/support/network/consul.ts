@@ -52,7 +52,7 @@ export class LabConsul {
   leader(): Promise<Host> {
     return eventually(
       async () => {
-        const { Servers } = (await this.#ask('GET', 'operator/raft/configuration')) as RaftConfiguration;
+        const { Servers } = (await this.#get('operator/raft/configuration')) as RaftConfiguration;
         return Servers.filter(({ Voter }) => Voter).length === 3 && Servers.find(({ Leader }) => Leader)?.Node;
       },
       { what: 'three voting Consul servers', timeoutMs: 150_000, intervalMs: 500 },
@@ -61,13 +61,13 @@ export class LabConsul {
 
   /** A JSON value below the cluster's prefix; null if the key is absent. */
   read(key: string): Promise<unknown> {
-    return this.#ask('GET', `kv/service/${scope}/${key}?raw`);
+    return this.#get(`kv/service/${scope}/${key}?raw`);
   }
 
   /** The agents' token gets the documented policy, and DNS may read the service. */
   async grantAccess(): Promise<void> {
     const put = (path: string, body: unknown): Promise<unknown> =>
-      eventually(() => this.#ask('PUT', `acl/${path}`, body), {
+      eventually(() => this.#ask(this.servers[0]!, 'PUT', `acl/${path}`, body), {
         what: "Consul's ACLs",
         timeoutMs: 90_000,
         intervalMs: 500,
@@ -99,9 +99,14 @@ export class LabConsul {
     };
   }
 
-  async #ask(method: string, path: string, body?: unknown): Promise<unknown> {
-    const server = this.servers.find((host) => this.#network.isOn(host));
-    if (server === undefined) throw new Error('all Consul servers are off');
+  /** Asks every server, because any of them may be off or cut off. */
+  #get(path: string): Promise<unknown> {
+    return Promise.any(this.servers.map((server) => this.#ask(server, 'GET', path))).catch((cause: unknown) => {
+      throw new Error(`no Consul server answers ${path}`, { cause });
+    });
+  }
+
+  #ask(server: Host, method: string, path: string, body?: unknown): Promise<unknown> {
     const socketPath = this.#network.path(server, 'consul.sock');
     return requestJson(
       { socketPath, method, path: `/v1/${path}`, headers: { 'X-Consul-Token': this.#managementToken } },
