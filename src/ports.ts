@@ -11,7 +11,7 @@ import type { ConsulSecrets } from './consul/request.ts';
 import { combined, type Credential } from './credentials/credential.ts';
 import { holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts';
 import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
-import { machineMs } from './lifeline/message.ts';
+import { machineMs, type NoticeFacts } from './lifeline/message.ts';
 import { createLocalServer } from './postgres/local-server.ts';
 import { keepLogin } from './postgres/connection/login.ts';
 import { createManagedServer } from './postgres/managed/managed-server.ts';
@@ -144,7 +144,7 @@ function timeoutsOf({ postgresql }: AgentConfig): ServerTimeouts {
 export function openLifeline(
   config: AgentConfig,
   inUse: ConsulSecrets,
-  report: (text: string) => void,
+  report: (text: string, facts?: NoticeFacts) => void,
 ): LifelineProcess | null {
   const { managed, consul, postgresql } = config;
   if (managed === null) return null;

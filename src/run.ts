@@ -115,8 +115,8 @@ export async function runAgent(
   });
   const requests$ = new Subject<AgentRequest>();
   const said$ = new ReplaySubject<AgentEvent>(eventsKept);
-  const lifeline = openLifeline(config, outside.consul.secretsInUse(), (text) =>
-    said$.next({ kind: 'lifeline_said', text }),
+  const lifeline = openLifeline(config, outside.consul.secretsInUse(), (text, facts) =>
+    said$.next({ kind: 'lifeline_said', text, ...facts }),
   );
   const { tls } = config.restapi;
   const restMaterial = rotating(() => restTls(latest.restapi.tls), {

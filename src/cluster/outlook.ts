@@ -2,7 +2,7 @@ import { onceForEach } from '../base/once.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
 import type { Bid } from '../domain/lead.ts';
 import type { Lsn } from '../domain/lsn.ts';
-import { sentenceOf, type Reason } from '../domain/reason.ts';
+import { type Reason } from '../domain/reason.ts';
 import { slotNameFromMemberName, type SlotVerdict } from '../domain/slot.ts';
 import { whyNot } from './candidates.ts';
 import { configIn, isPausedIn, timesIn } from './config.ts';
@@ -187,11 +187,9 @@ function isRestarting({ session, value }: Key<Member>): boolean {
 }
 
 function noneBecause(standbys: readonly StandbyOutlook[]): Reason {
-  const causes = standbys.flatMap(({ member, unfit }) => {
-    const text = unfit === null ? null : sentenceOf(unfit);
-    if (text === null) return [];
-    const named = text.startsWith('it ') ? text.replace('it', member) : `${member}: ${text}`;
-    return [{ code: 'told', as: null, text: text.includes(member) ? text : named }];
+  const causes = standbys.flatMap(({ member, unfit }): readonly Reason[] => {
+    if (unfit === null) return [];
+    return ['member' in unfit && unfit.member === member ? unfit : { code: 'candidate_unfit', member, cause: unfit }];
   });
   return causes.length === 0 ? { code: 'no_other_member' } : { code: 'none_ready', causes };
 }

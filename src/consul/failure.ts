@@ -27,6 +27,11 @@ export function toTtlRefusal(error: unknown): TtlRefusedError | null {
   return new TtlRefusedError(error.message, bounds.minSeconds, bounds.maxSeconds);
 }
 
+/** Consul reports a missing permission with several statuses, so only its text identifies one. */
+export function isAccessDenied(error: unknown): boolean {
+  return error instanceof ConsulError && /permission denied|ACL not found/i.test(error.message);
+}
+
 type Response = IncomingMessage & { readonly body?: unknown };
 
 function responseOf(error: unknown): Response | undefined {

@@ -9,6 +9,8 @@ export type ProblemCode = keyof typeof problemEntries;
  */
 export interface Problem {
   readonly code: ProblemCode;
+  /** Distinguishes problems with one code: the slot, member or cause. A problem with another subject is logged as a new one. */
+  readonly subject?: string;
   readonly severity: 'warning' | 'error';
   readonly what: string;
   readonly fix: string | null;

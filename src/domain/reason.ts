@@ -4,6 +4,7 @@ import { leaderReasons } from './reason-words/leader.ts';
 import { serverReasons } from './reason-words/server.ts';
 import { slotReasons } from './reason-words/slots.ts';
 import { standbyReasons } from './reason-words/standbys.ts';
+import { isRepeatedMessage } from '../base/repeated-message.ts';
 
 /**
  * Why something is not the case, or is not done: a code with its data. The program decides by these, programs read the codes in
@@ -50,9 +51,14 @@ export function asTold(reason: Reason): ReasonOf<'told'> {
 /**
  * Whether two reasons mean the same, so that the second need not be reported. Positions, ids and times may differ, names may not.
  */
-export function isSameReason(a: Cause | null, b: Cause | null): boolean {
+export function isSameReason(a: Reason | null, b: Reason | null): boolean {
+  if (a?.code === 'told' && b?.code === 'told' && a.as === null && b.as === null)
+    return isRepeatedMessage(a.text, b.text);
   return meaningOf(a) === meaningOf(b);
 }
+
+/** Fields with prose or a position in them. They describe a reason, but do not identify it. */
+const details: ReadonlySet<string> = new Set(['message', 'text', 'what', 'detail', 'failed', 'snapshot']);
 
 function meaningOf(value: unknown): string {
   switch (typeof value) {
@@ -63,14 +69,10 @@ function meaningOf(value: unknown): string {
       return value === null
         ? 'null'
         : Object.entries(value)
+            .filter(([name]) => !details.has(name))
             .map(([name, each]) => `${name}=${meaningOf(each)}`)
             .join(' ');
     default:
-      return withoutNumbers(String(value));
+      return String(value);
   }
-}
-
-/** Replaces positions, ids and times in a sentence of PostgreSQL or another member. Names keep their digits. */
-export function withoutNumbers(sentence: string): string {
-  return sentence.replaceAll(/\b[0-9A-F]+[/-][0-9A-F]+\b|\b[0-9]+(?:\.[0-9]+)?\b(?: [kMGTP]?B\b)?/g, '#');
 }

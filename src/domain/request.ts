@@ -28,4 +28,5 @@ export type RequestOutcome =
   | { readonly kind: 'done' }
   /** Nothing was or will be done. `why` is Patroni's own text, because its tools check for it. */
   | { readonly kind: 'refused'; readonly why: string }
-  | { readonly kind: 'failed'; readonly why: string };
+  /** `isStarting`: the request timed out, but the server may still come up. */
+  | { readonly kind: 'failed'; readonly why: string; readonly isStarting?: true };

@@ -6,7 +6,7 @@ import { nextStep } from './decision.ts';
 import { fence } from './fence.ts';
 import { guardFile } from './guard-file.ts';
 import { keyReturn } from './key-return.ts';
-import { type ConsulAccess, type LifelineOrder, machineMs, type Reply } from './message.ts';
+import { type ConsulAccess, type LifelineOrder, machineMs, type Reply, type NoticeFacts } from './message.ts';
 import { within } from './timeout.ts';
 import { readMachineState } from './machine-state.ts';
 import { watchdogOf } from './watchdog.ts';
@@ -44,7 +44,7 @@ export interface KeeperOutlets {
  * restarted agent has taken over, or until the server is gone as well, which ends the wait at once (`decision.ts`).
  */
 export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutlets): Promise<Keeper> {
-  const say = onChange((text) => reply({ kind: 'said', text }));
+  const say = onChange(reply);
   const file = guardFile((why) =>
     say('file', why === null ? null : `the guard cannot be written: ${describeError(why)}`),
   );
@@ -96,7 +96,9 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     isFenced = true;
     const { pid, killed, trouble } = await fence(machine.root, machine.postmaster);
     const how = killed ? 'killed' : 'stopped at once';
-    say('fence', `${why}: ${pid === null ? 'no server runs' : `the server, process ${pid}, was ${how}`}`);
+    say('fence', `${why}: ${pid === null ? 'no server runs' : `the server, process ${pid}, was ${how}`}`, {
+      wasDown: pid === null,
+    });
     say('trouble', trouble === null ? null : `the server cannot be stopped: ${trouble}`);
     if (trouble === null && held !== null) keys.giveBack(held);
     // Tried again at the next look.
@@ -229,10 +231,10 @@ function anotherAlive(one: ProcessIdentity | null | undefined, self: ProcessIden
 }
 
 /** Reports a text only if it differs from the last one about the same thing; null = that is over. */
-function onChange(say: (text: string) => void): (about: string, text: string | null) => void {
+function onChange(reply: (message: Reply) => void): (about: string, text: string | null, facts?: NoticeFacts) => void {
   const last = new Map<string, string | null>();
-  return (about, text) => {
-    if (text !== null && last.get(about) !== text) say(text);
+  return (about, text, facts) => {
+    if (text !== null && last.get(about) !== text) reply({ kind: 'said', text, ...facts });
     last.set(about, text);
   };
 }

@@ -14,6 +14,7 @@ import {
   machineMs,
   type Reply,
   type Request,
+  type NoticeFacts,
 } from './message.ts';
 import { within } from './timeout.ts';
 import { watchdogObstacle } from './watchdog.ts';
@@ -21,7 +22,7 @@ import { watchdogObstacle } from './watchdog.ts';
 export interface LifelineSettings extends Omit<LifelineOrder, 'agent'> {
   readonly clock: Clock;
   /** The lifeline's messages, for the log. */
-  readonly report: (text: string) => void;
+  readonly report: (text: string, facts?: NoticeFacts) => void;
 }
 
 export interface LifelineProcess extends Lifeline {
@@ -67,7 +68,7 @@ export function createLifeline(
   };
   const take = (reply: Reply): void => {
     if (reply.kind === 'said') {
-      report(reply.text);
+      report(reply.text, { wasDown: reply.wasDown === true });
       return;
     }
     const waiter = waiting.get(reply.number);

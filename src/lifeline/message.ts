@@ -45,7 +45,12 @@ export type Reply =
   | { readonly kind: 'in_force'; readonly number: number }
   | { readonly kind: 'refused'; readonly number: number; readonly why: string }
   /** For the log. */
-  | { readonly kind: 'said'; readonly text: string };
+  | ({ readonly kind: 'said'; readonly text: string } & NoticeFacts);
+
+export interface NoticeFacts {
+  /** The server was to be fenced, but was not running. */
+  readonly wasDown?: boolean;
+}
 
 /** The monotonic clock of the machine, in milliseconds since its start: every process of it reads the same one. */
 export const machineMs = sleeplessClock(

@@ -10,12 +10,12 @@ export function configProblems(view: View): readonly Problem[] {
   if (key?.problem == null) return [];
   if (key.value !== null) {
     const what = `the cluster configuration is in force, but has warnings: ${key.problem}`;
-    return [{ code: 'config_invalid', severity: 'warning', what, fix }];
+    return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity: 'warning', what, fix }];
   }
   const isUnknown = configOf(view) === null;
   const consequence = isUnknown ? 'no slot is changed until it is right' : 'the last good values stay in force';
   const what = `the cluster configuration is wrong, ${consequence}: ${key.problem}`;
-  const invalid: Problem = { code: 'config_invalid', severity: 'error', what, fix };
+  const invalid: Problem = { code: 'config_invalid', subject: String(key.modifyIndex), severity: 'error', what, fix };
   const isSavedCopyRead = view.self.ha === 'manage' && view.memory.lead.data.savedConfig !== null;
   return isUnknown && isSavedCopyRead ? [invalid, unknown] : [invalid];
 }

@@ -82,13 +82,12 @@ function slotsIn({ successor, orElse, reason, slots, slotsUnknown, unreadySlots 
 const mostGroups = 2;
 const mostNames = 3;
 
-/** Slots with the same outcome for the same reason, the worst first. */
+/** Slots with the same outcome for the same reason and with the same fix, the worst first. */
 function grouped(slots: readonly SlotOutlook[]): readonly (readonly SlotOutlook[])[] {
   const groups = new Map<string, SlotOutlook[]>();
   for (const found of slots) {
     const { outcome, on, reason } = found;
-    const isOwn = found.fix?.includes(found.slot) === true;
-    const key = [outcome, on, reason === null ? '' : codeOf(reason), isOwn ? found.slot : ''].join(' ');
+    const key = [outcome, on, reason === null ? '' : codeOf(reason), found.fix ?? ''].join(' ');
     groups.set(key, [...(groups.get(key) ?? []), found]);
   }
   const order = ['lost', 'gap', 'repeats'];

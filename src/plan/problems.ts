@@ -118,7 +118,13 @@ function unreadableKeys(keys: ClusterKeys): Problem[] {
   const problems = newerKeysIn(keys).map((newer) => newerFormatProblem(newer));
   const note = (name: string, key: Key<unknown> | null): void => {
     if (key?.problem == null || key.newer !== undefined) return;
-    problems.push({ code: 'key_unreadable', severity: 'error', what: `the key ${name}: ${key.problem}`, fix: null });
+    problems.push({
+      code: 'key_unreadable',
+      subject: name,
+      severity: 'error',
+      what: `the key ${name}: ${key.problem}`,
+      fix: null,
+    });
   };
   note('leader', keys.leader);
   note('status', keys.status);
@@ -158,6 +164,7 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
 function unprotectedProblems(view: View, look: ServerLook): readonly Problem[] {
   return unprotectedSlots(view, look).map((slot) => ({
     code: 'slot_unprotected',
+    subject: slot.name,
     severity: 'warning',
     what: `the slot ${slot.name} is not protected: no standby has it, and the next failover loses it`,
     fix: `\`${protectingCommand(slot)}\` (each standby restarts once for it)`,
@@ -250,6 +257,7 @@ function restartProblems(look: ServerLook, followed: readonly FollowedSlot[], vi
   return [
     {
       code: 'restart_never',
+      subject: names,
       severity: 'warning',
       what: `slots are missing here that only a restart can bring, or their consumers when they go on: ${names}; failover_slots.restart does not allow one`,
       fix: `let their consumers confirm something newer (a heartbeat in their database: \`${heartbeat}\`), or \`slotkeeper edit-config --set failover_slots.restart=allow\``,
@@ -263,6 +271,7 @@ function readerProblems(memory: Memory, followed: readonly FollowedSlot[]): Prob
     .filter(({ name }) => memory.slots.get(name)?.reader?.isThere === true)
     .map(({ name }) => ({
       code: 'consumer_on_standby',
+      subject: name,
       severity: 'warning',
       what: `a consumer reads the slot ${name} on this standby instead of on the primary, by an old address perhaps; its stream is ended`,
       fix: 'let it ask for the primary each time that it connects (a JVM keeps an address for 30 s: -Dsun.net.inetaddr.ttl=1)',
@@ -298,6 +307,7 @@ function ownSlotProblems(view: View, look: ServerLook): Problem[] {
     .filter((slot) => !slot.active && isConsumersOwn(view.ledger, look, slot) && !isIgnored(configOf(view), slot))
     .map(({ name }) => ({
       code: 'standby_slot_unused',
+      subject: name,
       severity: 'warning',
       what: `the slot ${name} was made on this standby, not by slotkeeper, and nobody reads from it now: it holds WAL here and dead rows on the primary, and no other member has it`,
       fix: `when its consumer does not come back, on this standby: \`SELECT pg_drop_replication_slot('${name}');\``,
@@ -319,6 +329,7 @@ function idleSlotProblems(view: View, look: ServerLook): Problem[] {
     )
     .map((slot) => ({
       code: 'idle_slot_xmin',
+      subject: slot.name,
       severity: 'warning',
       what: `nobody streams through the physical slot ${slot.name}, but it holds xid ${slot.catalogXmin ?? slot.xmin ?? '?'}: vacuum on the primary removes nothing newer`,
       fix: `\`SELECT pg_drop_replication_slot('${slot.name}');\` (slotkeeper makes a declared slot anew)`,

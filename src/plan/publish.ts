@@ -2,7 +2,7 @@ import { equal } from '../base/equal.ts';
 import type { HistoryEntry, Member, Status } from '../domain/cluster.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
-import { asTold, withoutNumbers } from '../domain/reason.ts';
+import { asTold } from '../domain/reason.ts';
 import { furthestOf, receivesSince, replicationStateOf } from '../domain/server.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import { patroniFormatVersion } from '../domain/version.ts';
@@ -170,7 +170,7 @@ function withoutDetails(member: Member): unknown {
         ? null
         : {
             ...member.extras,
-            candidacy: withoutNumbers(member.extras.candidacy?.unfit ?? ''),
+            candidacy: member.extras.candidacy?.unfitCode ?? member.extras.candidacy?.unfit != null,
             templates: [...member.extras.templates.keys()].sort(),
             physical: new Map(
               [...member.extras.physical].map(([name, slot]) => [name, [slot.active, slot.catalogXmin === null]]),

@@ -1,12 +1,13 @@
 import { timesIn } from '../cluster/config.ts';
 import { type Action, type Done, isDone, type Outcome } from '../domain/action.ts';
-import { codeOf, sentenceOf, withoutNumbers } from '../domain/reason.ts';
+import { codeOf, sentenceOf } from '../domain/reason.ts';
 import { isTemplateName } from '../domain/template.ts';
 import type { Plan } from '../plan/plan.ts';
 import type { View } from '../view/view.ts';
 import { causeOf } from './words/attempts.ts';
 import type { AgentEvent, ServerWork } from './event.ts';
-import { isSaidAgain } from './loudness.ts';
+import { isSaidAgain, settledMs } from './loudness.ts';
+import { isRepeatedMessage } from '../base/repeated-message.ts';
 
 /**
  * The events that follow from one outcome, and not from comparing two views: something was done, with this result.
@@ -153,11 +154,13 @@ export function failureEvents(
     const was = before?.failures.get(action);
     if (was?.count === failure.count && was.sinceMs === failure.sinceMs) continue;
     const ageMs = failure.lastAtMs - failure.sinceMs;
-    const isNews = was === undefined || withoutNumbers(was.message) !== withoutNumbers(failure.message);
+    const isNews = was === undefined || !isRepeatedMessage(was.message, failure.message);
     if (!isNews && !isSaidAgain(was.lastAtMs - was.sinceMs, ageMs)) continue;
     const { message, sqlstate, count } = failure;
     const isQuoted = problems.some(({ what }) => what.includes(message));
-    const isEcho = isQuoted || isToldOtherwise(next, action, { ageMs, sinceMs: failure.sinceMs });
+    // A problem is logged once, so a later change of its cause is logged here.
+    const isNewCause = isNews && ageMs > settledMs;
+    const isEcho = isQuoted ? !isNewCause : isToldOtherwise(next, action, { ageMs, sinceMs: failure.sinceMs });
     events.push({ kind: 'action_failed', action, message, sqlstate, count, ageMs, isEcho });
   }
   for (const [action, { count, sinceMs }] of before?.failures ?? []) {

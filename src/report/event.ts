@@ -79,7 +79,7 @@ export interface EventKinds {
   /** That work is done. */
   server_managed: ServerWork & { tookMs: number };
   /** A message of the lifeline, the process that stops the server when the agent cannot. */
-  lifeline_said: { text: string };
+  lifeline_said: { text: string; wasDown?: boolean };
   /** A command of the operator's that was run at a change; `trouble` null = it ended well. */
   callback_ended: { callback: string; role: string; trouble: string | null; output: string };
   /** `isEcho`, here and below: the leader's agent, or another event, reports the same cause. */

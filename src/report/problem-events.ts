@@ -1,12 +1,12 @@
 import { leaderName } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
-import { withoutNumbers } from '../domain/reason.ts';
 import type { Turn } from '../plan/plan.ts';
 import { isToldByLeader } from './echo.ts';
 import { freshLook } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import type { AgentEvent } from './event.ts';
 import { settledMs } from './loudness.ts';
+import { equal } from '../base/equal.ts';
 
 /** A problem, and what has been reported about it. */
 interface ToldProblem {
@@ -19,7 +19,7 @@ interface ToldProblem {
   readonly goneSinceMs: number | null;
 }
 
-/** The key is the code and the text without its numbers, so that a changed number makes no new problem. */
+/** By code, severity and subject, so that a changed description makes no new problem. */
 export type ToldProblems = ReadonlyMap<string, ToldProblem>;
 
 /** Problems of the data in Consul are the same for every member. */
@@ -41,6 +41,18 @@ function mayBeSilence({ consul: { contact } }: View, { code }: Problem, sinceMs:
   return code === 'session_renewal' && contact.kind === 'good' && contact.atMs < sinceMs;
 }
 
+function byIdentity({ reported }: View, problems: readonly Problem[]): ReadonlyMap<string, Problem> {
+  const reportedAs = new Map([...reported].map(([key, problem]) => [problem, key]));
+  const found = new Map<string, Problem>();
+  for (const problem of problems) {
+    let key = [problem.code, problem.severity, problem.subject ?? reportedAs.get(problem) ?? ''].join('\n');
+    // Only an exact repetition is dropped: a missing subject must not hide a problem.
+    while (found.has(key) && !equal(found.get(key), problem)) key += '\n';
+    found.set(key, problem);
+  }
+  return found;
+}
+
 /**
  * Each problem is reported when it appears, and again when it has lasted for some time. After the second report, it is
  * over only when it has been absent for `settledMs`, and the server answers.
@@ -56,7 +68,7 @@ export function problemEvents(
   // It is reported separately that Consul does not answer.
   const isKnown = ({ code }: Problem): boolean => code === 'session_renewal' && view.consul.contact.kind === 'broken';
   const problems = plan.problems.filter((problem) => !isKnown(problem));
-  const now = new Map(problems.map((problem) => [`${problem.code}\n${withoutNumbers(problem.what)}`, problem]));
+  const now = byIdentity(view, problems);
   for (const [key, problem] of now) {
     const was = before.get(key);
     const sinceMs = was?.sinceMs ?? nowMs;

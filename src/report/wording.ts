@@ -50,10 +50,9 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
   leadership_changed: leadershipWords,
   server_work_begun: beginningWords,
   server_managed: endingWords,
-  lifeline_said: ({ text }) => {
+  lifeline_said: ({ text, wasDown = false }) => {
     // The agent has stopped the server already, so nobody has to act.
-    const isInVain = text.endsWith('no server runs');
-    return unless(isInVain, warn(`The lifeline, which stops PostgreSQL when its agent cannot, says: ${text}`));
+    return unless(wasDown, warn(`The lifeline, which stops PostgreSQL when its agent cannot, says: ${text}`));
   },
   callback_ended: ({ callback, role, trouble, output }) =>
     trouble === null

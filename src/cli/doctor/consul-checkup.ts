@@ -2,10 +2,10 @@ import { describeError } from '../../base/errors.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { type ConsulClient, type ConsulClientConfig, createConsulClient } from '../../consul/client.ts';
 import { scopeKeys } from '../../consul/keys.ts';
-import { ConsulError } from '../../consul/port.ts';
 import { slotsCheckId } from '../../domain/service.ts';
 import { redact } from '../../report/redact.ts';
 import type { Finding } from './checkup.ts';
+import { isAccessDenied } from '../../consul/failure.ts';
 
 const requestTimeoutMs = 5_000;
 
@@ -51,7 +51,7 @@ async function rightsFinding(
     );
     return { ...finding, state: 'ok', found: `may read and write below ${prefix}`, fix: null };
   } catch (error) {
-    const isRefused = error instanceof ConsulError && /permission denied|ACL not found/i.test(error.message);
+    const isRefused = isAccessDenied(error);
     return {
       ...finding,
       state: 'error',

@@ -192,7 +192,7 @@ function vacancyProblems(view: View): readonly Problem[] {
   const { scope, name } = view.self;
   const anyhow = `\`slotkeeper failover ${scope} --candidate ${name}\``;
   const fix = isPaused(view) ? `\`slotkeeper resume ${scope}\`, or ${anyhow}` : null;
-  return [{ code: 'no_leader', severity: 'error', what, fix }];
+  return [{ code: 'no_leader', subject: held.hold.why.code, severity: 'error', what, fix }];
 }
 
 function pauseProblems(view: View): readonly Problem[] {
@@ -223,7 +223,15 @@ function restartProblems({ memory: { lead } }: View): readonly Problem[] {
   const { pendingRestart } = lead.configured;
   if (pendingRestart.size === 0) return [];
   const what = `settings wait for a restart of the server: ${[...pendingRestart.keys()].join(', ')}`;
-  return [{ code: 'pending_restart', severity: 'warning', what, fix: '`slotkeeper restart`' }];
+  return [
+    {
+      code: 'pending_restart',
+      subject: [...pendingRestart.keys()].join(),
+      severity: 'warning',
+      what,
+      fix: '`slotkeeper restart`',
+    },
+  ];
 }
 
 /** A standby retries every five seconds, and after a failover all standbys change their upstream at once. */
@@ -237,7 +245,15 @@ function streamProblems(view: View): readonly Problem[] {
   if (why === null || view.nowMs - sinceMs < changeOverMs) return [];
   const { scope, name } = view.self;
   const fix = `see the log of PostgreSQL; if the login fails, correct postgresql.authentication.replication.password and run \`slotkeeper reload\`; if the leader has removed the WAL that is needed: \`slotkeeper reinit ${scope} ${name}\``;
-  return [{ code: 'no_stream', severity: 'error', what: `this standby falls behind: ${sentenceOf(why)}`, fix }];
+  return [
+    {
+      code: 'no_stream',
+      subject: why.code,
+      severity: 'error',
+      what: `this standby falls behind: ${sentenceOf(why)}`,
+      fix,
+    },
+  ];
 }
 
 /** A member may not have reported its new stream yet. */
@@ -256,6 +272,7 @@ function strangerProblems(view: View): readonly Problem[] {
   });
   return strangers.map(({ applicationName: name, clientAddress }) => ({
     code: 'foreign_standby',
+    subject: name,
     severity: 'error',
     what: `a server at ${clientAddress ?? 'an address that can not be seen'} receives the WAL under the name ${name}, and ${name} does not: it may be a copy of that machine`,
     fix: `stop that server, or give it an application_name and a slot of its own`,

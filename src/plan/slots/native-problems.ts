@@ -30,6 +30,7 @@ function settingProblems(view: View, look: ServerLook): readonly Problem[] {
     return [
       {
         code: 'native_setting',
+        subject: name,
         severity: 'error',
         what: `PostgreSQL's slot synchronisation needs ${name}, which ${failure === null ? 'was set without effect' : `could not be set: ${failure.message}`}`,
         fix:
@@ -54,6 +55,7 @@ function orphanProblems(view: View, look: ServerLook): readonly Problem[] {
     return [
       {
         code: kept.code === 'in_use' ? 'native_orphan_in_use' : 'native_orphan',
+        subject: slot.name,
         severity: 'error',
         what: `the slot ${slot.name} here was not made by PostgreSQL's slot synchronisation and stops it for all slots; ${sentenceOf(kept)}`,
         fix: `stop its consumer, then on this standby: \`SELECT pg_drop_replication_slot('${slot.name}');\``,
@@ -66,6 +68,7 @@ function stuckProblems(view: View, look: ServerLook): readonly Problem[] {
   const stuck = isCascade(view) ? logicalSlots(look).filter((slot) => slot.synced) : [];
   return stuck.map(({ name }) => ({
     code: 'native_stuck',
+    subject: name,
     severity: 'warning',
     what: `PostgreSQL made the slot ${name} while this standby streamed from the primary; it moves nothing on a cascade and lets nobody drop the slot, which holds WAL and catalog rows`,
     fix: 'let this standby stream from the primary, or rebuild it',

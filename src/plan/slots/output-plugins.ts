@@ -29,6 +29,7 @@ export function pluginProblems(view: View, look: ServerLook): readonly Problem[]
     return [
       {
         code: isRefused ? 'output_plugin_refused' : 'output_plugin_missing',
+        subject: plugin,
         severity: 'error',
         what: `${sentenceOf(why)}; no consumer can read from a slot with it here`,
         fix: isRefused ? fixOf(view.self, list) : `install the package that has ${plugin} on this host`,

@@ -175,6 +175,7 @@ function obstacle(
   if (!look.databases.includes(declared.database)) {
     return {
       code: 'slot_database_missing',
+      subject: name,
       severity: 'error',
       what: `slots.${name}.database is ${declared.database}, which is not a database of this cluster (there are ${look.databases.join(', ')})`,
       fix: `create the database, or correct slots.${name}.database with \`slotkeeper edit-config\``,
@@ -224,6 +225,7 @@ function conflict(declared: string, slot: Slot): Problem {
       : 'the declared slot is not made, so there is nothing to protect for its consumer';
   return {
     code: 'slot_conflict',
+    subject: name,
     severity: 'error',
     what: `slots.${name} is declared as ${declared}, but the server has ${found} under that name: ${consequence}`,
     fix: `correct slots.${name} with \`slotkeeper edit-config\`, or drop the slot on the primary when nobody needs it`,
@@ -233,6 +235,7 @@ function conflict(declared: string, slot: Slot): Problem {
 function creationFailed(name: string, message: string): Problem {
   return {
     code: 'slot_creation_failed',
+    subject: name,
     severity: 'error',
     what: `the declared slot ${name} could not be made: ${message}`,
     fix: `correct slots.${name} with \`slotkeeper edit-config\`, or install what is missing on the server`,

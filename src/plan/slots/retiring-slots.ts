@@ -121,6 +121,7 @@ export function retirementProblems(view: View): readonly Problem[] {
     return [
       {
         code: 'slot_retiring',
+        subject: name,
         severity: 'warning',
         what: `the ${type} slot ${name} is no longer in the cluster configuration; its grace period lasts until ${deadline}; ${fate}`,
         fix: `to keep it, declare it with \`slotkeeper edit-config\`; to remove it now: \`slotkeeper edit-config --set slots.${name}=null\``,

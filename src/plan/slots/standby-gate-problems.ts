@@ -145,6 +145,7 @@ function unknownNames(look: ServerLook, slots: ReadonlyMap<string, GateSlotMemor
   return [
     {
       code: 'gate_name_unknown',
+      subject: unknown.join(),
       severity: 'warning',
       what: `failover_slots.standby_slot_names asks for ${unknown.join(', ')}: neither a living member nor a physical slot here has that name`,
       fix: 'correct failover_slots.standby_slot_names with `slotkeeper edit-config`, or start the member',

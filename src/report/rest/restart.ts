@@ -51,7 +51,7 @@ export async function postRestart(tools: CommandTools, moment: AnswerContext, bo
     case 'refused':
       return sentence(isScheduled ? 409 : 503, withReason(outcome.why, heldBack));
     case 'failed':
-      return sentence(503, redact(isStarting(outcome.why) ? outcome.why : `restart failed: ${outcome.why}`));
+      return sentence(503, redact(outcome.isStarting === true ? outcome.why : `restart failed: ${outcome.why}`));
     case undefined:
       return sentence(503, 'the agent did not answer in time');
   }
@@ -71,10 +71,6 @@ export async function deleteRestart(tools: CommandTools): Promise<Answer> {
 /** What became of a request, as the agent's loop has it. */
 export function outcomeOf({ turn: { view } }: AnswerContext, id: number): RequestOutcome | null {
   return view.memory.requests.outcomes.get(id) ?? null;
-}
-
-function isStarting(why: string): boolean {
-  return why === 'postgres is still starting';
 }
 
 /** The conditions of a restart, field by field as Patroni reads them. */

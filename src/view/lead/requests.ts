@@ -176,7 +176,11 @@ function withoutExpired(view: View, requests: RequestMemory): RequestMemory {
     left = withOutcome({ ...left, restart: null }, restart.id, outcome);
   }
   if (restart?.isBegun === true && isPast(restart.sinceMs, startTimeoutMs(view, restart.request))) {
-    left = withOutcome({ ...left, restart: null }, restart.id, { kind: 'failed', why: 'postgres is still starting' });
+    left = withOutcome({ ...left, restart: null }, restart.id, {
+      kind: 'failed',
+      why: 'postgres is still starting',
+      isStarting: true,
+    });
   }
   if (reload !== null && isPast(reload.sinceMs, timeoutMs)) left = { ...left, reload: null };
   // Only while no data was removed. After that the copy must succeed, however long it takes.

@@ -120,7 +120,7 @@ describe('slotkeeper leads', () => {
     [
       'the only one may not',
       cluster({ beta: standby('beta', { unfit: 'it is tagged nofailover' }) }),
-      'beta is tagged',
+      'beta cannot lead: it is tagged',
     ],
     ['it is gone', gone, 'beta is not'],
     [

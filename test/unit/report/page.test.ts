@@ -222,7 +222,8 @@ describe('whether a server may be restarted now', () => {
   });
 
   test('the only one that could take over may at that cost, also where another one is there that lags', () => {
-    const why = 'nobody can take over meanwhile: node3 is 858 MB behind, and maximum_lag_on_failover allows 1 MB';
+    const why =
+      'nobody can take over meanwhile: node3 cannot lead: it is 858 MB behind, and maximum_lag_on_failover allows 1 MB';
     expect(restartAdvice(keysIn('at risk'), 'node2')).toEqual({ may: 'at_a_cost', why });
   });
 

@@ -104,7 +104,11 @@ describe('a restart', () => {
   test('that takes longer than it may is told to, and not waited for', () => {
     const view = begun(restarting(managed(), { timeoutSeconds: 5 }));
     expect(outcomeOf(later(view, 4_000))).toBeUndefined();
-    expect(outcomeOf(later(view, 6_000))).toEqual({ kind: 'failed', why: 'postgres is still starting' });
+    expect(outcomeOf(later(view, 6_000))).toEqual({
+      kind: 'failed',
+      why: 'postgres is still starting',
+      isStarting: true,
+    });
   });
 
   test('says for how long the server may be down, until it is up', () => {
