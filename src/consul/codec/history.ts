@@ -2,6 +2,7 @@ import type { HistoryEntry, SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Gap, SlotVerdict, Undone } from '../../domain/slot.ts';
 import { stamped } from '../../domain/stored-format.ts';
 import { readUnverified, unverifiedToJson } from './former-primary.ts';
+import { packedText, unpacked } from './packed.ts';
 import {
   arrayField,
   describe,
@@ -24,6 +25,10 @@ import { lsnToJson, optionalLsnToJson } from './writing.ts';
 
 const maxEntries = 100;
 const maxBytes = 256 * 1024;
+/** A larger entry is compressed, so that one promotion with many slots does not displace all older records. */
+const maxPlainEntryBytes = 64 * 1024;
+/** Every agent decodes the whole key, so a compressed entry counts at least this much for each slot in it. */
+const leastBytesPerItem = 16;
 
 /** The key `history`: `[[timeline, lsn, reason, timestamp?, new leader?], …]`. Lines that cannot be read are left out. */
 export function decodeHistory(raw: string, complain: Complain): readonly HistoryEntry[] | null {
@@ -45,7 +50,7 @@ export function encodeHistory(history: readonly HistoryEntry[]): string {
 /** The key `slot_history`: what each promotion did to the slots. Entries that cannot be read are left out. */
 export function decodeSlotHistory(raw: string, complain: Complain): readonly SlotHistoryEntry[] | null {
   const value = parseJson(raw, complain, 'an array of promotions');
-  return readEntries(value, complain, readPromotion);
+  return readEntries(value, complain, (entry, place) => readPromotion(unpacked(entry, complain) ?? null, place, complain));
 }
 
 /** Writes what `boundSlotHistory` leaves of the entries. */
@@ -62,7 +67,8 @@ export function boundSlotHistory(slotHistory: readonly SlotHistoryEntry[]): read
   let bytes = 2;
   let kept = 0;
   for (const entry of newest.toReversed()) {
-    bytes += new TextEncoder().encode(promotionText(entry)).length + 1;
+    const items = entry.slots.length + entry.gaps.length + (entry.drops?.length ?? 0);
+    bytes += Math.max(new TextEncoder().encode(promotionText(entry)).length + 1, items * leastBytesPerItem);
     if (kept > 0 && bytes > maxBytes) break;
     kept += 1;
   }
@@ -210,7 +216,7 @@ function promotionText(entry: SlotHistoryEntry): string {
   }));
   const undone = (entry.undone ?? []).map(({ slot, from, to }) => ({ slot, from: lsnToJson(from), to: lsnToJson(to) }));
   const site = entry.formerSite;
-  return JSON.stringify({
+  const document = {
     ...stamped('slotHistory', { timeline, leader, timestamp, slots, gaps }),
     ...(undone.length === 0 ? {} : { undone }),
     ...(entry.unverified === undefined ? {} : { unverified: unverifiedToJson(entry.unverified) }),
@@ -221,5 +227,6 @@ function promotionText(entry: SlotHistoryEntry): string {
       : {
           former_site: { reached: optionalLsnToJson(site.reached), end: lsnToJson(site.end), heard_at: site.heardAt },
         }),
-  });
+  };
+  return packedText(document, ['slots', 'gaps', 'undone', 'drops'], maxPlainEntryBytes);
 }

@@ -5,6 +5,7 @@ import { tagsFrom } from '../../domain/tags.ts';
 import { splitLegacyUrl, withoutCredentials } from './connection-url.ts';
 import { formerPrimaryToJson, readFormerPrimary } from './former-primary.ts';
 import { bidToJson, candidacyToJson, readBid, readCandidacy } from './lead.ts';
+import { packedText, unpacked } from './packed.ts';
 import { readScheduledRestart, scheduledRestartToJson } from './restart.ts';
 import { pendingRestartToJson, readPendingRestart } from './pending-restart.ts';
 import {
@@ -49,7 +50,7 @@ const allowed = 'an object with conn_url, api_url, state and role';
  */
 export function decodeMember(raw: string, complain: Complain): Member | null {
   if (/^postgres(ql)?:\/\//.test(raw)) return memberFromUrl(raw, complain);
-  const value = parseJson(raw, complain, allowed);
+  const value = unpacked(parseJson(raw, complain, allowed), complain);
   if (value === undefined) return null;
   if (!isObject(value)) {
     complain('', describe(value), allowed);
@@ -91,7 +92,7 @@ export function decodeNewerMember(raw: string, complain: Complain): Member | nul
 }
 
 export function encodeMember(member: Member): string {
-  return JSON.stringify({
+  const document = {
     ...withoutNulls({
       conn_url: member.connUrl,
       api_url: member.apiUrl,
@@ -114,7 +115,8 @@ export function encodeMember(member: Member): string {
     ...(member.pause ? { pause: true } : {}),
     slots: mapToJson(member.slots, slotVerdictToJson),
     ...(member.extras === null ? {} : { slotkeeper: stamped('member', extrasToJson(member.extras)) }),
-  });
+  };
+  return packedText(document, ['slots']);
 }
 
 function memberFromUrl(url: string, complain: Complain): Member {

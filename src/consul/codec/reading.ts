@@ -14,7 +14,7 @@ export interface JsonObject {
 export type Complain = (place: string, found: string, allowed: string) => void;
 
 /** By default, Consul accepts values up to 512 KiB, and can be configured for more. Slotkeeper and Patroni write nothing as large. */
-const maxCharacters = 1024 * 1024;
+const maxValueCharacters = 1024 * 1024;
 const maxDepth = 32;
 const maxComplaints = 4;
 
@@ -50,7 +50,7 @@ export function readWith<T>(
 }
 
 /** Reads JSON; undefined (after a complaint) when the text is not JSON, or larger or deeper than any honest value. */
-export function parseJson(text: string, complain: Complain, allowed: string): Json | undefined {
+export function parseJson(text: string, complain: Complain, allowed: string, maxCharacters: number = maxValueCharacters): Json | undefined {
   if (text.length > maxCharacters) {
     complain('', `${text.length} characters long`, `at most ${maxCharacters}`);
     return undefined;

@@ -2,6 +2,7 @@ import type { LogicalSlotReport, LostSlot, Status, StatusExtras } from '../../do
 import type { Lsn } from '../../domain/lsn.ts';
 import type { RemoteReport } from '../../domain/remote-slots.ts';
 import { stamped } from '../../domain/stored-format.ts';
+import { packedText, unpacked } from './packed.ts';
 import {
   arrayField,
   countField,
@@ -33,7 +34,7 @@ const allowed = 'an object with optime and slots, or a position in bytes';
  * bare position; slotkeeper's part is the field `slotkeeper`. Entries that cannot be read are left out.
  */
 export function decodeStatus(raw: string, complain: Complain): Status | null {
-  const value = parseJson(raw, complain, allowed);
+  const value = unpacked(parseJson(raw, complain, allowed), complain);
   if (value === undefined) return null;
   if (typeof value === 'number') {
     const optime = readLsn(value, complain, '');
@@ -57,13 +58,15 @@ export function decodeStatus(raw: string, complain: Complain): Status | null {
 }
 
 export function encodeStatus(status: Status): string {
-  return JSON.stringify({
+  const document = {
     optime: lsnToJson(status.optime),
     slots: mapToJson(status.slots, lsnToJson),
     retain_slots: status.retainSlots,
     ...(status.currentSite === undefined ? {} : { current_site: status.currentSite }),
     ...(status.extras === null ? {} : { slotkeeper: stamped('status', extrasToJson(status.extras)) }),
-  });
+  };
+  // All of our part or nothing: an older agent would drop the copies of slots that it does not find there.
+  return packedText(document, ['slotkeeper']);
 }
 
 /** The legacy key `optime/leader`: the bare position in digits. */
