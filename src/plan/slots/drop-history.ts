@@ -1,3 +1,5 @@
+import { grouped } from '../../base/grouped.ts';
+import { onceForEach } from '../../base/once.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
@@ -39,8 +41,10 @@ function settled(view: View, look: ServerLook, drop: SlotDrop): SlotDrop | null 
   const isGone =
     slot?.type !== drop.type || (slot.type === 'logical' && incarnationOf(view.memory, slot) !== drop.incarnation);
   if (isGone) return { ...drop, state: 'dropped' };
-  return isBusy(view, drop.slot) || dueDrops(view).some((due) => isSamePlan(drop, due)) ? drop : null;
+  return isBusy(view, drop.slot) || dueBySlot(view).get(drop.slot)?.some((due) => isSamePlan(drop, due)) === true ? drop : null;
 }
+
+const dueBySlot = onceForEach((view: View): ReadonlyMap<string, readonly SlotDrop[]> => grouped(dueDrops(view), ({ slot }) => slot));
 
 /** Whether the last poll may not show the effect of an action on the slot. */
 function isBusy(view: View, name: string): boolean {

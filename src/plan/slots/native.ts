@@ -5,7 +5,7 @@ import type { Reason } from '../../domain/reason.ts';
 import type { AlterableSetting, ServerLook } from '../../domain/server.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
-import { configOf, followedSlots, freshLook, logicalSlots } from '../../view/select.ts';
+import { configOf, findSlot, followedSlots, freshLook, logicalSlots } from '../../view/select.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { needsFeedback } from '../../view/slots/feedback.ts';
 import { isNativePossible, nativeSince } from '../../view/slots/method.ts';
@@ -158,8 +158,8 @@ function planSync(view: View, look: ServerLook): readonly Intent[] {
   const awaited = awaitedNativeSlots(view, look);
   if (isSyncDue(view, awaited.length > 0)) return [act({ kind: 'sync_slots' })];
   return awaited.map((slot) => {
-    const local = logicalSlots(look).find(({ name }) => name === slot.name);
-    const verdict = nativeVerdict(view, look, slot, local);
+    const local = findSlot(look, slot.name);
+    const verdict = nativeVerdict(view, look, slot, local?.type === 'logical' ? local : undefined);
     return hold(`slot ${slot.name}`, verdict.kind === 'ready' ? { code: 'awaits_synchronisation' } : verdict.reason);
   });
 }

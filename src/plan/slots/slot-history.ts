@@ -1,3 +1,5 @@
+import { grouped } from '../../base/grouped.ts';
+import { onceForEach } from '../../base/once.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { sentenceOf } from '../../domain/reason.ts';
@@ -49,9 +51,10 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
 /** The gaps of a promotion: each slot that was not proved usable loses everything after its last known position. */
 function gapsOfPromotion({ memory, local: server }: View, look: ServerLook, promotion: Promotion): Gap[] {
   const gaps: Gap[] = [];
+  const verdicts = new Map(promotion.before.verdicts.map(({ slot, verdict }) => [slot, verdict]));
   for (const [slot, position] of promotion.before.published) {
     const from = lostFrom(position, beginningOf(server, look));
-    const judged = promotion.before.verdicts.find((verdict) => verdict.slot === slot)?.verdict;
+    const judged = verdicts.get(slot);
     const local = findSlot(look, slot);
     const invalidation = local?.type === 'logical' ? invalidationOf(local) : null;
     if (local === undefined) {
@@ -155,12 +158,15 @@ export function isLossRecorded(memory: Memory, slot: string, from: Lsn): boolean
 }
 
 function isRecorded(memory: Memory, gap: Pick<Gap, 'slot' | 'from' | 'to'>): boolean {
-  const recorded = memory.lastSlotHistory;
-  return recorded.some((entry) => entry.gaps.some((known) => isSameGap(known, gap)));
+  return gapsBySlot(memory.lastSlotHistory).get(gap.slot)?.some((known) => isSameGap(known, gap)) === true;
 }
 
+const gapsBySlot = onceForEach((history: readonly SlotHistoryEntry[]): ReadonlyMap<string, readonly Gap[]> =>
+  grouped(history.flatMap(({ gaps }) => gaps), ({ slot }) => slot));
+
 function unique(gaps: readonly Gap[]): readonly Gap[] {
-  return gaps.filter((gap, index) => gaps.findIndex((other) => isSameGap(other, gap)) === index);
+  const bySlot = grouped(gaps, ({ slot }) => slot);
+  return gaps.filter((gap) => bySlot.get(gap.slot)?.find((other) => isSameGap(other, gap)) === gap);
 }
 
 function isSameGap(a: Gap, b: Pick<Gap, 'slot' | 'from' | 'to'>): boolean {

@@ -1,4 +1,5 @@
 import { equal } from '../../base/equal.ts';
+import { onceForEachPair } from '../../base/once.ts';
 import type { LogicalSlotReport, LostSlot, PhysicalSlotReport, Status, StatusExtras } from '../../domain/cluster.ts';
 import { lackedOfSite, otherSiteOf } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -177,7 +178,9 @@ function reportOf(view: View, look: ServerLook, slot: LogicalSlot): LogicalSlotR
  * dropped. An undeclared slot that was dropped counts as dropped on purpose. A new timeline means a new server, because only a
  * promotion starts one.
  */
-export function wantedLost(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> {
+export const wantedLost = onceForEachPair(lostSlots);
+
+function lostSlots(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> {
   const before = view.memory.lastStatus;
   if (before === null) return view.consul.keys?.status == null ? lostSinceLedger(view, look) : new Map();
   const lost = new Map<string, LostSlot>();

@@ -1,5 +1,8 @@
+import type { BigIntStats } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { type DataDirectory, slotDirectory } from '../files/data-directory.ts';
+
+const coarsestTimestampMs = 2_000;
 
 export interface SlotIdentities {
   /** `LogicalSlot.identity` of each slot that had the same identity at the previous call. */
@@ -18,9 +21,18 @@ export interface SlotIdentities {
  */
 export function watchSlotIdentities(directory: DataDirectory): (names: readonly string[]) => Promise<SlotIdentities> {
   let last: ReadonlyMap<string, string> = new Map();
+  let change: { readonly atNs: bigint | undefined; readonly seenAtMs: number } | null = null;
+  /** Whether `last` was read so long after `change` that a later change must have another timestamp. */
+  let isSettled = false;
   return async (names) => {
     const before = last;
-    const withBirth = await keepsBirthTimes(directory.slots);
+    const parent = await stat(directory.slots, { bigint: true }).catch(() => null);
+    // Creating or dropping a slot changes the parent directory, so one call usually answers for all slots.
+    if (change === null || parent === null || parent.ctimeNs !== change.atNs) change = { atNs: parent?.ctimeNs, seenAtMs: performance.now() };
+    else if (isSettled && names.length === last.size && names.every((name) => last.has(name))) return { sure: last, anyUnsure: false };
+    const isLate = performance.now() - change.seenAtMs > coarsestTimestampMs;
+    isSettled = false;
+    const withBirth = keepsBirthTimes(parent);
     const found = await Promise.all(
       names.map(async (name) => {
         const seen = await stat(slotDirectory(directory, name), { bigint: true }).catch(() => null);
@@ -28,6 +40,7 @@ export function watchSlotIdentities(directory: DataDirectory): (names: readonly 
       }),
     );
     last = new Map(found.flat());
+    isSettled = isLate;
     const sure = new Map([...last].filter(([name, identity]) => before.get(name) === identity));
     return { sure, anyUnsure: sure.size < last.size };
   };
@@ -37,7 +50,6 @@ export function watchSlotIdentities(directory: DataDirectory): (names: readonly 
  * Without birth times, Node.js returns 0, or the time of the last change, which moves with every save. The directory of
  * all slots shows which: it has changed since its birth, when the first slot was made.
  */
-async function keepsBirthTimes(slots: string): Promise<boolean> {
-  const seen = await stat(slots, { bigint: true }).catch(() => null);
+function keepsBirthTimes(seen: BigIntStats | null): boolean {
   return seen !== null && seen.birthtimeNs !== 0n && seen.birthtimeNs !== seen.ctimeNs;
 }

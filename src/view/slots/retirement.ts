@@ -1,3 +1,4 @@
+import { onceForEach } from '../../base/once.ts';
 import { removalsIn, type StatusExtras } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -55,8 +56,10 @@ function isRemoved({ consul: { keys }, ledger }: View, name: string, incarnation
 /** Whether the leader last published the slot as declared, or as in its grace period. */
 export function wasAskedFor(view: View, name: string): boolean {
   const before = lastPublished(view);
-  return before?.declared?.includes(name) === true || before?.retiring?.has(name) === true;
+  return before !== null && (declaredIn(before).has(name) || before.retiring?.has(name) === true);
 }
+
+const declaredIn = onceForEach(({ declared }: StatusExtras): ReadonlySet<string> => new Set(declared));
 
 /**
  * Whether a logical slot that is no longer wanted gets a grace period: it was followed. An entry of `ignore_slots` that names
