@@ -1,8 +1,10 @@
+import { grouped } from '../base/grouped.ts';
 import { slotsBesidePatroni } from './beside-patroni.ts';
 import type { DecodedConfig, DynamicConfig, Ha, LeadConfig, SlotMatcher } from '../domain/config.ts';
 import { deepest, isShallow } from '../domain/config-document.ts';
 import { defaultConfig } from '../domain/default-config.ts';
 import type { Problem, ProblemCode } from '../domain/problem.ts';
+import { mostSlots } from '../domain/slot-limit.ts';
 import { slotNamePattern, type DeclaredSlot } from '../domain/slot.ts';
 import { isTemplateName } from '../domain/template.ts';
 import type { About, Field, Finding, Place } from './field.ts';
@@ -227,7 +229,20 @@ function readSlots(
   const key = olderSlotKeys.find((it) => holdsAnything(ownValue(document, it)));
   const shared = readSlotMap(document, ownValue(document, key ?? 'slots'), child(place, key ?? 'slots'));
   const own = readSlotMap(document, ownSlots(document), child(child(place, 'failover_slots'), 'slots'));
-  return shared === wrong || own === wrong ? wrong : new Map([...shared, ...own]);
+  if (shared === wrong || own === wrong) return wrong;
+  const slots = new Map([...shared, ...own]);
+  for (const [type, { length }] of grouped(slots.values(), (slot) => slot.type)) {
+    if (length <= mostSlots) continue;
+    const path = [...place.path, ...(own.size > shared.size ? ['failover_slots', 'slots'] : [key ?? 'slots'])];
+    place.report({
+      kind: 'value',
+      path,
+      found: `a set of ${length} ${type} slots`,
+      allowed: `at most ${mostSlots} ${type} slots`,
+    });
+    return wrong;
+  }
+  return slots;
 }
 
 function readSlotMap(

@@ -50,7 +50,9 @@ export function encodeHistory(history: readonly HistoryEntry[]): string {
 /** The key `slot_history`: what each promotion did to the slots. Entries that cannot be read are left out. */
 export function decodeSlotHistory(raw: string, complain: Complain): readonly SlotHistoryEntry[] | null {
   const value = parseJson(raw, complain, 'an array of promotions');
-  return readEntries(value, complain, (entry, place) => readPromotion(unpacked(entry, complain) ?? null, place, complain));
+  return readEntries(value, complain, (entry, place) =>
+    readPromotion(unpacked(entry, complain) ?? null, place, complain),
+  );
 }
 
 /** Writes what `boundSlotHistory` leaves of the entries. */

@@ -50,7 +50,12 @@ export function readWith<T>(
 }
 
 /** Reads JSON; undefined (after a complaint) when the text is not JSON, or larger or deeper than any honest value. */
-export function parseJson(text: string, complain: Complain, allowed: string, maxCharacters: number = maxValueCharacters): Json | undefined {
+export function parseJson(
+  text: string,
+  complain: Complain,
+  allowed: string,
+  maxCharacters: number = maxValueCharacters,
+): Json | undefined {
   if (text.length > maxCharacters) {
     complain('', `${text.length} characters long`, `at most ${maxCharacters}`);
     return undefined;

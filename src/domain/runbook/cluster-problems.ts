@@ -128,6 +128,13 @@ export const clusterProblems = {
     means: 'A key in Consul holds something that the agent can not read. What it says does not count.',
     toDo: 'Look at it with `consul kv get`, and correct it. What belongs there is in `consul/KEYS.md`.',
   },
+  too_many_slots: {
+    means:
+      'The primary has more logical slots than slotkeeper protects. The next failover loses the slots in the message.',
+    byItself: 'Declared slots and slots that were already protected stay protected.',
+    toDo: 'Drop unused slots, or add those that need not survive a failover to `ignore_slots`.',
+    over: '`slotkeeper slots` shows no unprotected slot.',
+  },
 } satisfies Readonly<Record<string, Entry>>;
 
 const correctTheFile = "Correct the file or the cluster's configuration at the place in the message.";

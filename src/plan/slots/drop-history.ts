@@ -41,10 +41,17 @@ function settled(view: View, look: ServerLook, drop: SlotDrop): SlotDrop | null 
   const isGone =
     slot?.type !== drop.type || (slot.type === 'logical' && incarnationOf(view.memory, slot) !== drop.incarnation);
   if (isGone) return { ...drop, state: 'dropped' };
-  return isBusy(view, drop.slot) || dueBySlot(view).get(drop.slot)?.some((due) => isSamePlan(drop, due)) === true ? drop : null;
+  return isBusy(view, drop.slot) ||
+    dueBySlot(view)
+      .get(drop.slot)
+      ?.some((due) => isSamePlan(drop, due)) === true
+    ? drop
+    : null;
 }
 
-const dueBySlot = onceForEach((view: View): ReadonlyMap<string, readonly SlotDrop[]> => grouped(dueDrops(view), ({ slot }) => slot));
+const dueBySlot = onceForEach((view: View): ReadonlyMap<string, readonly SlotDrop[]> =>
+  grouped(dueDrops(view), ({ slot }) => slot),
+);
 
 /** Whether the last poll may not show the effect of an action on the slot. */
 function isBusy(view: View, name: string): boolean {

@@ -158,11 +158,19 @@ export function isLossRecorded(memory: Memory, slot: string, from: Lsn): boolean
 }
 
 function isRecorded(memory: Memory, gap: Pick<Gap, 'slot' | 'from' | 'to'>): boolean {
-  return gapsBySlot(memory.lastSlotHistory).get(gap.slot)?.some((known) => isSameGap(known, gap)) === true;
+  return (
+    gapsBySlot(memory.lastSlotHistory)
+      .get(gap.slot)
+      ?.some((known) => isSameGap(known, gap)) === true
+  );
 }
 
 const gapsBySlot = onceForEach((history: readonly SlotHistoryEntry[]): ReadonlyMap<string, readonly Gap[]> =>
-  grouped(history.flatMap(({ gaps }) => gaps), ({ slot }) => slot));
+  grouped(
+    history.flatMap(({ gaps }) => gaps),
+    ({ slot }) => slot,
+  ),
+);
 
 function unique(gaps: readonly Gap[]): readonly Gap[] {
   const bySlot = grouped(gaps, ({ slot }) => slot);

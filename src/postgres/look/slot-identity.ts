@@ -28,8 +28,10 @@ export function watchSlotIdentities(directory: DataDirectory): (names: readonly 
     const before = last;
     const parent = await stat(directory.slots, { bigint: true }).catch(() => null);
     // Creating or dropping a slot changes the parent directory, so one call usually answers for all slots.
-    if (change === null || parent === null || parent.ctimeNs !== change.atNs) change = { atNs: parent?.ctimeNs, seenAtMs: performance.now() };
-    else if (isSettled && names.length === last.size && names.every((name) => last.has(name))) return { sure: last, anyUnsure: false };
+    if (change === null || parent === null || parent.ctimeNs !== change.atNs)
+      change = { atNs: parent?.ctimeNs, seenAtMs: performance.now() };
+    else if (isSettled && names.length === last.size && names.every((name) => last.has(name)))
+      return { sure: last, anyUnsure: false };
     const isLate = performance.now() - change.seenAtMs > coarsestTimestampMs;
     isSettled = false;
     const withBirth = keepsBirthTimes(parent);

@@ -13,12 +13,22 @@ import { aLogicalReport, aMember, aStatus, because } from '../../support/turns.t
 
 const scrambled = (text: string): string => createHash('sha256').update(text).digest('hex').slice(1);
 const names = slotNames(mostSlots).map(scrambled).sort();
-const each = <T>(value: (name: string) => T): ReadonlyMap<string, T> => new Map(names.map((name) => [name, value(name)]));
+const each = <T>(value: (name: string) => T): ReadonlyMap<string, T> =>
+  new Map(names.map((name) => [name, value(name)]));
 const lsnOf = (name: string): bigint => BigInt(`0x100${name.slice(0, 8)}`);
 const why = 'a long explanation of what is wrong with this slot; '.repeat(6);
-const verdicts = each((slot): SlotVerdict => ({ slot, type: 'logical', verdict: { kind: 'not_ready', reason: because(why) }, position: lsnOf(slot) }));
+const verdicts = each((slot): SlotVerdict => ({
+  slot,
+  type: 'logical',
+  verdict: { kind: 'not_ready', reason: because(why) },
+  position: lsnOf(slot),
+}));
 
-function expectToFit<T>(value: T, encode: (value: T) => string, decode: (raw: string, complain: Complain) => T | null): void {
+function expectToFit<T>(
+  value: T,
+  encode: (value: T) => string,
+  decode: (raw: string, complain: Complain) => T | null,
+): void {
   const text = encode(value);
   expect(Buffer.byteLength(text)).toBeLessThan(mostValueBytes);
   expect(readWith('key', (complain) => decode(text, complain))).toEqual({ value, problem: null });
@@ -30,7 +40,12 @@ describe('the most slots, with the longest names and all in trouble, fit into', 
     const lost = each((name) => ({ from: lsnOf(name), why, atWallMs: 1 }));
     const status = aStatusWith({ logical, lost, declared: names }, { slots: each(lsnOf) });
     expectToFit(status, encodeStatus, decodeStatus);
-    expect(Object.keys(JSON.parse(encodeStatus(status)) as object)).toEqual(['optime', 'slots', 'retain_slots', 'slotkeeper_gzip']);
+    expect(Object.keys(JSON.parse(encodeStatus(status)) as object)).toEqual([
+      'optime',
+      'slots',
+      'retain_slots',
+      'slotkeeper_gzip',
+    ]);
   });
 
   test('a member key', () => {
@@ -49,7 +64,9 @@ test('a value that fits is not compressed', () => {
 });
 
 test('a damaged compressed field makes the value unreadable, not empty', () => {
-  const { value, problem } = readWith('status', (complain) => decodeStatus('{"optime":1,"slotkeeper_gzip":"AAAA"}', complain));
+  const { value, problem } = readWith('status', (complain) =>
+    decodeStatus('{"optime":1,"slotkeeper_gzip":"AAAA"}', complain),
+  );
   expect(value).toBeNull();
   expect(problem).toContain('slotkeeper_gzip is damaged');
 });
