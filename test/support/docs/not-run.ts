@@ -25,6 +25,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/restarts.md': 'nothing leads: test/cluster/restart.test.ts',
   'docs/security.md': 'there are no certificates: test/cluster/rotation.test.ts',
   'docs/data-directory.md': 'nothing leads: test/cluster/former-primary.test.ts',
+  'docs/formats.md': 'there is no older release: test/suites/upgrade/rolling.test.ts',
   'docs/FACTS.md': 'it has no commands',
   'docs/development.md': 'for a clone of this repository',
   'docs/verdict.md': 'it has no commands',
