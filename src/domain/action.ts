@@ -74,7 +74,8 @@ export interface ActionKinds {
 
   /** The result is where its consumer begins; null = somebody else has created a slot of that name meanwhile. */
   create_logical_slot: {
-    fields: { slot: string; database: string; plugin: string; failover: boolean };
+    /** `isUndeclared`: it replaces a consumer's own slot, which slotkeeper must not drop for lack of a declaration. */
+    fields: { slot: string; database: string; plugin: string; failover: boolean; isUndeclared?: true };
     result: Lsn | null;
   };
   /** A template slot on a standby (`templateName`). */

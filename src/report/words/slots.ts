@@ -46,7 +46,8 @@ function reasonOf(reason: string): string {
 
 export function lossText({ slot, from, to, why }: Gap): string {
   const range = `from ${formatLsn(from)} ${to === null ? 'on' : `to ${formatLsn(to)}`}`;
-  return `The consumer of the slot ${slot} has lost changes, ${range}: ${why}; copy its tables anew, or bring it what was written in that range`;
+  const first = to === null ? `if the slot is lost, run \`slotkeeper recreate-slot ${slot}\` first; then ` : '';
+  return `The consumer of the slot ${slot} has lost changes, ${range}: ${why}; ${first}copy its tables anew, or bring it what was written in that range`;
 }
 
 export function undoneText({ slot, from, to }: Undone): string {
