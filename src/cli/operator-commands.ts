@@ -44,10 +44,18 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
       'promote-cluster [cluster]',
       'Let a standby cluster go on by itself',
       (y) =>
-        accessOptions(y).option('force', forceOption).example('$0 promote-cluster', 'After the other site is lost'),
+        accessOptions(y)
+          .option('force', forceOption)
+          .option('beyond', {
+            type: 'string',
+            requiresArg: true,
+            describe: 'Skip WAL up to this position, or by this size, before accepting writes',
+          })
+          .example('$0 promote-cluster', 'After the other site is lost')
+          .example('$0 promote-cluster --beyond 16/B374D848', 'The highest position that a consumer has stored'),
       run(async (args) => {
         const { promoteCluster } = await import('./sites/cluster-role.ts');
-        return promoteCluster({ ...accessOf(args), force: args.force }, terminal);
+        return promoteCluster({ ...accessOf(args), force: args.force, beyond: args.beyond }, terminal);
       }),
     )
     .command(

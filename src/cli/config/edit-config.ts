@@ -11,6 +11,7 @@ import {
   withoutNullDeclarations,
 } from '../../config/slot-removal.ts';
 import { readYaml } from '../../config/yaml-document.ts';
+import type { TxnOperation } from '../../consul/port.ts';
 import { removalOperations } from '../../consul/removals.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { Problem } from '../../domain/problem.ts';
@@ -207,11 +208,16 @@ export async function writeConfig(
   value: string,
   signal: AbortSignal,
   removed: readonly string[] = [],
+  alongside: readonly TxnOperation[] = [],
 ): Promise<void> {
   const index = config?.modifyIndex ?? 0;
   const removals = removalsWith(keys, decodeDynamicConfig(value, reader).config, removed);
   const result = await consul.transact(
-    [{ verb: 'cas', key: names.config, value, index }, ...removalOperations(names.removals, keys, removals)],
+    [
+      { verb: 'cas', key: names.config, value, index },
+      ...removalOperations(names.removals, keys, removals),
+      ...alongside,
+    ],
     signal,
   );
   if (result.kind === 'refused') {

@@ -12,6 +12,8 @@ import {
   type Member,
   type MemberRole,
 } from '../../domain/cluster.ts';
+import type { SlotRequests } from '../../domain/slot-requests.ts';
+import { requestOperation } from '../slots/slot-requests.ts';
 import { summarize } from '../status/cluster-summary.ts';
 import { withCluster, type ClusterReading } from '../cluster.ts';
 import { confirmed } from '../terminal/confirmation.ts';
@@ -20,6 +22,7 @@ import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { ConfigurationError, UsageError } from '../failure.ts';
 import { candidateTable, otherSiteText } from '../handover/handover-questions.ts';
 import { listLines } from '../status/list.ts';
+import { beyondRequest, parseBeyond, skipNotice } from './beyond.ts';
 import { askOtherServer } from './other-site.ts';
 import { tableLines } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
@@ -30,9 +33,11 @@ import { isSameHost } from '../../domain/url.ts';
 export interface PromoteClusterOptions extends AccessOptions {
   /** Without asking. */
   readonly force: boolean;
+  /** See `parseBeyond`. */
+  readonly beyond?: string | undefined;
 }
 
-export interface DemoteClusterOptions extends PromoteClusterOptions {
+export interface DemoteClusterOptions extends Omit<PromoteClusterOptions, 'beyond'> {
   /** The section `standby_cluster` of the configuration: its settings by their names there; null = not given. */
   readonly standbyCluster: Readonly<Record<string, string | number | boolean | null>>;
 }
@@ -49,16 +54,24 @@ const stillSending =
   'It gets no stream yet: the other server is a standby, and perhaps still gets WAL from here. promote-cluster there waits for it';
 
 /** `slotkeeper promote-cluster`: a standby cluster becomes independent, and its leader accepts writes. */
-export function promoteCluster(options: PromoteClusterOptions, terminal: Terminal): Promise<ExitCode> {
+export async function promoteCluster(options: PromoteClusterOptions, terminal: Terminal): Promise<ExitCode> {
+  const wanted = options.beyond === undefined ? null : parseBeyond(options.beyond);
   return withCluster(options, terminal, async (reading) => {
     const leader = leaderToAsk(reading, 'promote-cluster', terminal);
     if (!isStandbyCluster(reading.keys))
       throw new Error('Cluster is not in the required state: it is no standby cluster');
     const heard = await untilHeard(reading, terminal);
-    const known = otherSiteText(await untilSent({ ...reading, keys: heard }, leader, terminal), leader);
+    const keys = await untilSent({ ...reading, keys: heard }, leader, terminal);
+    const beyond = wanted === null ? null : beyondRequest(keys, wanted);
+    const known = [otherSiteText(keys, leader), ...skipNotice(keys, beyond?.lsn ?? null, Date.now())].join(' ');
     if (options.force) terminal.err(known);
     const question = `${known} Are you sure you want to promote the cluster ${reading.access.scope}?`;
-    return change(reading, { question, patch: { standby_cluster: null }, role: 'primary', options }, terminal);
+    const requests = beyond === null ? null : { beyond };
+    return change(
+      reading,
+      { question, patch: { standby_cluster: null }, role: 'primary', requests, options },
+      terminal,
+    );
   });
 }
 
@@ -120,18 +133,22 @@ export async function demoteCluster(
       slot: slot == null ? null : String(slot),
     };
     const askOther = () => ask(other, reading, options, terminal);
-    if (isStreaming)
-      await askOther().catch((cause: unknown) => {
-        throw new Error(`nothing was changed: this cluster could not follow ${other.host}:${other.port}`, { cause });
-      });
+    const state = !isStreaming
+      ? null
+      : await askOther().catch((cause: unknown) => {
+          throw new Error(`nothing was changed: this cluster could not follow ${other.host}:${other.port}`, { cause });
+        });
+    const timeline = currentStatus(reading.keys)?.extras?.timeline;
+    const siteSlot = state?.isStandby === true ? state.primarySlotName : null;
+    const requests = siteSlot === null || timeline === undefined ? null : { siteSlot: { timeline, slot: siteSlot } };
     const given = Object.entries(options.standbyCluster).filter(([, value]) => value !== null);
     const { scope } = reading.access;
     const question = `Are you sure you want to demote the cluster ${scope}? What only it has is lost once it follows the other.`;
     const patch = { standby_cluster: Object.fromEntries(given) };
     const stream = isStreaming
-      ? { whyNoStream: () => askOther().then((isStandby) => (isStandby ? null : seeLog), describeError) }
+      ? { whyNoStream: () => askOther().then(({ isStandby }) => (isStandby ? null : seeLog), describeError) }
       : {};
-    return change(reading, { question, patch, role: 'standby_leader', ...stream, options }, terminal);
+    return change(reading, { question, patch, role: 'standby_leader', ...stream, requests, options }, terminal);
   });
 }
 
@@ -175,12 +192,14 @@ interface Change {
   readonly role: MemberRole;
   /** Why the leader gets no stream. Null = the other server is a standby, and may still get WAL from here. Absent = it needs none. */
   readonly whyNoStream?: () => Promise<string | null>;
+  /** Written together with the configuration. */
+  readonly requests: Partial<SlotRequests> | null;
   readonly options: PromoteClusterOptions;
 }
 
 async function change(
   reading: ClusterReading,
-  { question, patch, role, whyNoStream, options }: Change,
+  { question, patch, role, whyNoStream, requests, options }: Change,
   terminal: Terminal,
 ): Promise<ExitCode> {
   if (!options.force) {
@@ -190,19 +209,28 @@ async function change(
   const after = JSON.stringify(patchConfigDocument(presentConfig(reading), patch));
   const errors = decodeDynamicConfig(after, reading.reader).problems.filter(({ severity }) => severity === 'error');
   if (errors.length > 0) throw new ConfigurationError('nothing was written', errors);
-  await writeConfig(reading, after, terminal.stop);
+  await writeConfig(reading, after, terminal.stop, [], requests === null ? [] : [requestOperation(reading, requests)]);
   const { scope } = reading.access;
   const leaderIn = (keys: ClusterKeys) => keys.members.get(leaderName(keys) ?? '')?.value ?? null;
   const isDone = (keys: ClusterKeys): boolean => {
     const member = leaderIn(keys);
     const hasStream = whyNoStream === undefined || member?.replicationState === 'streaming';
-    return member?.role === role && member.state === 'running' && hasStream;
+    // The leader publishes its new timeline only after the WAL skip.
+    const isSkipping =
+      role === 'primary' && currentStatus(keys)?.extras?.timeline === requests?.beyond?.timeline && requests !== null;
+    return member?.role === role && member.state === 'running' && hasStream && !isSkipping;
   };
   const done = waitForKeys(reading, timeoutMs, terminal.stop, (keys) => ({ isEnough: isDone(keys), seen: keys }));
   const keys = await unlessInterrupted(done, terminal, `it goes on; slotkeeper list ${scope} shows how far it is`);
   const leader = leaderName(keys);
   for (const line of listLines(summarize(scope, keys, []), terminal)) terminal.out(line);
   if (isDone(keys)) {
+    if ((keys.status?.value?.optime ?? 0n) < (requests?.beyond?.lsn ?? 0n)) {
+      terminal.err(
+        `${leader} accepts writes, but its WAL has not reached --beyond; consumers may miss changes. See its log`,
+      );
+      return exitCodes.failure;
+    }
     terminal.out(role === 'primary' ? `Success: ${leader} accepts writes` : `Success: ${leader} is a standby leader`);
     return exitCodes.ok;
   }

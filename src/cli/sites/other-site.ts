@@ -1,7 +1,7 @@
 import { type AccessOptions, accessFile } from '../../config/cluster-access.ts';
 import { connect } from '../../postgres/connection/client.ts';
 import type { Credentials } from '../../postgres/settings.ts';
-import { sourceState } from '../../postgres/sql/source-state.ts';
+import { type SourceState, sourceState } from '../../postgres/sql/source-state.ts';
 import { agentConfig } from '../agent.ts';
 import type { ClusterReading } from '../cluster.ts';
 import { defaultConfigFile } from '../arguments/default-file.ts';
@@ -17,6 +17,9 @@ export interface OtherServer {
   readonly slot: string | null;
 }
 
+/** Whether the other server is a standby, as before a planned promotion there, and which slot it uses. */
+export type OtherState = Pick<SourceState, 'isStandby' | 'primarySlotName'>;
+
 /** The role that will stream from the other server, and its database. */
 export interface Asker {
   readonly database: string;
@@ -24,15 +27,14 @@ export interface Asker {
 }
 
 /**
- * Asks the other server with the credentials in the agent's file. Resolves to whether it is a standby, as before a planned
- * promotion there. Throws when this cluster could not follow it.
+ * Asks the other server with the credentials in the agent's file. Throws when this cluster could not follow it.
  */
 export async function askOtherServer(
   other: OtherServer,
   { access, keys }: Pick<ClusterReading, 'access' | 'keys'>,
   options: AccessOptions,
   terminal: Terminal,
-): Promise<boolean> {
+): Promise<OtherState> {
   const file = accessFile(options, terminal.env, defaultConfigFile);
   const config =
     file === null || access.agentUrl === null ? null : await agentConfig({ configFile: file, ha: null }, terminal);
@@ -40,16 +42,16 @@ export async function askOtherServer(
     throw new Error("only a member's host can ask that server: say it there, with the agent's file (--config)");
   const { address, credentials, replicationCredentials } = config.postgresql;
   const asker = { database: address.database, credentials: replicationCredentials ?? credentials };
-  return isStandbyToFollow(other, asker, keys.initialize?.value ?? null, terminal.stop);
+  return stateToFollow(other, asker, keys.initialize?.value ?? null, terminal.stop);
 }
 
 /** `systemIdentifier`: null = not known. */
-export async function isStandbyToFollow(
+export async function stateToFollow(
   { host, port, slot }: OtherServer,
   { database, credentials }: Asker,
   systemIdentifier: string | null,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<OtherState> {
   const connection = await connect({ host, port, database }, credentials, timeouts, signal);
   try {
     const state = await connection.run(sourceState(slot), signal);
@@ -60,7 +62,7 @@ export async function isStandbyToFollow(
       throw new Error(
         `${place} has no physical slot ${slot}: say slotkeeper edit-config --set slots.${slot}.type=physical there`,
       );
-    return state.isStandby;
+    return state;
   } finally {
     await connection.close();
   }

@@ -27,7 +27,9 @@ export function asPrimaryAfterLook(view: View, look: ServerLook): AsPrimary | nu
   if (known?.end != null) return known;
   const isSameData = known?.polled != null && sharesSlot(known.polled.look, look);
   const timeline = isSameData ? known.timeline : timelineOfTerm(view, view.memory.lead.data.writtenUnder);
-  if (timeline === look.timeline && look.replayedLsn !== null)
+  // A backup of this member has its term, too, but neither its slots nor all of its WAL.
+  const isComplete = look.receiver?.status !== 'streaming' && logicalSlots(look).length > 0;
+  if (timeline === look.timeline && isComplete && look.replayedLsn !== null)
     return afterStop(view, timeline, look.replayedLsn, confirmedPositions(look));
   // It follows a later timeline without a rewind, so it wrote nothing beyond the branch point.
   const follows = isSameData && look.timeline > known.timeline && look.receiver?.status === 'streaming';

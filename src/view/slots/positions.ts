@@ -11,6 +11,8 @@ import { isTemplateName } from '../../domain/template.ts';
 import { leaseMs } from '../lead/lease.ts';
 import { freshLook, logicalSlots } from '../select.ts';
 import type { Promotion, View, Memory, Failure } from '../view.ts';
+import { claimedPositions } from './arrivals.ts';
+import { estimatedBeyond, requestedBeyond } from './site-bound.ts';
 import { slotsLostBySkip } from './wal-limit.ts';
 
 /**
@@ -62,7 +64,10 @@ export function dueAtPromotion(view: View): Lsn | null {
   const status = view.memory.lastStatus;
   const beyond = maxLsn(told, (status === null ? null : furthestRead(status)) ?? 0n);
   const end = (look === null ? null : furthestOf(look)) ?? 0n;
-  return beyond > end && beyond - end <= mostPassedBytes ? beyond : null;
+  const limit = end + mostPassedBytes;
+  const estimate = beyond > limit ? 0n : maxLsn(beyond, minLsn(limit, estimatedBeyond(view) ?? 0n));
+  const due = maxLsn(estimate, requestedBeyond(view) ?? 0n);
+  return due > end ? due : null;
 }
 
 /** The position that a promotion skips to: `dueAtPromotion`, unless the skip would cost a slot. */
@@ -85,8 +90,14 @@ export function passingOf(view: View): Passing {
   if (look?.role !== 'primary' || look.currentLsn === null) return { kind: 'none' };
   const ahead = [...view.memory.positions.ahead.values()].reduce(maxLsn, 0n);
   const beyond = maxLsn(ahead, readOfFormerLeader(view.memory, look) ?? 0n);
+  const requested = requestedBeyond(view) ?? 0n;
+  // The operator has vouched for this distance.
+  if (requested > look.currentLsn && unpassableBecause(view.failures, look, requested - look.currentLsn) === null)
+    return { kind: 'due', beyond: requested };
   if (beyond <= look.currentLsn) return { kind: 'none' };
-  const why = unpassableBecause(view.failures, look, beyond - look.currentLsn);
+  const bytes = beyond - look.currentLsn;
+  const why: Reason | null =
+    bytes > mostPassedBytes ? { code: 'positions_out_of_reach', bytes } : unpassableBecause(view.failures, look, bytes);
   return why === null ? { kind: 'due', beyond } : { kind: 'impossible', beyond, why };
 }
 
@@ -99,7 +110,6 @@ function readOfFormerLeader(memory: Memory, look: ServerLook): Lsn | null {
 }
 
 function unpassableBecause(failures: ReadonlyMap<string, Failure>, look: ServerLook, bytes: bigint): Reason | null {
-  if (bytes > mostPassedBytes) return { code: 'positions_out_of_reach', bytes };
   if (!look.privileges.switchWal) return { code: 'no_privilege_to_pass' };
   const [slot] = slotsLostBySkip(look, (look.currentLsn ?? 0n) + bytes);
   if (slot !== undefined) return { code: 'skip_exceeds_limit', slot };
@@ -124,8 +134,7 @@ export function positionsAfterLook(view: View, before: ServerLook | null, look: 
   const isSame = before?.role === 'primary' && before.timeline === look.timeline;
   const ahead = new Map<string, Lsn>();
   // A look reads the end of the WAL before the slots. So only positions from the previous look are certainly beyond it.
-  for (const { name, confirmedFlushLsn } of isSame ? logicalSlots(before) : [])
-    if (confirmedFlushLsn !== null && confirmedFlushLsn > end) ahead.set(name, confirmedFlushLsn);
+  for (const [name, claimed] of isSame ? claimedPositions(before) : []) if (claimed > end) ahead.set(name, claimed);
   // A WAL switch moves the position without writing anything. Our own skip must not enlarge the next one.
   const pace = paceAfter(view.nowMs, closedBecause(view) === null ? known.pace : null, end - (look.paddingBytes ?? 0n));
   return { pace, ahead, skipped: isSame ? known.skipped : new Map() };
@@ -147,7 +156,7 @@ export function positionsAfterOutcome(view: View, outcome: Extract<Outcome, { ki
   const { promotion } = view.memory;
   const skipped = new Map(known.skipped);
   // The last look at the standby may miss its newest WAL. `slot_history` decides later where that ended.
-  for (const [name, read] of [...(promotion === null ? [] : readBeyond(promotion)), ...known.ahead])
+  for (const [name, read] of promotion === null ? [] : readBeyond(promotion))
     skipped.set(name, { read, to: outcome.done.result });
   return { ...known, skipped };
 }

@@ -156,7 +156,9 @@ describe('the commands of operators', () => {
   it('demote-cluster and promote-cluster: change the configuration, and wait until the leader is what was asked for', async () => {
     const settings = { host: '10.1.0.1', port: 5433, restore_command: null, primary_slot_name: null };
     const demotion = (standbyCluster: typeof settings | Record<string, null>) =>
-      demoteCluster({ ...access(), standbyCluster, force: true }, terminal(), () => Promise.resolve(false));
+      demoteCluster({ ...access(), standbyCluster, force: true }, terminal(), () =>
+        Promise.resolve({ isStandby: false, primarySlotName: null }),
+      );
     const become = (role: 'primary' | 'standby_leader', more: Partial<Member> = {}) =>
       lock('members/alpha', encodeMember(aMember('alpha', { role, ...more })));
     await expect(demotion({ host: null, port: null, restore_command: null })).rejects.toThrow(UsageError);
@@ -189,7 +191,7 @@ describe('the commands of operators', () => {
 
   it('demote-cluster: changes nothing when the other server can not be asked, or followed', async () => {
     const standbyCluster = { host: '10.1.0.1', port: 5433 };
-    const demotion = (ask?: () => Promise<boolean>) =>
+    const demotion = (ask?: () => Promise<never>) =>
       demoteCluster({ ...access(), standbyCluster, force: true }, terminal(), ask);
     await expect(demotion(() => Promise.reject(new Error('it has no slot')))).rejects.toThrow(
       'nothing was changed: this cluster could not follow 10.1.0.1:5433',

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { isStandbyToFollow } from '../../../src/cli/sites/other-site.ts';
+import { stateToFollow } from '../../../src/cli/sites/other-site.ts';
 import type { RemoteSlots, RemoteStandbyEnd } from '../../../src/domain/remote-slots.ts';
 import { parseLsn } from '../../../src/domain/lsn.ts';
 import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
@@ -78,7 +78,7 @@ test('demote-cluster learns whether a cluster could follow this server', async (
   const { replication, credentials, address } = primary.settings;
   const asker = { database: address.database, credentials: replication ?? credentials };
   const isStandby = ({ port }: { port: number }, slot: string | null, identifier: string | null = systemIdentifier) =>
-    isStandbyToFollow({ host: '127.0.0.1', port, slot }, asker, identifier, never);
+    stateToFollow({ host: '127.0.0.1', port, slot }, asker, identifier, never).then((state) => state.isStandby);
   expect(await isStandby(primary, 'west')).toBe(false);
   expect(await isStandby(standby, null, null)).toBe(true);
   await expect(isStandby(primary, 'east')).rejects.toThrow('has no physical slot east');
