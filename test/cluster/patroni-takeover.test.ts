@@ -113,7 +113,7 @@ test('slotkeeper, installed from a git URL, takes over from Patroni and keeps th
     await expectInService('alpha');
     for (const slot of slots) await expect.poll(() => readyMembers(alpha, slot), waiting).toEqual(['beta', 'gamma']);
   });
-  expect(takeover).toMatchObject({ lost: [], missing: [], restarts: { alpha: 0 } });
+  expect(takeover).toMatchObject({ failures: [], restarts: { alpha: 0 } });
   expect(await alpha.server.logTail(10_000)).not.toMatch(/parameter "archive_command"/);
 
   const failover = await book.stage('failover', async () => {
@@ -124,7 +124,7 @@ test('slotkeeper, installed from a git URL, takes over from Patroni and keeps th
     await mixed.untilMoreRows(100);
     await expectInService(leader);
   });
-  expect(failover).toMatchObject({ lost: [], missing: [] });
+  expect(failover).toMatchObject({ failures: [] });
 
   const written = [...mixed.writer.acknowledged.keys()].filter((row) => row > lastBeforeSlot);
   const late = startConsumer('audit');

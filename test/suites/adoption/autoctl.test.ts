@@ -24,6 +24,6 @@ test.runIf(isInstalled)(
     observed = await ObservedCluster.open({ major, settings: { wal_level: 'replica' } });
     const members = [...observed.cluster.members.values()];
     const stage = await observed.failover(await startAutoctl(observed.sandbox, members));
-    expect(stage).toMatchObject({ lost: [], missing: [] });
+    expect(stage).toMatchObject({ failures: [] });
   },
 );

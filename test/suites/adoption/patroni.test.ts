@@ -24,7 +24,7 @@ describe('instead of Patroni, and back', () => {
 
   const memberOf = (name: string): SandboxMember => mixed.cluster.member(name);
   const first = (): SandboxMember => memberOf(mixed.names[0] ?? '');
-  const nothingLost = { lost: [], missing: [] };
+  const nothingLost = { failures: [] };
   const noRestart = { alpha: 0, beta: 0, gamma: 0 };
 
   async function patronictl(...words: readonly string[]): Promise<string> {

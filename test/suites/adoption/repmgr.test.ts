@@ -23,6 +23,6 @@ test.runIf(isInstalled)(
     for (const server of observed.servers)
       await server.alterSystem({ synchronous_standby_names: 'ANY 1 (alpha, beta, gamma)' });
     const stage = await observed.failover(await startRepmgr(observed.sandbox, observed.servers));
-    expect(stage).toMatchObject({ lost: [], missing: [] });
+    expect(stage).toMatchObject({ failures: [] });
   },
 );

@@ -4,16 +4,15 @@ import type { Consumer } from '../../demo/consumer.ts';
 import { longestGapMs, type Writer } from '../../demo/writer.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import { eventually } from '../eventually.ts';
+import { failuresOf, judge } from '../verdict/verdict.ts';
 
 /** What came of one stage of a change that people make to a cluster under load. */
 export interface Stage {
   readonly title: string;
   /** Rows whose COMMIT returned in this stage. */
   readonly acknowledged: number;
-  /** Acknowledged rows, of all stages so far, that the primary lacks. */
-  readonly lost: readonly number[];
-  /** Acknowledged rows, of all stages so far, that the consumer never got. */
-  readonly missing: readonly number[];
+  /** The failed checks of the verdict on the rows of all stages so far. */
+  readonly failures: readonly string[];
   /** How often each server was started again. */
   readonly restarts: Readonly<Record<string, number>>;
   /** The longest time without an acknowledged row, in milliseconds. */
@@ -53,25 +52,19 @@ export class StageBook {
     const fromMs = performance.now();
     const startsBefore = this.#countStarts();
     await work();
-    const expected = [...writer.acknowledged.keys()];
-    const forConsumer = expected.filter((row) => row > this.#traffic.lastBeforeSlot);
-    const missing = (): readonly number[] => {
-      const { rows } = consumer;
-      return forConsumer.filter((row) => !rows.has(row));
-    };
-    await eventually(() => missing().length === 0, {
-      what: 'every acknowledged row to arrive',
-      timeoutMs: catchUpMs,
-      intervalMs: 200,
-    }).catch(() => undefined);
-    const there = await this.#traffic.rows();
+const acknowledged = [...writer.acknowledged.keys()].map((id) => ({ id }));
+const kept = await this.#traffic.rows();
+const failures = (): readonly string[] => {
+const consumers = [{ slot: consumer.slot, received: consumer.rows, firstRow: this.#traffic.lastBeforeSlot + 1 }];
+return failuresOf(judge({ tables: [{ acknowledged, kept, consumers }] }));
+};
+await eventually(() => failures().length === 0, { what: 'every acknowledged row to arrive', timeoutMs: catchUpMs, intervalMs: 200 }).catch(() => undefined);
     const startsAfter = this.#countStarts();
     const names = this.#traffic.servers.map(({ name }) => name);
     const stage: Stage = {
       title,
       acknowledged: [...writer.acknowledged.values()].filter((atMs) => atMs >= fromMs).length,
-      lost: expected.filter((row) => !there.has(row)),
-      missing: missing(),
+failures: failures(),
       restarts: Object.fromEntries(names.map((name) => [name, (startsAfter[name] ?? 0) - (startsBefore[name] ?? 0)])),
       longestGapMs: longestGapMs(writer.acknowledged, fromMs),
     };
@@ -109,12 +102,11 @@ function postmasterStart(dataDir: string): string | null {
 }
 
 /** One line for people. */
-function stageLine({ title, acknowledged, lost, missing, restarts, longestGapMs: gapMs }: Stage): string {
+function stageLine({ title, acknowledged, failures, restarts, longestGapMs: gapMs }: Stage): string {
   const restarted = Object.entries(restarts).map(([name, count]) => `${name} ${count}`);
   return [
     `${title}: ${acknowledged} rows acknowledged`,
-    `${lost.length} lost`,
-    `${missing.length} missing at the consumer`,
+...(failures.length === 0 ? ['none lost or missing at the consumer'] : failures),
     `restarts: ${restarted.join(', ')}`,
     `longest time without a write ${(gapMs / 1_000).toFixed(1)} s`,
   ].join('; ');

@@ -78,6 +78,8 @@ export interface Evidence {
   readonly gaps?: readonly Gap[];
   /** The `undone` ranges in `slot_history`. */
   readonly undone?: readonly Undone[];
+  /** The slots for which `slot_history` says that `undone` may be incomplete. */
+  readonly unverified?: readonly string[];
   readonly writes?: readonly WritePeriod[];
   readonly failovers?: readonly Failover[];
 }

@@ -42,6 +42,9 @@ interface Kill {
 /** The write budget is three times the default `ttl`: a takeover after a lost host, on a loaded machine. */
 const defaults = { withoutWritesMs: 90_000, takeoverSlackMs: 15_000, catchUpMs: 60_000 };
 
+/** The rows whose loss an earlier verdict has covered, perhaps that of another site. */
+const coveredLosses = new WeakSet<LoggedRow>();
+
 /** The referee of each open cluster. `setup.ts` maintains it. */
 export const referees = new Map<SandboxCluster['members'], Referee>();
 
@@ -61,8 +64,6 @@ export class Referee {
   standingTerms: Terms = {};
   readonly #cluster: SandboxCluster;
   readonly #servers: readonly PostgresServer[];
-  /** The rows whose loss an earlier verdict has covered. */
-  readonly #lost = new Set<LoggedRow>();
   #witness: Witness;
   #terms: Terms = {};
   #kills: Kill[] = [];
@@ -127,7 +128,7 @@ export class Referee {
       );
       if (failures.length === 0 || isFinal || performance.now() > deadlineMs) {
         for (const { acknowledged, kept } of tables)
-          for (const row of acknowledged) if (!kept.has(row.id)) this.#lost.add(row);
+          for (const row of acknowledged) if (!kept.has(row.id)) coveredLosses.add(row);
         return { verdict, failures };
       }
       await delay(200);
@@ -139,7 +140,7 @@ export class Referee {
   }
 
   async #read(log: WriteLog): Promise<readonly Table[]> {
-    const acknowledged = log.rows.filter((row) => !this.#lost.has(row));
+    const acknowledged = log.rows.filter((row) => !coveredLosses.has(row));
     const kept = await rowsOnPrimary(this.#servers, log);
     return kept === null ? [] : [{ log, acknowledged, kept }];
   }
@@ -154,9 +155,9 @@ export class Referee {
       }),
       failovers: this.#kills.map((kill) => this.#outcomeOf(kill, history ?? [])),
       ...(history === null ? {} : { gaps: history.flatMap(({ gaps }) => gaps) }),
-      // No agent can know what a consumer read in the primary's last moment, so a test must ask for this check.
+      // Patroni and older agents do not record what a consumer read in the primary's last moment, so a test must ask for this check.
       ...(history !== null && required.includes('undoneRecorded')
-        ? { undone: history.flatMap(({ undone = [] }) => undone) }
+        ? { undone: history.flatMap(({ undone = [] }) => undone), unverified: history.flatMap(({ unverified }) => unverified?.slots ?? []) }
         : {}),
     };
   }
@@ -177,9 +178,11 @@ export class Referee {
 
   /** Without synchronous mode, rows may be lost if the server that acknowledged them was replaced as the primary. */
   #mayLoseRows(tables: readonly Table[], keys: ClusterKeys | null): boolean {
-    if (keys?.config?.value?.lead.synchronousMode === true) return false;
     const wasReplaced = ({ port, sentAtMs }: LoggedRow): boolean => {
       const name = this.#servers.find((server) => server.port === port)?.name;
+// Replication from another site is asynchronous in any mode.
+if (name === undefined) return true;
+if (keys?.config?.value?.lead.synchronousMode === true) return false;
       const hasOtherLeader = keys?.leader != null && keys.leader.value !== name;
       return hasOtherLeader || this.#witness.runs(sentAtMs).some(({ server }) => server !== name);
     };
