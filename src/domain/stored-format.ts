@@ -91,7 +91,13 @@ export class NewerFormatError extends Error {
 }
 
 export function newerFormatProblem(newer: NewerFormat): Problem {
-  return { code: 'format_too_new', severity: 'error', what: describeNewer(newer), fix: upgradeAdvice };
+  return {
+    code: 'format_too_new',
+    subject: newer.format,
+    severity: 'error',
+    what: describeNewer(newer),
+    fix: upgradeAdvice,
+  };
 }
 
 /** The key under which a newer file of this format is kept in `View.reported`. */

@@ -41,6 +41,7 @@ export function retentionProblems(look: ServerLook): readonly Problem[] {
     .filter((slot) => slot.walStatus === 'unreserved' && !slot.temporary)
     .map((slot) => ({
       code: 'wal_retention',
+      subject: slot.name,
       severity: 'error',
       what: `the slot ${slot.name} holds more WAL than max_slot_wal_keep_size allows, from ${slot.restartLsn === null ? '?' : formatLsn(slot.restartLsn)} on: the next checkpoint may take it away`,
       fix: 'raise max_slot_wal_keep_size (a reload is enough), and see why its consumer does not go on',

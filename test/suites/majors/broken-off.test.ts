@@ -41,7 +41,7 @@ const steps = [
 
 describe.each(await upgradableMajors(named))('an upgrade from PostgreSQL %i that is broken off', (major) => {
   const cluster = useCluster({
-verdict: { lostRows: 0, withoutWritesMs: 300_000 },
+    verdict: { lostRows: 0, withoutWritesMs: 300_000 },
     members: oneStandby,
     ha: 'manage',
     major,

@@ -17,7 +17,7 @@ const recipe = await debezium('offset.mismatch.strategy=trust_slot');
 const connectPort = await freePort();
 
 const cluster = useCluster({
-verdict: { lostRows: 0, withoutWritesMs: 300_000 },
+  verdict: { lostRows: 0, withoutWritesMs: 300_000 },
   members: [{ name: 'alpha', upstream: null }],
   ha: 'manage',
   major: 15,

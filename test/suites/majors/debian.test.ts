@@ -15,7 +15,7 @@ const binDir = await targetPrograms();
 
 /** Configuration outside of the data directory, TLS with a key that only a group can read, and nobody works as root. */
 const cluster = useCluster({
-verdict: { lostRows: 0, withoutWritesMs: 300_000 },
+  verdict: { lostRows: 0, withoutWritesMs: 300_000 },
   members: oneStandby,
   major: 15,
   layout: 'debian',

@@ -33,7 +33,7 @@ const binDir = await targetPrograms();
 /** What docs/upgrade.md tells people to do, with a writer and three kinds of consumers all the time. */
 describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeout: 300_000 }, (major) => {
   const cluster = useCluster({
-verdict: { lostRows: 0, withoutWritesMs: 300_000 },
+    verdict: { lostRows: 0, withoutWritesMs: 300_000 },
     members: twoStandbys,
     ha: 'manage',
     major,

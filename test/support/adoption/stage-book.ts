@@ -52,19 +52,23 @@ export class StageBook {
     const fromMs = performance.now();
     const startsBefore = this.#countStarts();
     await work();
-const acknowledged = [...writer.acknowledged.keys()].map((id) => ({ id }));
-const kept = await this.#traffic.rows();
-const failures = (): readonly string[] => {
-const consumers = [{ slot: consumer.slot, received: consumer.rows, firstRow: this.#traffic.lastBeforeSlot + 1 }];
-return failuresOf(judge({ tables: [{ acknowledged, kept, consumers }] }));
-};
-await eventually(() => failures().length === 0, { what: 'every acknowledged row to arrive', timeoutMs: catchUpMs, intervalMs: 200 }).catch(() => undefined);
+    const acknowledged = [...writer.acknowledged.keys()].map((id) => ({ id }));
+    const kept = await this.#traffic.rows();
+    const failures = (): readonly string[] => {
+      const consumers = [{ slot: consumer.slot, received: consumer.rows, firstRow: this.#traffic.lastBeforeSlot + 1 }];
+      return failuresOf(judge({ tables: [{ acknowledged, kept, consumers }] }));
+    };
+    await eventually(() => failures().length === 0, {
+      what: 'every acknowledged row to arrive',
+      timeoutMs: catchUpMs,
+      intervalMs: 200,
+    }).catch(() => undefined);
     const startsAfter = this.#countStarts();
     const names = this.#traffic.servers.map(({ name }) => name);
     const stage: Stage = {
       title,
       acknowledged: [...writer.acknowledged.values()].filter((atMs) => atMs >= fromMs).length,
-failures: failures(),
+      failures: failures(),
       restarts: Object.fromEntries(names.map((name) => [name, (startsAfter[name] ?? 0) - (startsBefore[name] ?? 0)])),
       longestGapMs: longestGapMs(writer.acknowledged, fromMs),
     };
@@ -106,7 +110,7 @@ function stageLine({ title, acknowledged, failures, restarts, longestGapMs: gapM
   const restarted = Object.entries(restarts).map(([name, count]) => `${name} ${count}`);
   return [
     `${title}: ${acknowledged} rows acknowledged`,
-...(failures.length === 0 ? ['none lost or missing at the consumer'] : failures),
+    ...(failures.length === 0 ? ['none lost or missing at the consumer'] : failures),
     `restarts: ${restarted.join(', ')}`,
     `longest time without a write ${(gapMs / 1_000).toFixed(1)} s`,
   ].join('; ');

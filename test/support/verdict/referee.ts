@@ -157,7 +157,10 @@ export class Referee {
       ...(history === null ? {} : { gaps: history.flatMap(({ gaps }) => gaps) }),
       // Patroni and older agents do not record what a consumer read in the primary's last moment, so a test must ask for this check.
       ...(history !== null && required.includes('undoneRecorded')
-        ? { undone: history.flatMap(({ undone = [] }) => undone), unverified: history.flatMap(({ unverified }) => unverified?.slots ?? []) }
+        ? {
+            undone: history.flatMap(({ undone = [] }) => undone),
+            unverified: history.flatMap(({ unverified }) => unverified?.slots ?? []),
+          }
         : {}),
     };
   }
@@ -180,9 +183,9 @@ export class Referee {
   #mayLoseRows(tables: readonly Table[], keys: ClusterKeys | null): boolean {
     const wasReplaced = ({ port, sentAtMs }: LoggedRow): boolean => {
       const name = this.#servers.find((server) => server.port === port)?.name;
-// Replication from another site is asynchronous in any mode.
-if (name === undefined) return true;
-if (keys?.config?.value?.lead.synchronousMode === true) return false;
+      // Replication from another site is asynchronous in any mode.
+      if (name === undefined) return true;
+      if (keys?.config?.value?.lead.synchronousMode === true) return false;
       const hasOtherLeader = keys?.leader != null && keys.leader.value !== name;
       return hasOtherLeader || this.#witness.runs(sentAtMs).some(({ server }) => server !== name);
     };

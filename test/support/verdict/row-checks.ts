@@ -62,7 +62,7 @@ export function checkUndoneRecorded(evidence: Evidence): Finding {
     if (received.size === 0) return notChecked(`${slot} delivered nothing`);
     const detail = `${slot} delivered ${rolledBack.length} rows that the primary lacks`;
     if (rolledBack.length === 0) return passed(detail);
-if (evidence.unverified?.includes(slot) === true) return passed(`${detail}, recorded as unverified`);
+    if (evidence.unverified?.includes(slot) === true) return passed(`${detail}, recorded as unverified`);
     if (evidence.undone === undefined) return notChecked(`${detail}; not compared with slot_history`);
     return evidence.undone.some((range) => range.slot === slot)
       ? passed(`${detail}, as recorded`)

@@ -11,5 +11,9 @@ test.for([
   ['was stopped', [1, 5], 0, true, { firstRow: 1, lastRow: 3 }],
 ] as const)('the rows due to a consumer that %s', ([, ids, firstStreamedAtMs, isStopped, due]) => {
   const received = new Set<number>(ids);
-  expect(consumerEvidence({ slot: 'cdc', rows: received, firstStreamedAtMs, isStopped }, rows)).toEqual({ slot: 'cdc', received, ...due });
+  expect(consumerEvidence({ slot: 'cdc', rows: received, firstStreamedAtMs, isStopped }, rows)).toEqual({
+    slot: 'cdc',
+    received,
+    ...due,
+  });
 });

@@ -71,7 +71,7 @@ const cases: Record<Check, readonly (readonly [Finding['result'], string, Eviden
   ],
   undoneRecorded: [
     ['failed', 'no record', lostRow],
-['passed', 'recorded as unverified', { ...lostRow, unverified: ['cdc'] }],
+    ['passed', 'recorded as unverified', { ...lostRow, unverified: ['cdc'] }],
     ['passed', 'a record', { ...lostRow, undone: [{ slot: 'cdc', from: 25n, to: 35n }] }],
   ],
   writeBudget: [
