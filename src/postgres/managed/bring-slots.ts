@@ -28,9 +28,9 @@ import { systemIdentifierIn } from './control-data.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { majorOf } from './own-server.ts';
 
-/** After this time the server is started without slots, which is better than no server. */
-const longestMs = 10_000;
-/** The further time for old WAL, used only while its files keep arriving. */
+/** If the primary is silent for this long, the server is started without slots, which is better than no server. */
+const silenceMs = 10_000;
+/** How long old WAL is fetched. Slots that need more are copied after the start. */
 const backlogMs = 60_000;
 
 /**
@@ -48,19 +48,22 @@ export async function bringSlots(work: ManagedContext, request: FirstSlots, sign
   const start = await backupStart(directory);
   if (start === null || !(await isUnstartedCopy(directory)) || (await postmasterPid(directory)) !== null)
     throw new ServerError('copy slots: this is no copy that waits for its first start', 'other', null);
-  const limited = withTimeout(signal, longestMs + backlogMs);
   const untilMs = settings.clock.monotonicMs() + backlogMs;
   const hasTime = (): boolean => settings.clock.monotonicMs() < untilMs;
   const here = { systemIdentifier: await systemIdentifierIn(directory), major: await majorOf(work) };
-  const primary = await connectToPrimary(request.primaryUrl, settings, limited);
+  const connection = await connectToPrimary(request.primaryUrl, settings, withTimeout(signal, silenceMs));
+  const primary: Connection = {
+    ...connection,
+    run: (statement, until) => connection.run(statement, withTimeout(until, silenceMs)),
+  };
   let found: Found;
   try {
-    await verifyPrimary(primary, here, limited);
-    found = await find(primary, request, { ...here, directory, from: start.lsn, hasTime }, limited);
+    await verifyPrimary(primary, here, signal);
+    found = await find(primary, request, { ...here, directory, from: start.lsn, hasTime }, signal);
   } finally {
     await primary.close();
   }
-  limited.throwIfAborted();
+  signal.throwIfAborted();
   const owner = await ownershipOf(directory);
   try {
     await stage(directory, found.slots, found.wal, owner);

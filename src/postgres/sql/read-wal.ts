@@ -36,12 +36,21 @@ FROM (SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_cur
   };
 }
 
+const pieceRow = z.object({ size: z.number(), contents: z.instanceof(Buffer).nullable() });
+
 /** A part of a WAL file. This form of the function is what pg_rewind's role is granted, too. 58P01 when there is no such file. */
 export function readWal(name: string, offset: number, length: number): Statement<Buffer> {
   return {
     verb: `read WAL in ${name}`,
-    text: 'SELECT pg_catalog.pg_read_binary_file($1::text, $2::bigint, $3::bigint, false) AS contents',
+    // After a WAL switch the rest of the file is zeros, which are not worth sending.
+    text: `
+SELECT pg_catalog.length(piece) AS size,
+  CASE WHEN pg_catalog.btrim(piece, pg_catalog.decode('00', 'hex')) <> '' THEN piece END AS contents
+FROM (SELECT pg_catalog.pg_read_binary_file($1::text, $2::bigint, $3::bigint, false) AS piece OFFSET 0) file`,
     values: [`pg_wal/${name}`, String(offset), String(length)],
-    read: (rows) => oneRow(z.object({ contents: z.instanceof(Buffer) }))(rows).contents,
+    read: (rows) => {
+      const { size, contents } = oneRow(pieceRow)(rows);
+      return contents ?? Buffer.alloc(size);
+    },
   };
 }
