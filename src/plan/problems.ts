@@ -14,7 +14,7 @@ import { majorOf, oldestMajor, versionText } from '../domain/version.ts';
 import {
   answeredFailure,
   configOf,
-  type FollowedSlot,
+  findSlot,
   followedSlots,
   freshLook,
   isIgnored,
@@ -22,6 +22,7 @@ import {
   logicalSlots,
   physicalSlots,
   primaries,
+  type FollowedSlot,
 } from '../view/select.ts';
 import { isConsumersOwn } from '../view/slots/cluster-slots.ts';
 import { needsFeedback } from '../view/slots/feedback.ts';
@@ -36,6 +37,7 @@ import { isTakenByAnother, severalPrimaries } from './leadership.ts';
 import { hasRoom, retentionProblems, roomProblem } from './slots/budget.ts';
 import { isDownForCopy } from './slots/copy.ts';
 import { isFeedbackOverruled } from './slots/feedback.ts';
+import { limitProblems } from './slots/limit-problems.ts';
 import { nativeProblems } from './slots/native-problems.ts';
 import { pluginProblems } from './slots/output-plugins.ts';
 import { positionProblems } from './slots/positions.ts';
@@ -162,6 +164,8 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
 
 /** Many consumers create their slot themselves, so no configuration tells the standbys to follow it. */
 function unprotectedProblems(view: View, look: ServerLook): readonly Problem[] {
+  const tooMany = limitProblems(view, look);
+  if (tooMany.length > 0) return tooMany;
   return unprotectedSlots(view, look).map((slot) => ({
     code: 'slot_unprotected',
     subject: slot.name,
@@ -236,7 +240,7 @@ function standbyProblems(view: View, look: ServerLook): Problem[] {
       fix: view.self.ha === 'manage' ? '`slotkeeper edit-config --set postgresql.use_slots=true`' : byHand,
     });
   }
-  const missing = followed.filter((slot) => !look.slots.some((here) => here.name === slot.name)).length;
+  const missing = followed.filter((slot) => findSlot(look, slot.name) === undefined).length;
   const database = templateDatabase(view, look);
   const templates = database !== null && templateIn(look, database) === null ? 1 : 0;
   if (missing + templates > 0 && !hasRoom(look, missing + templates)) problems.push(roomProblem(look));
@@ -248,7 +252,7 @@ function standbyProblems(view: View, look: ServerLook): Problem[] {
 /** Slots that get here only by a restart, which is not allowed, or once their consumers confirm something newer. */
 function restartProblems(look: ServerLook, followed: readonly FollowedSlot[], view: View): Problem[] {
   const stuck = followed.filter((slot) => {
-    if (look.slots.some((here) => here.name === slot.name)) return false;
+    if (findSlot(look, slot.name) !== undefined) return false;
     const method = methodOf(view, look, slot);
     return method === 'file_copy' || (method === 'template' && templateFor(look, slot).kind === 'newer');
   });

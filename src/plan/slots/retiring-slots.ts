@@ -18,7 +18,7 @@ import {
   retirementOf,
   wasAskedFor,
 } from '../../view/slots/retirement.ts';
-import { isFollowedUnasked } from '../../view/slots/unprotected.ts';
+import { isFollowedUnasked, slotsOverLimit } from '../../view/slots/unprotected.ts';
 import type { View } from '../../view/view.ts';
 import { mayPublish } from '../leadership.ts';
 
@@ -28,7 +28,7 @@ export function isWanted(view: View, config: DynamicConfig, look: ServerLook, sl
   // A declaration of the wrong type is reported as a conflict, and must not end the protection.
   const wasFollowed = view.memory.lastStatus?.extras?.logical.has(slot.name) === true || isMade(view, slot);
   if (declared?.type === 'logical' || (declared !== undefined && wasFollowed)) return true;
-  if (isIgnored(config, slot)) return false;
+  if (isIgnored(config, slot) || slotsOverLimit(view, look).has(slot.name)) return false;
   const { synchronizeSlotNames: terms } = config.failoverSlots;
   return terms === null ? isFollowedUnasked(config, look) : matchesFilter(terms, slot);
 }

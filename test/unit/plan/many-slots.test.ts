@@ -1,0 +1,81 @@
+import { describe, expect, test } from 'vitest';
+import { plan } from '../../../src/plan/plan.ts';
+import { untilTokenMs } from '../../../src/view/memory.ts';
+import type { View } from '../../../src/view/view.ts';
+import { type ManySlots, withManySlots } from '../../support/many-slots.ts';
+import { actionsOf, after, done, failed, later, type Undated } from '../../support/situations.ts';
+import { aPosition, nowMs, nowWallMs } from '../../support/turns.ts';
+
+const behind: ManySlots = { member: 'beta', slot: { confirmedFlushLsn: 0x2800n } };
+const native: ManySlots = { member: 'beta', versionNum: 170_002, report: { failover: true } };
+
+function batch(parts: readonly Undated[]): Undated {
+  return { kind: 'batch', parts: parts.map((part) => ({ ...part, atMs: nowMs, wallMs: nowWallMs })) };
+}
+
+/** How often `work` reads a property of a slot, a declaration or a report. Unlike a time, this does not depend on the machine. */
+function readsOf(count: number, situation: ManySlots, work: (view: View) => unknown): number {
+  let reads = 0;
+  const get = (target: object, name: string | symbol): unknown => {
+    reads += 1;
+    return Reflect.get(target, name);
+  };
+  const view = withManySlots(count, situation, <T extends object>(each: T) => new Proxy<T>(each, { get }));
+  reads = 0;
+  work(view);
+  return reads;
+}
+
+describe('four times as many slots take four times the work', () => {
+  const turn = (view: View): unknown =>
+    plan(after(view, [{ kind: 'look', startedAtMs: nowMs, look: { ...view.local.look! } }]));
+
+  test.each<[string, ManySlots]>([
+    ['a standby whose copies are behind', behind],
+    ['a standby that lacks copies', { member: 'beta', present: 'half' }],
+    ['a standby that needs file copies', { member: 'beta', present: 'half', versionNum: 150_018 }],
+    ['a standby with invalidated copies', { member: 'beta', slot: { walStatus: 'lost' } }],
+    ['a standby with leftover copies', { member: 'beta', published: 'none', declared: 'none' }],
+    ['a standby with native synchronization', { ...native, slot: { synced: true, failover: true } }],
+    ['a standby that changes to native synchronization', native],
+    ['a primary', { member: 'alpha', versionNum: 170_002 }],
+    ['a primary that creates slots', { member: 'alpha', present: 'half', published: 'none' }],
+    ['a primary that has lost slots', { member: 'alpha', present: 'half' }],
+    ['a primary with invalidated slots', { member: 'alpha', slot: { walStatus: 'lost' } }],
+    ['a primary whose slots are retiring', { member: 'alpha', declared: 'none' }],
+  ])('on %s', (_what, situation) => {
+    expect(readsOf(200, situation, turn) / readsOf(50, situation, turn)).toBeLessThan(4.3);
+  });
+});
+
+test('a batch gives the same view as its observations one by one', () => {
+  const view = later(withManySlots(8, behind), 0);
+  const advances = actionsOf(view, 'advance_logical_slot');
+  expect(advances).toHaveLength(8);
+  const starts = advances.map((action): Undated => ({ kind: 'started', action }));
+  const ends = advances.map((action, index) =>
+    index === 3 ? failed(action) : done(action, aPosition(0x3000n - BigInt(index))),
+  );
+  expect(after(view, [batch(starts)], 0)).toEqual(after(view, starts, 0));
+  expect(after(view, [batch(starts), batch(ends)], 0)).toEqual(after(view, [...starts, ...ends], 0));
+});
+
+test('all advances start at once, other actions 32 at a time', () => {
+  expect(actionsOf(withManySlots(200, behind), 'advance_logical_slot')).toHaveLength(200);
+  const view = withManySlots(200, { member: 'alpha', present: 'half', published: 'none', versionNum: 150_018 });
+  const creations = actionsOf(view, 'create_logical_slot');
+  expect(creations).toHaveLength(32);
+  const busy = after(view, [batch(creations.slice(2).map((action) => ({ kind: 'started', action })))]);
+  expect(actionsOf(busy, 'create_logical_slot')).toHaveLength(2);
+});
+
+test.each([
+  [1, 2_000],
+  [500, 2_000],
+  [1_000, 4_000],
+])('the positions of %i moving slots are published every %i ms', (count, everyMs) => {
+  const view = withManySlots(count, { member: 'alpha' });
+  expect(untilTokenMs({ ...view, memory: { ...view.memory, statusBudget: { tokens: -1, atMs: nowMs } } })).toBe(
+    everyMs,
+  );
+});
