@@ -27,6 +27,7 @@ import { lockedOutStatus } from './slots/locked-out-status.ts';
 import { isStatusEvidence, wantedSlotHistory } from './slots/slot-history.ts';
 import type { StatusChange } from './slots/status.ts';
 import { hasMoved, physicalReports, statusChange, wantedStatus } from './slots/status.ts';
+import { formerPrimaryReport } from './slots/unverified.ts';
 
 /** Patroni versions before this one read only the key `optime/leader`. */
 const readsStatusSince = [2, 1] as const;
@@ -40,6 +41,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const { look } = view.local;
   const fresh = freshLook(view.local);
   const waits = handoverWaits(view);
+  const formerPrimary = formerPrimaryReport(view);
   return {
     connUrl: self.connUrl,
     apiUrl: self.apiUrl,
@@ -74,6 +76,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       candidacy: ownCandidacy(view),
       handoverWaits: waits === null ? null : sentenceOf(waits),
       ...(self.ha === 'manage' ? { rollCall: ownRollCall(view) } : { observes: true }),
+      ...(formerPrimary === null ? {} : { formerPrimary }),
       wantsSnapshot: waitsForSnapshot(view) || nativeWantsSnapshot(view),
       problems,
     },

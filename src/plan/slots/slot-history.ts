@@ -10,8 +10,10 @@ import { isOutdated } from '../../view/restored.ts';
 import { beginningOf, findSlot, freshLook, lostFrom } from '../../view/select.ts';
 import { passingOf, readBeyond } from '../../view/slots/positions.ts';
 import type { Promotion, View, Memory } from '../../view/view.ts';
+import { arrivalGaps, withArrivals, writableAt } from './arrival-gaps.ts';
 import { gapsAfterDrops, historyWithDrops, vanishedSlots } from './drop-history.ts';
 import { wantedLost } from './status.ts';
+import { unverifiedAt, withReports } from './unverified.ts';
 import { isInCheckedWindow, windowGaps } from './window-gaps.ts';
 
 /** How long the agent waits for the history file of a new timeline, which is read right after the first look. */
@@ -23,6 +25,7 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
   if (look === null) return null;
   const recorded = view.memory.lastSlotHistory;
   const { promotion } = view.memory;
+  const amended = recorded.map((entry) => withReports(view, withArrivals(view, look, entry)));
   const undone = promotion === null ? [] : undoneBy(view, look, promotion);
   if (undone === null) return null;
   const gaps = [
@@ -31,11 +34,12 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
     ...remadeGaps(view.memory, look),
     ...gapsAfterDrops(view.memory, look),
     ...skippedGaps(view, look),
+    ...arrivalGaps(view, look),
     ...windowGaps(view, look),
   ];
   const fresh = unique(gaps).filter((gap) => !isRecorded(view.memory, gap));
-  if (promotion === null && fresh.length === 0)
-    return historyWithDrops(view, look) ?? (isOutdated(view, 'slotHistory') ? recorded : null);
+  const isStale = isOutdated(view, 'slotHistory') || amended.some((entry, index) => entry !== recorded[index]);
+  if (promotion === null && fresh.length === 0) return historyWithDrops(view, look) ?? (isStale ? amended : null);
   const entry: SlotHistoryEntry = {
     timeline: look.timeline,
     leader: view.self.name,
@@ -44,6 +48,7 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
     gaps: fresh,
     ...(undone.length === 0 ? {} : { undone }),
     ...(promotion === null ? {} : formerSiteOf(view, look, promotion)),
+    ...(promotion === null ? {} : { ...unverifiedAt(view, look, promotion), ...writableAt(view, look, promotion) }),
   };
   return [...recorded, entry];
 }
@@ -109,7 +114,7 @@ function formerSiteOf(
 
 /** Gaps on the new timeline: PostgreSQL does not send changes below the position with which a consumer connects (S9). */
 function skippedGaps(view: View, look: ServerLook): Gap[] {
-  const { skipped, ahead } = view.memory.positions;
+  const { skipped } = view.memory.positions;
   const from = beginningOf(view.local, look) ?? view.memory.promotion?.before.reached ?? null;
   const passing = passingOf(view);
   const gaps = [...skipped].flatMap(([slot, { read, to }]) =>
@@ -117,7 +122,7 @@ function skippedGaps(view: View, look: ServerLook): Gap[] {
   );
   if (passing.kind === 'impossible') {
     const known = view.memory.promotion === null ? [] : readBeyond(view.memory.promotion);
-    for (const [slot, to] of new Map([...known, ...ahead])) gaps.push({ slot, to });
+    for (const [slot, to] of known) gaps.push({ slot, to });
   }
   const why = 'its consumer was ahead of the new primary, and skips what was written there before that had caught up';
   return from === null ? [] : gaps.filter(({ to }) => to > from).map((gap) => ({ ...gap, from, why }));

@@ -1,0 +1,168 @@
+import { describe, expect, test } from 'vitest';
+import { decodeSlotHistory, encodeSlotHistory } from '../../../../src/consul/codec/history.ts';
+import { decodeMember, encodeMember } from '../../../../src/consul/codec/member.ts';
+import type { ClusterKeys, SlotHistoryEntry } from '../../../../src/domain/cluster.ts';
+import type { ServerLook } from '../../../../src/domain/server.ts';
+import { plan } from '../../../../src/plan/plan.ts';
+import { arrivalGaps, withArrivals } from '../../../../src/plan/slots/arrival-gaps.ts';
+import { wantedSlotHistory } from '../../../../src/plan/slots/slot-history.ts';
+import { formerPrimaryReport, withReports } from '../../../../src/plan/slots/unverified.ts';
+import { slotEventsBetween } from '../../../../src/report/slot-events.ts';
+import type { View } from '../../../../src/view/view.ts';
+import { aDisk } from '../../../support/lead.ts';
+import { after, statusKey, type Undated, withKeys } from '../../../support/situations.ts';
+import { aKey, aLogicalSlot, aPrimaryLook, aStandbyLook, aView, nowMs, someKeys } from '../../../support/turns.ts';
+
+const branch = 0x5000n;
+const settled: SlotHistoryEntry = {
+  timeline: 2,
+  leader: 'beta',
+  timestamp: 'now',
+  slots: [],
+  gaps: [],
+  writableFrom: 0x8000n,
+};
+const entry: SlotHistoryEntry = { ...settled, unverified: { timeline: 1, slots: ['orders'] } };
+const switches = [{ timeline: 1, lsn: branch, reason: '', timestamp: null, newLeader: 'beta' }];
+const history: Undated = { kind: 'timeline_history', timeline: 2, switches };
+const keysWith = (...entries: readonly SlotHistoryEntry[]): ClusterKeys =>
+  someKeys({ history: aKey(switches), slotHistory: aKey(entries) });
+const recorded = (...entries: readonly SlotHistoryEntry[]): Undated => ({ kind: 'keys', keys: keysWith(...entries) });
+const seen = (look: ServerLook): Undated => ({ kind: 'look', startedAtMs: nowMs, look });
+const walsender = {
+  applicationName: 'c',
+  clientAddress: null,
+  state: 'streaming',
+  syncState: 'async',
+  replayLsn: null,
+  slotName: 'orders',
+  sinceWallMs: 0,
+};
+const complain = (place: string): never => expect.unreachable(place);
+
+test('a promotion is unverified unless the former leader published its final position', () => {
+  const unverified = (ceiling: bigint) => {
+    const keys = someKeys({ status: statusKey({ ceiling }) });
+    const view = after(aView('beta'), [{ kind: 'keys', keys }, seen(aPrimaryLook({ timeline: 2 })), history]);
+    return wantedSlotHistory(view)?.at(-1)?.unverified;
+  };
+  expect(unverified(0x8000n)).toEqual(entry.unverified);
+  expect(unverified(branch)).toBeUndefined();
+});
+
+describe('a former primary that returns', () => {
+  const slot = aLogicalSlot({ identity: '7-100', active: false });
+  const sending = (sentLsn: bigint): Undated =>
+    seen(aPrimaryLook({ slots: [{ ...slot, active: true }], replication: [{ ...walsender, sentLsn }] }));
+  const stopped = (end: bigint | null, saved = 0x3000n, isCopy = false): Undated => {
+    const usual = aDisk();
+    if (usual.kind !== 'cluster') throw new Error('no data');
+    const control = { ...usual.control, timeline: 1, state: 'in production' } as const;
+    return {
+      kind: 'disk',
+      startedAtMs: nowMs,
+      disk: { ...usual, isCopy, control, consumers: { end, confirmed: new Map([['orders', saved]]) } },
+    };
+  };
+  const emptied: Undated = { kind: 'disk', startedAtMs: nowMs, disk: { kind: 'empty' } };
+  const following = (identity: string): Undated => seen(aStandbyLook({ timeline: 2, slots: [{ ...slot, identity }] }));
+  const undone = (to: bigint) => ({ undone: [{ slot: 'orders', from: branch, to }] });
+
+  test.each<[string, readonly Undated[], SlotHistoryEntry]>([
+    [
+      'reports changes that were sent but not confirmed',
+      [sending(0x6000n), stopped(0x7000n)],
+      { ...settled, ...undone(0x7000n) },
+    ],
+    [
+      'reports its saved slots after its data is removed',
+      [stopped(0x7000n, 0x6000n), emptied],
+      { ...settled, ...undone(0x7000n) },
+    ],
+    [
+      'reports from its restart as a standby',
+      [sending(0x6000n), seen(aStandbyLook({ replayedLsn: 0x7000n, receiver: null, slots: [slot] }))],
+      { ...settled, ...undone(0x7000n) },
+    ],
+    [
+      'reports its last poll after another tool rewound it',
+      [sending(0x6000n), following('8-200')],
+      { ...entry, ...undone(0x6000n) },
+    ],
+    ['clears all slots if its WAL ends at the branch point', [stopped(branch)], settled],
+    ['clears all slots if it follows without a rewind', [sending(0x4000n), following('7-100')], settled],
+    ['clears a slot that had no consumer', [seen(aPrimaryLook({ slots: [slot] })), stopped(0x7000n)], settled],
+    [
+      'does not trust an old saved position',
+      [stopped(0x7000n)],
+      { ...entry, unverified: { timeline: 1, slots: ['orders'], end: 0x7000n } },
+    ],
+    ['clears nothing if its WAL is unreadable', [stopped(null)], entry],
+    ['clears nothing from a restored backup', [stopped(0x4000n, 0x3000n, true)], entry],
+    ['clears nothing after another tool rewound it', [sending(0x4000n), following('8-200')], entry],
+  ])('%s', (_name, steps, expected) => {
+    const former = after(aView('alpha'), [recorded(entry), ...steps]);
+    const member = decodeMember(encodeMember(plan(former).member), complain);
+    const leader = withKeys('beta', { ...keysWith(entry), members: new Map([['alpha', aKey(member)]]) });
+    expect(decodeSlotHistory(encodeSlotHistory([withReports(leader, entry)]), complain)).toEqual([expected]);
+    expect(formerPrimaryReport(after(former, [recorded(expected)]))).toBeNull();
+  });
+
+  test('is logged although the entry is not new', () => {
+    const before = after(aView('alpha'), [recorded(entry)]);
+    expect(slotEventsBetween(before, after(before, [recorded({ ...settled, ...undone(0x7000n) })]))).toMatchObject([
+      { kind: 'slot_undone' },
+    ]);
+  });
+});
+
+describe('a consumer that arrives at the new primary', () => {
+  const poll = (startLsn: bigint | null, confirmedFlushLsn = 0x3000n, over: Partial<ServerLook> = {}): Undated => {
+    const replication = startLsn === null ? [] : [{ ...walsender, sentLsn: null, startLsn }];
+    return seen(
+      aPrimaryLook({
+        timeline: 2,
+        currentLsn: 0xa000n,
+        slots: [aLogicalSlot({ confirmedFlushLsn })],
+        replication,
+        ...over,
+      }),
+    );
+  };
+  const leading = (steps: readonly Undated[], known = entry): View =>
+    after(aView('alpha'), [recorded(known), poll(null), history, ...steps]);
+  const gapsOf = (view: View) => arrivalGaps(view, view.local.look!);
+
+  test.each<[string, readonly Undated[], bigint]>([
+    ['the WAL has passed its position', [poll(0x9000n, 0x9800n)], 0x9000n],
+    ['it confirms nothing', [poll(0xb000n)], 0xb000n],
+    [
+      'only its confirmation is visible',
+      [poll(null, 0xb000n), poll(null, 0xb000n), poll(null, 0xb000n, { currentLsn: 0xc000n })],
+      0xb000n,
+    ],
+  ])('gets one gap although %s', (_name, steps, to) => {
+    const view = leading(steps);
+    const gaps = gapsOf(view);
+    expect(gaps).toMatchObject([{ slot: 'orders', from: 0x8000n, to }]);
+    expect(gapsOf(after(view, [recorded(entry, { ...settled, gaps })]))).toEqual([]);
+  });
+
+  test('gets a gap without any promotion, as after a restored snapshot', () => {
+    const ahead = poll(0xb000n, 0x3000n, { timeline: 1 });
+    const view = after(aView('alpha'), [poll(null, 0x3000n, { timeline: 1 }), ahead, ahead]);
+    expect(gapsOf(view)).toMatchObject([{ from: 0x3000n, to: 0xb000n }]);
+  });
+
+  test('gets no gap within the skip, but holds changes that the cluster lost', () => {
+    const view = leading([poll(0x6000n)]);
+    expect(gapsOf(view)).toEqual([]);
+    expect(withArrivals(view, view.local.look!, entry).undone).toEqual([{ slot: 'orders', from: branch, to: 0x6000n }]);
+  });
+
+  test('gets no gap when it reconnects, or after a clean handover', () => {
+    expect(gapsOf(leading([poll(0x3000n), poll(null), poll(0x9000n)]))).toEqual([]);
+    expect(gapsOf(leading([poll(null, 0x8800n), poll(0x9000n, 0x8800n)]))).toEqual([]);
+    expect(gapsOf(leading([poll(0x9000n)], settled))).toEqual([]);
+  });
+});
