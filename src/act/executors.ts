@@ -288,6 +288,7 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       );
       return done(owned().promote(term, newestTimeline, beyond, signal));
     },
+    reserve_wal: ({ reserve }, signal) => done(server.reserveWal(reserve, signal)),
     pass_positions: ({ beyond }, signal) =>
       managed === null ? server.passPositions(beyond, signal) : managed.passPositions(beyond, signal),
     take_over_leader: ({ session, former }, signal) =>

@@ -10,6 +10,7 @@ import type { Links, RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from './rem
 import type { FeedbackMode, Role, ServerTrouble, SettingChange } from './server.ts';
 import type { CheckState, ServiceState } from './service.ts';
 import type { SlotPosition } from './slot.ts';
+import type { WalReserve } from './wal-skip.ts';
 
 /** The indexes of a Consul key after a write. */
 export interface Written {
@@ -69,6 +70,8 @@ export interface ActionKinds {
    * `beyond` null = it is there already.
    */
   pass_positions: { fields: { beyond: Lsn | null }; result: Lsn };
+  /** Exempts skipped WAL from `max_slot_wal_keep_size`; null = ends the exemption. */
+  reserve_wal: { fields: { reserve: WalReserve | null }; result: null };
   /** On the primary: logs the running transactions. Slots in creation, or with an old start, need that to go on (FACTS 2). */
   log_standby_snapshot: { fields: object; result: null };
 
@@ -284,6 +287,7 @@ export function laneOf(action: Action): string {
     case 'configure_server':
     case 'set_feedback':
     case 'hurry_feedback':
+    case 'reserve_wal':
     case 'alter_settings':
     case 'set_upstream_database':
     case 'sync_slots':
@@ -356,6 +360,7 @@ export function letsWrite(action: Action): boolean {
     case 'start_after_copy':
     case 'set_feedback':
     case 'hurry_feedback':
+    case 'reserve_wal':
     case 'alter_settings':
     case 'set_upstream_database':
     case 'sync_slots':

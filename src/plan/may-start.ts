@@ -34,6 +34,7 @@ const backoffOf: Readonly<Record<ActionKind, BackoffPolicy>> = {
   set_feedback: slotBackoff,
   hurry_feedback: slotBackoff,
   alter_settings: slotBackoff,
+  reserve_wal: slotBackoff,
   set_upstream_database: slotBackoff,
   sync_slots: slotBackoff,
   log_standby_snapshot: slotBackoff,

@@ -34,6 +34,7 @@ import { planPrimarySlots } from './slots/primary-slots.ts';
 import { planSnapshots } from './slots/snapshots.ts';
 import { planStandbyGate } from './slots/standby-gate.ts';
 import { planStandbySlots } from './slots/standby-slots.ts';
+import { planWalReserve } from './slots/wal-reserve.ts';
 
 /** What follows from one View: what to do now, what waits and why, and what to report. */
 export interface Plan {
@@ -128,6 +129,7 @@ function planLocal(view: View): readonly Intent[] {
     // The gate comes first among changes of settings: a list that names a dead standby stops every consumer.
     ...planStandbyGate(view),
     ...planFeedback(view),
+    ...planWalReserve(view),
     ...planNative(view),
     ...planPrimarySlots(view),
     ...planNativePrimary(view),

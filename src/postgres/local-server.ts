@@ -12,14 +12,16 @@ import { newerFilesOf } from './files/newer-files.ts';
 import { boundLog } from './files/server-log.ts';
 import { type SeenOnDisk, logicalSlotNames, primaryTimeline, restartPositions, serverLook } from './look/look.ts';
 import { createLooker } from './look/looker.ts';
+import { watchWalFiles } from './look/wal-facts.ts';
 import { ownFiles } from './managed/place.ts';
 import { createMappingCheck } from './mappings/mapping-check.ts';
 import { rebuildMappings } from './mappings/write-mappings.ts';
 import { createMonitor } from './monitor/monitor.ts';
+import { isHeldByBarrier } from './promotion/suspension.ts';
 import { createAdvancer } from './slots/advance.ts';
 import { nativeActions } from './slots/native-actions.ts';
 import { watchPlugins } from './look/plugin-watch.ts';
-import { passPositions } from './wal/pass-positions.ts';
+import { findServer } from './control/server-processes.ts';
 import { createPool } from './connection/pool.ts';
 import { type LocalServer, ServerError } from './port.ts';
 import { settingActions } from './setting-actions.ts';
@@ -33,6 +35,7 @@ import { standbyTimeline } from './wal/standby-timeline.ts';
 import type { Statement } from './connection/statement.ts';
 import { templateActions } from './slots/template-actions.ts';
 import { listenToWrites } from './look/write-watch.ts';
+import { passWithReserve, setReserve } from './wal/wal-reserve.ts';
 
 const poolLimits = { maxIdle: 4, idleMs: 15_000 };
 /** One connection for looks, and two for promotions, settings and the like, which must never wait for slots. */
@@ -78,7 +81,8 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs, replication: true };
       return connect(address, settings.credentials, options, signal);
     });
-  const timelineOfStandby = standbyTimeline({ replicationConnection: withEitherRole, ask });
+  const isBarred = async (): Promise<boolean> => directory !== null && isHeldByBarrier(directory.root, (await findServer(directory.root)).postmaster);
+  const timelineOfStandby = standbyTimeline({ replicationConnection: withEitherRole, ask, isBarred });
   const patient = (database: string, signal: AbortSignal): Promise<Connection> =>
     pool.admit('decoding', () => open({ statementTimeoutMs: timeouts.decodeMs }, signal, database), signal);
   const advancer = createAdvancer({
@@ -87,6 +91,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   });
   const missingAmong = watchPlugins(ask, clock);
   const filesOnDisk = directory === null ? null : watchFilesOnDisk(directory);
+  const withWalFacts = directory === null ? null : watchWalFiles(directory);
   const slotIdentities = directory === null ? null : watchSlotIdentities(directory);
 
   const { slotNotes: report } = settings;
@@ -161,7 +166,8 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       advancer.saw(row);
       const timeline = primaryTimeline(row);
       const found = timeline === null ? await timelineOfStandby(row, signal) : { timeline };
-      const look = { ...serverLook(row, found.timeline, seen), ...found };
+      const queried = { ...serverLook(row, found.timeline, seen), ...found };
+      const look = (await withWalFacts?.(queried)) ?? queried;
       return mappings?.annotate(look) ?? look;
     },
     glance: (signal) => looker.glance(signal),
@@ -184,7 +190,15 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       // The longer timeout, because switching one segment takes up to a second on a slow disk.
       const connection = await open({ statementTimeoutMs: timeouts.advanceMs }, signal);
       try {
-        return await passPositions(connection, beyond, signal);
+        return await passWithReserve(connection, beyond, clock, signal);
+      } finally {
+        await connection.close();
+      }
+    },
+    reserveWal: async (reserve, signal) => {
+      const connection = await open({}, signal);
+      try {
+        await setReserve(connection, reserve, clock, signal);
       } finally {
         await connection.close();
       }

@@ -78,6 +78,11 @@ function effectsOf(done: Done, tookMs: number): readonly AgentEvent[] {
       return [{ kind: 'feedback_set', mode: action.mode }];
     case 'alter_settings':
       return [{ kind: 'settings_changed', settings: action.changes, why: action.why }];
+    case 'reserve_wal': {
+      const value = action.reserve === null ? null : `max_slot_wal_keep_size + ${action.reserve.bytes} bytes`;
+      const why = value === null ? 'no slot retains skipped WAL' : 'skipped WAL must not invalidate a slot';
+      return [{ kind: 'settings_changed', settings: [{ name: 'wal_keep_size', value }], why }];
+    }
     case 'set_upstream_database': {
       const settings = [{ name: 'primary_conninfo', value: `dbname=${action.database}` }];
       return [{ kind: 'settings_changed', settings, why: "PostgreSQL's own synchronisation connects to a database" }];

@@ -95,6 +95,7 @@ export function simServer(
         requirePrimary('pg_log_standby_snapshot() cannot be executed during recovery');
         server.logRunning();
       }),
+    reserveWal: () => Promise.reject(new Error('the simulated server has no wal_keep_size')),
     passPositions: (beyond, signal) =>
       call(signal, () => {
         requirePrimary('pg_switch_wal() cannot be executed during recovery');

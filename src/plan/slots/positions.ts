@@ -6,6 +6,7 @@ import { passingOf } from '../../view/slots/positions.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act } from '../intent.ts';
+import { walReserveProblems } from './wal-reserve.ts';
 
 /**
  * Moves a new primary's WAL beyond every position that consumers of the former primary have read. Only then clients may write
@@ -21,11 +22,11 @@ export function planPositions(view: View): readonly Intent[] {
 
 export function positionProblems(view: View): readonly Problem[] {
   const passing = passingOf(view);
-  if (passing.kind !== 'impossible') return [];
+  if (passing.kind !== 'impossible') return walReserveProblems(view);
   const what =
     `consumers of the former primary may have read up to ${formatLsn(passing.beyond)}, and this server's WAL is not there ` +
     `yet: they skip what is written until it is. It can not be moved on: ${sentenceOf(passing.why)}`;
-  const fix =
+  const fix = passing.why.code === 'skip_exceeds_limit' ? 'raise max_slot_wal_keep_size' :
     'GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO <role>; where that is not the cause, ' +
     'give the consumers new slots and a new snapshot';
   return [{ code: 'consumers_ahead', severity: 'error', what, fix }];

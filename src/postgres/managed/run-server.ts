@@ -8,6 +8,7 @@ import { postmasterPid } from '../files/data-directory.ts';
 import { readLockFile } from '../files/lock-file.ts';
 import { readIdentity } from '../monitor/identity.ts';
 import { ServerError } from '../port.ts';
+import { forgetSkip } from '../promotion/skip-window.ts';
 import { startWithFallback } from '../restart/fallback.ts';
 import { checkpoint, isInRecovery } from '../sql/recovery-state.ts';
 import { physicalWalsenders, type Walsender } from '../sql/walsenders.ts';
@@ -28,7 +29,7 @@ import { takeTimelines } from './taken-timelines.ts';
 import { writeTerm } from './term-file.ts';
 import { untilStarted } from './until-started.ts';
 import { writePrimary, writeStandby } from './upstream-conf.ts';
-import { openForWrites, closeForWrites, isClosedForWrites } from './writers.ts';
+import { isClosedForWrites, openForWrites, promoteClosed } from './writers.ts';
 
 const endingMs = 1_000;
 
@@ -175,16 +176,22 @@ export async function promoteServer(
   const { settings, place, user } = work;
   if (settings.prePromote !== null) {
     const [file, ...args] = settings.prePromote;
-    await runProgram({ file, args, user }, settings.clock, signal);
+    // Tells a `slotkeeper promote --prepare` that is left from Patroni's time not to raise a second barrier.
+    await runProgram({ file, args, user, environment: { PROMOTED_BY_SLOTKEEPER: '1' } }, settings.clock, signal);
   }
   // Only after `pre_promote`: if that fails, the standby has written nothing in this term.
   await writeTerm(place.directory, settings.member, term);
   await takeTimelines(place.directory, newestTimeline);
-  if (beyond !== null) await closeForWrites(work, signal);
   const args = ['promote', '-W', '-D', place.directory.root];
-  await runProgram({ file: programFile(settings, 'pg_ctl'), args, user }, settings.clock, signal);
-  await untilPromoted(work, signal);
-  if (await isClosedForWrites(work)) await openForWrites(work, beyond, signal);
+  const request = (): Promise<string> => runProgram({ file: programFile(settings, 'pg_ctl'), args, user }, settings.clock, signal);
+  if (beyond === null) {
+    await forgetSkip(place.directory);
+    await request();
+    await untilPromoted(work, signal);
+    if (await isClosedForWrites(work)) await openForWrites(work, null, signal);
+  } else {
+    await promoteClosed(work, beyond, request, signal);
+  }
   // So that pg_rewind, which reads the timeline from the control file, can be used at once. The checkpoint is not awaited.
   void checkpointLocally(work, new AbortController().signal).catch(() => undefined);
 }

@@ -8,6 +8,7 @@ import { isMissing, replaceFile, syncDirectory, writeSynced } from '../files/dur
 import { acceptedSettings } from '../restart/accepted-settings.ts';
 import { acceptsFile } from '../restart/configured-values.ts';
 import { rejectedSuffix } from '../restart/working-files.ts';
+import { writeClosedFile } from './closed-file.ts';
 import {
   isOfRecovery,
   settingLine,
@@ -67,6 +68,7 @@ async function writeFiles(
     await replaceFile(path, text, await ownershipOf(work.place.directory));
     return true;
   };
+  if (!existsSync(join(configDir, ownFiles.closed))) await writeClosedFile(work, 'open');
   const changes: boolean[] = [];
   const { hba, ident } = planned;
   if (hba !== null) changes.push(await write(hbaName, fileOf(hba)));

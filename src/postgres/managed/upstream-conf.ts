@@ -1,4 +1,3 @@
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Upstream } from '../../domain/lead.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
@@ -6,6 +5,7 @@ import { upstreamOf } from '../connection/conninfo.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { replaceFile } from '../files/durable-file.ts';
 import type { Credentials } from '../settings.ts';
+import { writeClosedFile } from './closed-file.ts';
 import {
   conninfoWord,
   isOfRecovery,
@@ -67,7 +67,7 @@ export function writePrimary(work: ManagedContext, major: number): Promise<void>
     if (major >= signalFilesSince) await write(work, upstreamPath(work), [ownHeader]);
     await cleanAutoConf(work, settingsOfUpstream);
     await removeRecoverySignals(work.place.directory);
-    await rm(join(work.place.configDir, ownFiles.closed), { force: true });
+    await writeClosedFile(work, 'open');
   });
 }
 

@@ -1,47 +1,50 @@
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
-import { ownershipOf } from '../files/data-directory.ts';
-import { replaceFile } from '../files/durable-file.ts';
-import { passPositions } from '../wal/pass-positions.ts';
-import { reloadServer } from './configure.ts';
+import { promoteBeyond } from '../promotion/promote-beyond.ts';
+import { passWithReserve } from '../wal/wal-reserve.ts';
+import { writeClosedFile } from './closed-file.ts';
+import { reloadServer, signalReload } from './configure.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { connectLocally } from './own-server.ts';
 import { ownFiles } from './place.ts';
 import { textOf } from './server-conf.ts';
 
-/**
- * While this file exists, transactions are read-only unless the client says otherwise. Nothing changes for clients of
- * the standby, and clients that look for a primary do not find it yet. The first line tells a look that slotkeeper did
- * this.
- */
-const closed = `slotkeeper.closed = on
-default_transaction_read_only = on
-# Written by slotkeeper, which promotes this server and takes this file away again.
-`;
-
-function pathOf({ place }: ManagedContext): string {
-  return join(place.configDir, ownFiles.closed);
-}
-
-/** Before a promotion, or an upgrade. */
+/** Makes transactions read-only by default. Clients can override that, so it is no barrier. */
 export async function closeForWrites(work: ManagedContext, signal: AbortSignal): Promise<void> {
-  await reloadServer(work, signal, async () => {
-    await replaceFile(pathOf(work), closed, await ownershipOf(work.place.directory));
-  });
+  await reloadServer(work, signal, () => writeClosedFile(work, 'closed'));
 }
 
-export async function isClosedForWrites(work: ManagedContext): Promise<boolean> {
-  return (await textOf(pathOf(work))) !== null;
+export async function isClosedForWrites({ place }: ManagedContext): Promise<boolean> {
+  return ((await textOf(join(place.configDir, ownFiles.closed))) ?? '') !== '';
+}
+
+/**
+ * Promotes behind the write barrier. The barrier ends with the agent; the read-only default then keeps ordinary clients
+ * out until the next agent has completed the skip, or the lease is over.
+ */
+export async function promoteClosed(work: ManagedContext, beyond: Lsn, request: () => Promise<unknown>, signal: AbortSignal): Promise<void> {
+  await closeForWrites(work, signal);
+  // The postmaster reloads as soon as it is resumed, so the connections that were waiting can write.
+  const beforeOpening = async (): Promise<void> => {
+    await work.alone(() => writeClosedFile(work, 'open'));
+    await signalReload(work);
+  };
+  const connection = await connectLocally(work, signal, { statementTimeoutMs: 0 });
+  try {
+    const { place, settings } = work;
+    await promoteBeyond({ directory: place.directory, clock: settings.clock, connection, beyond, request, beforeOpening }, signal);
+  } finally {
+    await connection.close();
+  }
 }
 
 /** Lets clients write once the WAL has passed the position; resolves to the end of WAL before that. */
 export async function openForWrites(work: ManagedContext, beyond: Lsn | null, signal: AbortSignal): Promise<Lsn> {
   const connection = await connectLocally(work, signal, { statementTimeoutMs: 0 });
   try {
-    const before = await passPositions(connection, beyond, signal);
-    // Also when the file is gone: an earlier agent may have been killed before the reload.
-    await reloadServer(work, signal, () => rm(pathOf(work), { force: true }));
+    const before = await passWithReserve(connection, beyond, work.settings.clock, signal);
+    // Also when the file is empty: an earlier agent may have been killed before the reload.
+    await reloadServer(work, signal, () => writeClosedFile(work, 'open'));
     return before;
   } finally {
     await connection.close();

@@ -4,6 +4,7 @@ import { bounded } from '../../process/bounded.ts';
 import { type LockFile, readLockFile } from '../files/lock-file.ts';
 import type { ServerMonitor } from '../monitor-port.ts';
 import { findServer } from '../control/server-processes.ts';
+import { isHeldByBarrier } from '../promotion/suspension.ts';
 import type { LocalServerSettings } from '../settings.ts';
 import { type ActivitySample, hasWorked, hasWritten, sampleActivity } from './activity.ts';
 import { postmasterCheck } from './postmaster-check.ts';
@@ -34,7 +35,8 @@ export function createMonitor(
     vitals: async ({ testsStorage, isSilent }) => {
       const { postmaster } = await findServer(dataDir, readMs);
       const storage = testsStorage ? await checkStorage(postmaster) : null;
-      const process = checkPostmaster(postmaster) ?? (postmaster === null ? null : await checkShutdown());
+      const isHeld = await isHeldByBarrier(dataDir, postmaster);
+      const process = (isHeld ? null : checkPostmaster(postmaster)) ?? (postmaster === null ? null : await checkShutdown());
       const before = last;
       const now =
         postmaster !== null && (isSilent || (storage ?? process) !== null) ? sampleActivity(postmaster) : null;
@@ -46,7 +48,7 @@ export function createMonitor(
       const isExcused = storage?.kind === 'storage_stalled' && (isWriting || isBlind);
       return {
         fault: (isExcused ? null : storage) ?? process,
-        isIdle: isMeasured && !isBlind && !hasWorked(before, now),
+        isIdle: isMeasured && !isHeld && !isBlind && !hasWorked(before, now),
       };
     },
   };

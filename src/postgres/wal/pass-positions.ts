@@ -3,7 +3,7 @@ import type { Connection } from '../connection/client.ts';
 import { endOfWal, skipSegment, withoutZeroedSegments } from '../sql/skip-segment.ts';
 
 /** Skips WAL segment by segment until the end of WAL is past `beyond`; resolves to the end of WAL before that. */
-export async function passPositions(connection: Connection, beyond: Lsn | null, signal: AbortSignal): Promise<Lsn> {
+export async function passPositions(connection: Connection, beyond: Lsn | null, signal: AbortSignal, onSegment?: () => void): Promise<Lsn> {
   const before = await connection.run(endOfWal(), signal);
   if (beyond === null || before >= beyond) return before;
   // If the server refuses this setting, skipping only takes longer.
@@ -11,6 +11,7 @@ export async function passPositions(connection: Connection, beyond: Lsn | null, 
   for (let end = before; end < beyond;) {
     signal.throwIfAborted();
     end = await connection.run(skipSegment(), signal);
+    onSegment?.();
   }
   return before;
 }

@@ -8,6 +8,8 @@ import type { Statement } from '../connection/statement.ts';
 type Timeline = Pick<ServerLook, 'timeline' | 'timelineMayBeStale'>;
 
 export interface TimelineSources {
+  /** Whether the write barrier is up, so that a new connection would wait for the end of the promotion. */
+  readonly isBarred?: () => Promise<boolean>;
   readonly replicationConnection: (signal: AbortSignal) => Promise<Connection>;
   readonly ask: <Result>(statement: Statement<Result>, signal: AbortSignal) => Promise<Result>;
 }
@@ -32,9 +34,12 @@ export function standbyTimeline(sources: TimelineSources): (row: LookRow, signal
   return async (row, signal) => {
     // In any other status there is no stream, perhaps for long. 0 means that nothing has been received yet.
     const received = row.receiver?.status === 'streaming' ? row.receiver.receivedTimeline : null;
-    if (received !== null && received > 0) return { timeline: received };
+    if (received !== null && received > 0) {
+known = { at: 'streaming', timeline: received };
+return { timeline: received };
+}
     const at = `${row.startedAtMs} ${row.receivedLsn ?? '-'} ${row.replayedLsn ?? '-'}`;
-    if (known?.at === at) return { timeline: known.timeline };
+    if (known !== null && (known.at === at || (await sources.isBarred?.()) === true)) return { timeline: known.timeline };
     try {
       const timeline = await identify(signal);
       known = { at, timeline };

@@ -38,6 +38,7 @@ const attempts: Readonly<Record<ActionKind, readonly [what: string, told: ToldCa
   alter_settings: ['change settings', 'postgresql'],
   set_upstream_database: ['put a database into primary_conninfo', 'postgresql'],
   sync_slots: ["run PostgreSQL's own slot synchronisation", 'postgresql'],
+  reserve_wal: ['adjust wal_keep_size for skipped WAL', 'postgresql'],
   pass_positions: ['move the WAL past what consumers may have read', 'postgresql'],
   log_standby_snapshot: ['log the running transactions', 'postgresql'],
   create_logical_slot: ['create the slot', 'postgresql'],

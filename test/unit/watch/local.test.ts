@@ -37,6 +37,7 @@ function serverThat(answers: Partial<Asked>): LocalServer {
     copyFromTemplate: unasked,
     logStandbySnapshot: unasked,
     passPositions: unasked,
+    reserveWal: unasked,
     setFailover: unasked,
     moveIdleSlot: unasked,
     isDrained: unasked,

@@ -1,0 +1,62 @@
+import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import type { Problem } from '../../domain/problem.ts';
+import { type Reason, sentenceOf } from '../../domain/reason.ts';
+import { defaultWalSegmentBytes, furthestOf, type ServerLook } from '../../domain/server.ts';
+import { reserveWithSkip, type WalReserve } from '../../domain/wal-skip.ts';
+import { freshLook } from '../../view/select.ts';
+import { dueAtPromotion } from '../../view/slots/positions.ts';
+import { canReserveWal, slotsLostBySkip, slotsOverLimit } from '../../view/slots/wal-limit.ts';
+import type { View } from '../../view/view.ts';
+import { act, type Intent } from '../intent.ts';
+
+/** A reserve whose skip has not happened by then was made for a promotion that was abandoned. */
+const unusedForMs = 10 * 60_000;
+
+/** Keeps skipped WAL from counting against `max_slot_wal_keep_size`, for as long as a slot retains it (S9.11). */
+export function planWalReserve(view: View): readonly Intent[] {
+  const look = freshLook(view.local);
+  const end = look === null ? null : furthestOf(look);
+  // A promotion makes its own reserve.
+  if (look === null || end === null || !canReserveWal(look) || view.running.has('server')) return [];
+  const { walReserve: held, maxSlotWalKeepBytes: limit } = look.settings;
+  const needs = limit === null ? [] : [...stillNeeded(view, look, end), ...neededByStandby(view, look, end)];
+  if (needs.length === 0) return held === undefined ? [] : [act({ kind: 'reserve_wal', reserve: null })];
+  const until = needs.map((need) => need.until).reduce(maxLsn);
+  const bytes = needs.map((need) => need.bytes).reduce(maxLsn);
+  const isHeld = held?.until === until && held.bytes === bytes && held.limitBytes === limit;
+  return isHeld ? [] : [act({ kind: 'reserve_wal', reserve: { until, bytes } })];
+}
+
+function stillNeeded({ nowWallMs }: View, { settings, slots }: ServerLook, end: Lsn): readonly WalReserve[] {
+  const held = settings.walReserve;
+  if (held === undefined || (end < held.until && nowWallMs - held.sinceWallMs > unusedForMs)) return [];
+  return slots.some(({ restartLsn }) => restartLsn !== null && restartLsn < held.until) ? [held] : [];
+}
+
+/** A standby replays the leader's skip, possibly before the leader has published it. So it prepares when the leader changes. */
+function neededByStandby(view: View, look: ServerLook, end: Lsn): readonly WalReserve[] {
+  const extras = view.memory.lastStatus?.extras ?? null;
+  if (look.role !== 'standby' || extras === null) return [];
+  const published = extras.walReserve === undefined ? [] : [extras.walReserve];
+  const beyond = view.consul.keys?.leader?.modifyIndex === extras.term ? null : dueAtPromotion(view);
+  if (beyond === null || slotsOverLimit(look, beyond).length === 0) return published;
+  const { walReserve, walSegmentBytes = defaultWalSegmentBytes } = look.settings;
+  return [...published, reserveWithSkip(walReserve, end, beyond, walSegmentBytes)];
+}
+
+/** Warns on a standby whose promotion would have to omit the WAL skip. */
+export function walReserveProblems(view: View): readonly Problem[] {
+  const look = freshLook(view.local);
+  const beyond = look?.role === 'standby' ? dueAtPromotion(view) : null;
+  const [slot] = look === null || beyond === null ? [] : slotsLostBySkip(look, beyond);
+  if (slot === undefined) return [];
+  const why: Reason = { code: 'skip_exceeds_limit', slot };
+  return [
+    {
+      code: 'wal_skip_limited',
+      severity: 'warning',
+      what: `after a failover to this standby, consumers could miss changes: ${sentenceOf(why)}`,
+      fix: 'raise max_slot_wal_keep_size, let the consumer catch up, or let the agent use ALTER SYSTEM as a superuser',
+    },
+  ];
+}

@@ -1,0 +1,27 @@
+import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
+import type { SkipWindow } from '../../domain/wal-skip.ts';
+import type { DataDirectory } from '../files/data-directory.ts';
+import { checkSkipWindow } from '../promotion/skip-window.ts';
+import { paddingCounter } from '../wal/padding.ts';
+
+/** Returns a function that adds to the look at a primary what only its WAL files show. */
+export function watchWalFiles(directory: DataDirectory): (look: ServerLook) => Promise<ServerLook> {
+  const paddingUpTo = paddingCounter();
+  let known: { readonly timeline: number; readonly window: SkipWindow | null } | null = null;
+  return async (look) => {
+    const { currentLsn: end, timeline } = look;
+    if (end === null || !look.slots.some(({ type }) => type === 'logical')) return look;
+    const segmentBytes = look.settings.walSegmentBytes ?? defaultWalSegmentBytes;
+    const files = { folder: directory.wal, timeline, segmentBytes };
+    if (known?.timeline !== timeline) {
+      const window = await checkSkipWindow(directory, files, end).catch(() => 'pending' as const);
+      known = window === 'pending' ? null : { timeline, window };
+    }
+    const paddingBytes = await paddingUpTo(files, end);
+    return {
+      ...look,
+      ...(paddingBytes === 0n ? {} : { paddingBytes }),
+      ...(known?.window == null ? {} : { skipWindow: known.window }),
+    };
+  };
+}

@@ -1,0 +1,67 @@
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { z } from 'zod';
+import type { Lsn } from '../../domain/lsn.ts';
+import { parseStored, stamped } from '../../domain/stored-format.ts';
+import type { SkipWindow } from '../../domain/wal-skip.ts';
+import { type DataDirectory, historyFileName, ownershipOf } from '../files/data-directory.ts';
+import { nullWhenMissing, replaceFile } from '../files/durable-file.ts';
+import { switchesIn } from '../sql/timeline-history.ts';
+import { firstCommit } from '../wal/first-commit.ts';
+import type { TimelineFiles } from '../wal/wal-pages.ts';
+
+const position = z.string().regex(/^\d+$/).transform(BigInt);
+const noteSchema = z.object({
+  beyond: position,
+  slots: z.array(z.string()).readonly(),
+  /** Kept, because the WAL is removed later. */
+  checked: z.object({ timeline: z.number(), from: position, commits: z.enum(['none', 'some', 'unknown']) }).optional(),
+});
+type Note = z.infer<typeof noteSchema>;
+
+const pathOf = ({ root }: DataDirectory): string => join(root, 'slotkeeper.skip');
+
+/** Written before the promotion, so that the window is checked even if the process that promotes dies. */
+export function noteSkip(directory: DataDirectory, skip: Pick<Note, 'beyond' | 'slots'>): Promise<void> {
+  return writeNote(directory, skip);
+}
+
+export function forgetSkip(directory: DataDirectory): Promise<void> {
+  return rm(pathOf(directory), { force: true });
+}
+
+/**
+ * Checks in the WAL of a primary, written up to `end`, whether anything committed before the skip was complete (S9.10).
+ * Null = slotkeeper did not begin this timeline with a skip. Throws if the note or the timeline's history is unreadable.
+ */
+export async function checkSkipWindow(
+  directory: DataDirectory,
+  files: TimelineFiles,
+  end: Lsn,
+): Promise<SkipWindow | 'pending' | null> {
+  const text = await readFile(pathOf(directory), 'utf8').catch(nullWhenMissing);
+  if (text === null) return null;
+  const note = noteSchema.parse(parseStored('walSkip', text, pathOf(directory)));
+  const { beyond, slots } = note;
+  const { timeline } = files;
+  if (note.checked !== undefined) {
+    const { from, commits } = note.checked;
+    return note.checked.timeline === timeline ? { from, beyond, slots, commits } : null;
+  }
+  const from = switchesIn(await readFile(join(directory.wal, historyFileName(timeline)), 'utf8')).at(-1)?.lsn;
+  if (from === undefined) return null;
+  // A skip that has failed may never be completed, so a commit counts as soon as it is there.
+  const commits = await firstCommit(files, from, end < beyond ? end : beyond).then(
+    (at): SkipWindow['commits'] => (at === null ? 'none' : 'some'),
+    (): SkipWindow['commits'] => 'unknown',
+  );
+  if (end < beyond && commits !== 'some') return 'pending';
+  // If this fails, the next agent reads the WAL again.
+  await writeNote(directory, { ...note, checked: { timeline, from, commits } }).catch(() => undefined);
+  return { from, beyond, slots, commits };
+}
+
+async function writeNote(directory: DataDirectory, note: Note): Promise<void> {
+  const text = JSON.stringify(stamped('walSkip', note), (_name, value: unknown) => (typeof value === 'bigint' ? String(value) : value));
+  await replaceFile(pathOf(directory), text, await ownershipOf(directory));
+}
