@@ -40,6 +40,26 @@ export async function runCommandLine(
       run(async ({ config, ha }) => (await import('./agent.ts')).agent(fileOptions(config, ha), terminal)),
     )
     .command(
+      'promote [config]',
+      'Promote the local standby so that no consumer misses a change (ha: observe or beside)',
+      (y) =>
+        configArgument(y)
+          .option('beyond', { type: 'string', requiresArg: true, describe: 'Skip the WAL at least past this position' })
+          .option('force', { type: 'boolean', default: false, describe: 'Promote even if the primary is running' })
+          .option('prepare', {
+            type: 'boolean',
+            default: false,
+            describe: 'Only block writes and skip WAL; the caller promotes',
+          })
+          .example('$0 promote', 'Instead of pg_ctl promote'),
+      run(async ({ config, ha, beyond, force, prepare }) =>
+        (await import('./promote/promote.ts')).promote(
+          { ...fileOptions(config, ha), beyond: beyond ?? null, force, prepare },
+          terminal,
+        ),
+      ),
+    )
+    .command(
       'plan [config]',
       'Look once, and tell what the agent would do now and why not more; changes nothing',
       (y) => jsonOption(configArgument(y)).example('$0 plan', 'Before the first start of an agent'),

@@ -81,7 +81,8 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs, replication: true };
       return connect(address, settings.credentials, options, signal);
     });
-  const isBarred = async (): Promise<boolean> => directory !== null && isHeldByBarrier(directory.root, (await findServer(directory.root)).postmaster);
+  const isBarred = async (): Promise<boolean> =>
+    directory !== null && isHeldByBarrier(directory.root, (await findServer(directory.root)).postmaster);
   const timelineOfStandby = standbyTimeline({ replicationConnection: withEitherRole, ask, isBarred });
   const patient = (database: string, signal: AbortSignal): Promise<Connection> =>
     pool.admit('decoding', () => open({ statementTimeoutMs: timeouts.decodeMs }, signal, database), signal);

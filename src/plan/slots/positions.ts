@@ -26,8 +26,10 @@ export function positionProblems(view: View): readonly Problem[] {
   const what =
     `consumers of the former primary may have read up to ${formatLsn(passing.beyond)}, and this server's WAL is not there ` +
     `yet: they skip what is written until it is. It can not be moved on: ${sentenceOf(passing.why)}`;
-  const fix = passing.why.code === 'skip_exceeds_limit' ? 'raise max_slot_wal_keep_size' :
-    'GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO <role>; where that is not the cause, ' +
-    'give the consumers new slots and a new snapshot';
+  const fix =
+    passing.why.code === 'skip_exceeds_limit'
+      ? 'raise max_slot_wal_keep_size'
+      : 'GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO <role>; where that is not the cause, ' +
+        'give the consumers new slots and a new snapshot';
   return [{ code: 'consumers_ahead', severity: 'error', what, fix }];
 }

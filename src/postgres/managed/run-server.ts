@@ -183,7 +183,8 @@ export async function promoteServer(
   await writeTerm(place.directory, settings.member, term);
   await takeTimelines(place.directory, newestTimeline);
   const args = ['promote', '-W', '-D', place.directory.root];
-  const request = (): Promise<string> => runProgram({ file: programFile(settings, 'pg_ctl'), args, user }, settings.clock, signal);
+  const request = (): Promise<string> =>
+    runProgram({ file: programFile(settings, 'pg_ctl'), args, user }, settings.clock, signal);
   if (beyond === null) {
     await forgetSkip(place.directory);
     await request();

@@ -22,7 +22,12 @@ export async function isClosedForWrites({ place }: ManagedContext): Promise<bool
  * Promotes behind the write barrier. The barrier ends with the agent; the read-only default then keeps ordinary clients
  * out until the next agent has completed the skip, or the lease is over.
  */
-export async function promoteClosed(work: ManagedContext, beyond: Lsn, request: () => Promise<unknown>, signal: AbortSignal): Promise<void> {
+export async function promoteClosed(
+  work: ManagedContext,
+  beyond: Lsn,
+  request: () => Promise<unknown>,
+  signal: AbortSignal,
+): Promise<void> {
   await closeForWrites(work, signal);
   // The postmaster reloads as soon as it is resumed, so the connections that were waiting can write.
   const beforeOpening = async (): Promise<void> => {
@@ -32,7 +37,10 @@ export async function promoteClosed(work: ManagedContext, beyond: Lsn, request: 
   const connection = await connectLocally(work, signal, { statementTimeoutMs: 0 });
   try {
     const { place, settings } = work;
-    await promoteBeyond({ directory: place.directory, clock: settings.clock, connection, beyond, request, beforeOpening }, signal);
+    await promoteBeyond(
+      { directory: place.directory, clock: settings.clock, connection, beyond, request, beforeOpening },
+      signal,
+    );
   } finally {
     await connection.close();
   }

@@ -36,7 +36,8 @@ export function createMonitor(
       const { postmaster } = await findServer(dataDir, readMs);
       const storage = testsStorage ? await checkStorage(postmaster) : null;
       const isHeld = await isHeldByBarrier(dataDir, postmaster);
-      const process = (isHeld ? null : checkPostmaster(postmaster)) ?? (postmaster === null ? null : await checkShutdown());
+      const process =
+        (isHeld ? null : checkPostmaster(postmaster)) ?? (postmaster === null ? null : await checkShutdown());
       const before = last;
       const now =
         postmaster !== null && (isSilent || (storage ?? process) !== null) ? sampleActivity(postmaster) : null;

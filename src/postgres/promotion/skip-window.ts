@@ -62,6 +62,8 @@ export async function checkSkipWindow(
 }
 
 async function writeNote(directory: DataDirectory, note: Note): Promise<void> {
-  const text = JSON.stringify(stamped('walSkip', note), (_name, value: unknown) => (typeof value === 'bigint' ? String(value) : value));
+  const text = JSON.stringify(stamped('walSkip', note), (_name, value: unknown) =>
+    typeof value === 'bigint' ? String(value) : value,
+  );
   await replaceFile(pathOf(directory), text, await ownershipOf(directory));
 }

@@ -27,7 +27,7 @@ export async function firstCommit(files: TimelineFiles, from: Lsn, to: Lsn): Pro
     }
   };
   const wordAt = wordReader(files);
-  for (let at = pastHeader(from); at < to; ) {
+  for (let at = pastHeader(from); at < to;) {
     const length = await wordAt(at);
     if (length < recordHeaderBytes) throw new Error(`there is no WAL record at ${formatLsn(at)}`);
     const kind = await wordAt(pastHeader(after(at, 16)));

@@ -35,11 +35,12 @@ export function standbyTimeline(sources: TimelineSources): (row: LookRow, signal
     // In any other status there is no stream, perhaps for long. 0 means that nothing has been received yet.
     const received = row.receiver?.status === 'streaming' ? row.receiver.receivedTimeline : null;
     if (received !== null && received > 0) {
-known = { at: 'streaming', timeline: received };
-return { timeline: received };
-}
+      known = { at: 'streaming', timeline: received };
+      return { timeline: received };
+    }
     const at = `${row.startedAtMs} ${row.receivedLsn ?? '-'} ${row.replayedLsn ?? '-'}`;
-    if (known !== null && (known.at === at || (await sources.isBarred?.()) === true)) return { timeline: known.timeline };
+    if (known !== null && (known.at === at || (await sources.isBarred?.()) === true))
+      return { timeline: known.timeline };
     try {
       const timeline = await identify(signal);
       known = { at, timeline };

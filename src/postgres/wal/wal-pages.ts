@@ -14,7 +14,11 @@ export interface TimelineFiles {
 export const walPageBytes = 8_192;
 
 /** Reads up to `length` bytes from a position, but not past the end of its file. Throws if the file is missing. */
-export async function readWal({ folder, timeline, segmentBytes }: TimelineFiles, at: Lsn, length: number): Promise<Buffer> {
+export async function readWal(
+  { folder, timeline, segmentBytes }: TimelineFiles,
+  at: Lsn,
+  length: number,
+): Promise<Buffer> {
   const file = await open(join(folder, walFileName(timeline, at, segmentBytes)));
   try {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, Number(at % BigInt(segmentBytes)));

@@ -4,7 +4,15 @@ import { reserveWithSkip, type WalReserve } from '../../domain/wal-skip.ts';
 import type { Connection } from '../connection/client.ts';
 import { alterSystem, reloadConfiguration } from '../sql/alter-system.ts';
 import { endOfWal } from '../sql/skip-segment.ts';
-import { declareReserveSetting, formatReserve, keepSettings, parseReserve, type ReserveRecord, reserveSetting, slotLimitBytes } from '../sql/wal-reserve.ts';
+import {
+  declareReserveSetting,
+  formatReserve,
+  keepSettings,
+  parseReserve,
+  type ReserveRecord,
+  reserveSetting,
+  slotLimitBytes,
+} from '../sql/wal-reserve.ts';
 import { passPositions } from './pass-positions.ts';
 
 // A checkpoint invalidates a slot only if its WAL is beyond both max_slot_wal_keep_size and wal_keep_size (`KeepLogSeg`).
@@ -14,14 +22,25 @@ const mebibyte = 2n ** 20n;
 const mostMebibytes = 2n ** 31n - 1n;
 
 /** Makes room for a skip from `end` past `beyond`. Does nothing if slots may retain any amount of WAL. */
-export async function reserveForSkip(connection: Connection, end: Lsn, beyond: Lsn, clock: Clock, signal: AbortSignal): Promise<void> {
+export async function reserveForSkip(
+  connection: Connection,
+  end: Lsn,
+  beyond: Lsn,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<void> {
   if (beyond <= end || (await connection.run(slotLimitBytes(), signal)) < 0n) return;
   const { record, segmentBytes } = await connection.run(keepSettings(), signal);
   await setReserve(connection, reserveWithSkip(parseReserve(record), end, beyond, segmentBytes), clock, signal);
 }
 
 /** `passPositions` for a primary that is in use. */
-export async function passWithReserve(connection: Connection, beyond: Lsn | null, clock: Clock, signal: AbortSignal): Promise<Lsn> {
+export async function passWithReserve(
+  connection: Connection,
+  beyond: Lsn | null,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<Lsn> {
   if (beyond !== null) {
     const end = await connection.run(endOfWal(), signal);
     // Where the agent may not change settings, the planner asks only for a skip that fits the limit.
@@ -34,7 +53,12 @@ export async function passWithReserve(connection: Connection, beyond: Lsn | null
  * Puts a reserve into effect, or ends it (null). The record is written first and removed last, so an interrupted call can be
  * repeated. The session no longer shows the record afterwards.
  */
-export async function setReserve(connection: Connection, wanted: WalReserve | null, clock: Clock, signal: AbortSignal): Promise<void> {
+export async function setReserve(
+  connection: Connection,
+  wanted: WalReserve | null,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<void> {
   const alter = (name: 'wal_keep_size' | typeof reserveSetting, value: string | null): Promise<null> =>
     connection.run(alterSystem({ name, value }), signal);
   const limitBytes = await connection.run(slotLimitBytes(), signal);

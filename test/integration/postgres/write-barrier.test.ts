@@ -13,7 +13,12 @@ import { allowed, type ManagedMember, managedMember, passwords, upstreamOf } fro
 import { lookUntil, never, postgresUnderTest, settingsFor } from './servers.ts';
 
 const mebibyte = 2n ** 20n;
-const parameters = { autovacuum: 'off', max_prepared_transactions: '4', max_slot_wal_keep_size: '64MB', wal_keep_size: '16MB' };
+const parameters = {
+  autovacuum: 'off',
+  max_prepared_transactions: '4',
+  max_slot_wal_keep_size: '64MB',
+  wal_keep_size: '16MB',
+};
 
 describe.each(await postgresUnderTest())('a promotion with a WAL skip on PostgreSQL $major', (postgres) => {
   let sandbox: Sandbox;
@@ -22,7 +27,8 @@ describe.each(await postgresUnderTest())('a promotion with a WAL skip on Postgre
   let beyond: Lsn;
   let preparedEndedAt: Lsn;
 
-  const value = async (sql: string): Promise<string | undefined> => (await next.query<{ value: string }>(`select (${sql})::text as value`))[0]?.value;
+  const value = async (sql: string): Promise<string | undefined> =>
+    (await next.query<{ value: string }>(`select (${sql})::text as value`))[0]?.value;
   const position = async (): Promise<Lsn> => BigInt((await value(`pg_current_wal_insert_lsn() - '0/0'`)) ?? 0);
 
   /** Opens a session now, and repeats the statement until it succeeds; in new sessions once that one is terminated. */
@@ -31,9 +37,20 @@ describe.each(await postgresUnderTest())('a promotion with a WAL skip on Postgre
     client.on('error', () => undefined);
     await client.connect();
     const repeat = async (): Promise<Lsn> => {
-      while (await client.query('rollback').then(() => true, () => false)) {
+      while (
+        await client.query('rollback').then(
+          () => true,
+          () => false,
+        )
+      ) {
         await client.query('set default_transaction_read_only = off').catch(() => undefined);
-        if (await client.query(sql).then(() => true, () => false)) return position();
+        if (
+          await client.query(sql).then(
+            () => true,
+            () => false,
+          )
+        )
+          return position();
       }
       await eventually(() => next.query(sql).then(() => true), { what: sql, timeoutMs: 30_000 });
       return position();
@@ -71,7 +88,9 @@ describe.each(await postgresUnderTest())('a promotion with a WAL skip on Postgre
   afterAll(() => sandbox.close());
 
   test.each(['session', 'apply worker'])('lets no %s write before the skip', async (who) => {
-    const isAfter = await eventually(() => value(`select at >= '${formatLsn(beyond)}' from t where who = '${who}'`), { what: `the row of the ${who}` });
+    const isAfter = await eventually(() => value(`select at >= '${formatLsn(beyond)}' from t where who = '${who}'`), {
+      what: `the row of the ${who}`,
+    });
     expect(isAfter).toBe('true');
   });
 
@@ -82,7 +101,9 @@ describe.each(await postgresUnderTest())('a promotion with a WAL skip on Postgre
 
   test('keeps a slot although the skip exceeds max_slot_wal_keep_size', async () => {
     await next.query('checkpoint');
-    expect(await value(`select restart_lsn is not null from pg_replication_slots where slot_name = 'behind'`)).toBe('true');
+    expect(await value(`select restart_lsn is not null from pg_replication_slots where slot_name = 'behind'`)).toBe(
+      'true',
+    );
   });
 
   test.each([
@@ -122,7 +143,9 @@ describe.each(await postgresUnderTest())('a promotion with a WAL skip on Postgre
   ])('the check of the WAL passes over aborted work and switches, and finds: %s', async (sql) => {
     const files = { folder: join(next.dataDir, 'pg_wal'), timeline: 2, segmentBytes: 2 ** 24 };
     const from = await position();
-    await next.query(`begin; insert into t select repeat('x', n % 900) from generate_series(1, 5000) n; rollback; select pg_switch_wal()`);
+    await next.query(
+      `begin; insert into t select repeat('x', n % 900) from generate_series(1, 5000) n; rollback; select pg_switch_wal()`,
+    );
     const clean = await position();
     await next.query(sql);
     await next.query('select pg_switch_wal()');

@@ -1,0 +1,118 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { withTimeout } from '../../base/with-timeout.ts';
+import { formatLsn, type Lsn } from '../../domain/lsn.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { openPorts, systemClock as clock } from '../../ports.ts';
+import { connect, type Connection } from '../../postgres/connection/client.ts';
+import { type DataDirectory, dataDirectory, ownershipOf } from '../../postgres/files/data-directory.ts';
+import { writeSynced } from '../../postgres/files/durable-file.ts';
+import { pause } from '../../postgres/managed/pause.ts';
+import { postmasterOf } from '../../postgres/promotion/barrier.ts';
+import { promoteBeyond } from '../../postgres/promotion/promote-beyond.ts';
+import { forgetSkip } from '../../postgres/promotion/skip-window.ts';
+import { isHeldByBarrier } from '../../postgres/promotion/suspension.ts';
+import type { Credentials } from '../../postgres/settings.ts';
+import { isInRecovery } from '../../postgres/sql/recovery-state.ts';
+import { signal as send } from '../../process/process-table.ts';
+import { agentConfig, type AgentFileOptions } from '../agent.ts';
+import { UsageError } from '../failure.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { releaseCaller } from './holder.ts';
+import { skipTarget } from './skip-target.ts';
+
+interface Options extends AgentFileOptions {
+  readonly beyond: Lsn | null;
+  readonly force: boolean;
+  readonly prepare: boolean;
+}
+
+const pollMs = 10;
+const connectMs = 5_000;
+const askUpstreamMs = 1_000;
+/** How long `--prepare` keeps the barrier up for a promotion that does not come. */
+const requestWithinMs = 5_000;
+
+/** Promotes the local standby or, with `prepare`, guards the caller's promotion of it. Throws if it is not promoted. */
+export async function promoteStandby(options: Options, terminal: Terminal): Promise<void> {
+  const { stop } = terminal;
+  const warn = (text: string): void => terminal.err(`slotkeeper: warning: ${text}`);
+  const config = await agentConfig(options, terminal);
+  const { name, ha, postgresql } = config;
+  if (ha === 'manage' && !options.prepare)
+    throw new UsageError('with ha: manage the agents promote; run slotkeeper switchover or slotkeeper failover');
+  if (ha === 'beside' && !options.prepare)
+    throw new UsageError('Patroni promotes in this cluster; run slotkeeper promote --prepare from its pre_promote');
+  const { server, superuser } = openPorts(config);
+  let connection: Connection | null = null;
+  try {
+    const look = await server.look(stop);
+    if (look.role === 'primary') return terminal.out(`${name} is already a primary.`);
+    if (!options.force && !options.prepare)
+      await refuseSecondPrimary(look, postgresql.address.database, superuser(), stop);
+    const beyond = await skipTarget(config, look, options.beyond, warn, stop);
+    const directory = dataDirectory(postgresql.dataDir);
+    connection = await connect(
+      postgresql.address,
+      superuser(),
+      { connectTimeoutMs: connectMs, statementTimeoutMs: 0 },
+      stop,
+    );
+    const postmaster = await postmasterOf(directory, connection, stop);
+    // Two failover hooks may run at once, and the second has waited at the first one's barrier.
+    if (!(await connection.run(isInRecovery(), stop))) return terminal.out(`${name} is already a primary.`);
+    if (await isHeldByBarrier(directory.root, postmaster)) throw new Error(`${name} is already being promoted`);
+    const session = connection;
+    const request = async (): Promise<void> => {
+      if (options.prepare) return untilRequested(directory, session, stop);
+      // This is all that pg_ctl promote does, and it needs no bin_dir.
+      await writeSynced(promoteFile(directory), '', await ownershipOf(directory));
+      send(postmaster, 'SIGUSR1');
+    };
+    if (beyond === null) {
+      await forgetSkip(directory);
+      if (options.prepare) return;
+      await request();
+      while (await connection.run(isInRecovery(), stop)) await pause(clock, pollMs, stop);
+      return terminal.out(`Promoted ${name} without a WAL skip.`);
+    }
+    await promoteBeyond({ directory, clock, connection, beyond, request, warn }, stop);
+    terminal.out(`Promoted ${name} and skipped its WAL past ${formatLsn(beyond)}.`);
+    const commits = (await server.look(stop).catch(() => null))?.skipWindow?.commits;
+    if (commits === 'none') terminal.out('Verified: nothing committed before the skip.');
+    else if (commits !== undefined) warn('consumers that were ahead may miss changes; see slotkeeper slots --history');
+  } finally {
+    await Promise.all([connection?.close(), server.close()]);
+  }
+}
+
+function promoteFile({ root }: DataDirectory): string {
+  return join(root, 'promote');
+}
+
+/** Waits for the caller's `pg_ctl promote`. Without a barrier its file may be gone before it is seen. */
+async function untilRequested(directory: DataDirectory, connection: Connection, stop: AbortSignal): Promise<void> {
+  releaseCaller();
+  const limit = withTimeout(stop, requestWithinMs);
+  while (!existsSync(promoteFile(directory)) && (await connection.run(isInRecovery(), limit)))
+    await pause(clock, pollMs, limit);
+}
+
+/** Only an answer counts: a dead host keeps its leader key, and its stream, for many seconds. Fencing is the caller's job. */
+async function refuseSecondPrimary(
+  { receiver, settings }: ServerLook,
+  database: string,
+  credentials: Credentials,
+  stop: AbortSignal,
+): Promise<void> {
+  const host = receiver?.senderHost ?? settings.upstreamHost;
+  const port = receiver?.senderPort ?? settings.upstreamPort;
+  if (host === null || port === null) return;
+  const limit = withTimeout(stop, askUpstreamMs);
+  const timeouts = { connectTimeoutMs: askUpstreamMs, statementTimeoutMs: askUpstreamMs };
+  const upstream = await connect({ host, port, database }, credentials, timeouts, limit).catch(() => null);
+  const isStandby = await upstream?.run(isInRecovery(), limit).catch(() => null);
+  await upstream?.close();
+  if (isStandby === false)
+    throw new Error(`the primary at ${host}:${port} is still running; stop it first, or use --force`);
+}
