@@ -28,6 +28,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/formats.md': 'there is no older release: test/suites/upgrade/rolling.test.ts',
   'docs/FACTS.md': 'it has no commands',
   'docs/development.md': 'for a clone of this repository',
+  'docs/network-lab.md': 'for a clone of this repository',
   'docs/verdict.md': 'it has no commands',
 };
 

@@ -112,7 +112,8 @@ export const scenarios = {
   }),
   'standby-off': (seconds = 8): Scenario => ({
     leaders: 'together',
-    budgetSeconds: failoverSeconds,
+    budgetSeconds: 5,
+    synchronousBudgetSeconds: failoverSeconds,
     keepsPrimary: true,
     play: async (trial) => {
       await trial.lab.powerOff(trial.first);
@@ -141,8 +142,9 @@ export const scenarios = {
     },
   }),
   'cut-standbys': (seconds = 40): Scenario => ({
-    // Synchronous commits wait for wal_sender_timeout.
-    budgetSeconds: 65,
+    budgetSeconds: 5,
+    // Commits wait for wal_sender_timeout.
+    synchronousBudgetSeconds: 65,
     keepsPrimary: true,
     play: async (trial) => {
       await cutReplication(trial, seconds);
@@ -154,7 +156,7 @@ export const scenarios = {
       await cutReplication(trial, seconds);
       await loseLeader(trial);
     }),
-    budgetSeconds: seconds + failoverSeconds,
+    synchronousBudgetSeconds: seconds + failoverSeconds,
   }),
   blip: (seconds = 3): Scenario => ({
     leaders: 'separate',

@@ -27,6 +27,8 @@ export interface Scenario {
   readonly leaders?: 'together' | 'separate';
   /** The longest permitted time without writes on an idle machine. */
   readonly budgetSeconds: number;
+  /** Replaces it in synchronous mode, where commits wait for a silent standby. */
+  readonly synchronousBudgetSeconds?: number;
   /** A restart or demotion of the primary is a failure. */
   readonly keepsPrimary?: true;
   /** When acknowledged rows may be lost; never by default. */
@@ -69,8 +71,9 @@ export async function runTrial(lab: Lab, name: string, scenario: Scenario, slack
   await tableEvidence(lab, writes).then((table) => tables.push(table), record);
 
   const mayLose = scenario.losesRows === 'always' || (scenario.losesRows === 'if_asynchronous' && !trial.isSynchronous);
+  const { budgetSeconds, synchronousBudgetSeconds = budgetSeconds } = scenario;
   const allowance = {
-    withoutWritesMs: (scenario.budgetSeconds + slackSeconds) * 1_000,
+    withoutWritesMs: ((trial.isSynchronous ? synchronousBudgetSeconds : budgetSeconds) + slackSeconds) * 1_000,
     takeoverSlackMs: slackSeconds * 1_000,
     lostRows: mayLose ? Infinity : 0,
     gapsIn: scenario.gapsIn ?? [],
