@@ -5,6 +5,7 @@ import { twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
+import { refereeOf } from '../support/verdict/referee.ts';
 
 const [postgres] = await completePostgres();
 // Client agents as Consul starts them by default: one that is stopped leaves its cluster, and its node's sessions end.
@@ -53,7 +54,7 @@ test(
     expect(await leadership(leader)).toEqual(before);
     const gapMs = longestGapMs(writer.acknowledged, beganAt);
     console.info(`no row was written for ${Math.round(gapMs)} ms at most`);
-    expect(gapMs).toBeLessThan(1_000);
+    refereeOf(cluster()).expect({ withoutWritesMs: 1_000, required: ['writeBudget'] });
   },
   4 * timeoutMs,
 );

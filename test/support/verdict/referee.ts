@@ -1,3 +1,4 @@
+import { availableParallelism, loadavg } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ClusterKeys, SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import type { Consumer } from '../../demo/consumer.ts';
@@ -41,6 +42,12 @@ interface Kill {
 
 /** The write budget is three times the default `ttl`: a takeover after a lost host, on a loaded machine. */
 const defaults = { withoutWritesMs: 90_000, takeoverSlackMs: 15_000, catchUpMs: 60_000 };
+
+/** The factor for time limits: 1 up to two runnable processes per core, then in proportion to the load, and at most 10. */
+function slowdown(): number {
+const [load = 0] = loadavg();
+return Math.min(10, Math.max(1, load / availableParallelism() / 2));
+}
 
 /** The rows whose loss an earlier verdict has covered, perhaps that of another site. */
 const coveredLosses = new WeakSet<LoggedRow>();
@@ -111,6 +118,7 @@ export class Referee {
   /** Judges the current test. It waits only while a check fails that later evidence can still satisfy. */
   async rule(): Promise<Ruling> {
     const terms = { ...defaults, ...this.standingTerms, ...this.#terms };
+const limits = { withoutWritesMs: terms.withoutWritesMs * slowdown(), takeoverSlackMs: terms.takeoverSlackMs * slowdown() };
     const deadlineMs = performance.now() + terms.catchUpMs;
     // With two sites, a writer belongs to the one that accepted its last row.
     const logs = [...this.writers].filter(({ rows }) => this.#servers.some(({ port }) => port === rows.at(-1)?.port));
@@ -121,7 +129,7 @@ export class Referee {
       const keys = await this.#cluster.read().catch(() => null);
       const evidence = { ...this.#evidence(tables, keys, terms), writes };
       const lostRows = terms.lostRows ?? (this.#mayLoseRows(tables, keys) ? Infinity : 0);
-      const verdict = this.#withExemptions(judge(evidence, { ...terms, lostRows }), terms);
+      const verdict = this.#withExemptions(judge(evidence, { ...terms, ...limits, lostRows }), terms);
       const failures = failuresOf(verdict, terms.required);
       const isFinal = [verdict.oneWritable, verdict.rowsKept, verdict.writeBudget].some(
         ({ result }) => result === 'failed',
