@@ -204,9 +204,9 @@ function lostSlots(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> 
     if (drop !== undefined && drop.state !== 'vanished') continue;
     const why = isToldOfRemote(view, look) ? remoteLacks : lossOf(look, name, isSameServer);
     // A slot dropped on the remote primary counts as dropped on purpose, although its copy is still here.
-    if (why === remoteLacks && isSameServer && !isDeclared(name)) continue;
+    if (isToldOfRemote(view, look) && isSameServer && !isDeclared(name)) continue;
     // If a slot of that name is being created again, somebody still wants it.
-    if (why === dropped && !isDeclared(name) && findSlot(look, name) === undefined) continue;
+    if (isSameServer && look.role === 'primary' && !isDeclared(name) && findSlot(look, name) === undefined) continue;
     lost.set(name, { from: isSameServer ? from : lostFrom(from, beginning), why, atWallMs: view.nowWallMs });
   }
   for (const [name, position] of before.extras?.unprotected ?? []) {

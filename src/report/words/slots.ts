@@ -1,3 +1,5 @@
+import type { SaidVerdict } from '../../domain/check.ts';
+import type { ReasonCode } from '../../domain/reason.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { FormerSite } from '../../domain/remote-slots.ts';
 import type { Gap, Undone } from '../../domain/slot.ts';
@@ -10,7 +12,7 @@ export function verdictWords(event: EventOf<'slot_verdict_changed'>, member: str
   const { type, slot, to, ageMs, isFirst } = event;
   const what = `${type === 'physical' ? 'Physical slot' : 'Slot'} ${slot}`;
   if (to === null) return debug(`${what} is not on ${member} any more, or not known`);
-  const why = reasonOf(to.reason ?? '');
+  const why = reasonOf(to);
   switch (to.kind) {
     case 'ready': {
       const text = `${what} is ready on ${member}${ageMs < 1_000 ? '' : `, after ${duration(ageMs)}`}`;
@@ -40,8 +42,14 @@ function lasting(ageMs: number): string {
 }
 
 /** Some reasons are worded for a table, and need a subject in a sentence. */
-function reasonOf(reason: string): string {
-  return reason.startsWith('not ') ? `it is ${reason}` : reason;
+const withoutSubject: ReadonlySet<string | undefined> = new Set<ReasonCode>([
+  'not_created',
+  'not_created_by_leader',
+  'not_here',
+]);
+
+function reasonOf({ code, reason = '' }: SaidVerdict): string {
+  return withoutSubject.has(code) ? `it is ${reason}` : reason;
 }
 
 export function lossText({ slot, from, to, why }: Gap): string {

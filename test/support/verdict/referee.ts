@@ -45,8 +45,8 @@ const defaults = { withoutWritesMs: 90_000, takeoverSlackMs: 15_000, catchUpMs: 
 
 /** The factor for time limits: 1 up to two runnable processes per core, then in proportion to the load, and at most 10. */
 function slowdown(): number {
-const [load = 0] = loadavg();
-return Math.min(10, Math.max(1, load / availableParallelism() / 2));
+  const [load = 0] = loadavg();
+  return Math.min(10, Math.max(1, load / availableParallelism() / 2));
 }
 
 /** The rows whose loss an earlier verdict has covered, perhaps that of another site. */
@@ -118,7 +118,10 @@ export class Referee {
   /** Judges the current test. It waits only while a check fails that later evidence can still satisfy. */
   async rule(): Promise<Ruling> {
     const terms = { ...defaults, ...this.standingTerms, ...this.#terms };
-const limits = { withoutWritesMs: terms.withoutWritesMs * slowdown(), takeoverSlackMs: terms.takeoverSlackMs * slowdown() };
+    const limits = {
+      withoutWritesMs: terms.withoutWritesMs * slowdown(),
+      takeoverSlackMs: terms.takeoverSlackMs * slowdown(),
+    };
     const deadlineMs = performance.now() + terms.catchUpMs;
     // With two sites, a writer belongs to the one that accepted its last row.
     const logs = [...this.writers].filter(({ rows }) => this.#servers.some(({ port }) => port === rows.at(-1)?.port));
