@@ -4,7 +4,7 @@ import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import { decodingOf } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
 import { foreignTimeline } from '../wal/archive-timeline.ts';
-import { walSource } from '../wal/wal-source.ts';
+import { walSource, withPeriodicCheck } from '../wal/wal-source.ts';
 import type { CopyWork } from './copy.ts';
 import { fetchBacklog } from './copy-backlog.ts';
 import { type CopyTarget, checkSlots } from './copy-check.ts';
@@ -53,8 +53,9 @@ export async function prepareCopy(
   const target = await targetOf(preparation, here, signal);
   const fetched = await fetchAll(preparation, request, here, target, signal);
   const checked = checkSlots(fetched.slots, request.slots, request.replace, fetched.target);
+  const wal = await walSource(preparation.directory, target.walSegmentBytes, fetched.wal);
   const { parts: mappings, lackingFor } = await readMappings(
-    await walSource(preparation.directory, target.walSegmentBytes, fetched.wal),
+    withPeriodicCheck(wal, preparation.settings.clock, () => requirePrimary(preparation, request, here, signal)),
     checked.accepted.map(({ state }) => state.restartLsn),
     target.replayedLsn ?? 0n,
     signal,
@@ -77,6 +78,16 @@ export async function prepareCopy(
     work: { slots, remove, mappings, wal: slots.length === 0 ? [] : fetched.wal, target, pinned },
     skipped: [...fetched.skipped, ...checked.skipped, ...unreadable],
   };
+}
+
+/** A promotion of this standby waits for the copy, so the copy must end when the primary is gone. */
+async function requirePrimary({ settings }: CopyPreparation, request: CopyRequest, here: LookRow, signal: AbortSignal): Promise<void> {
+  const primary = await connectToPrimary(request.primaryUrl, settings, signal);
+  try {
+    await verifyPrimary(primary, { systemIdentifier: here.systemIdentifier, major: majorOf(here.versionNum) }, signal);
+  } finally {
+    await primary.close();
+  }
 }
 
 /** A working server is not stopped if it would not start again. */

@@ -1,5 +1,6 @@
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { Clock } from '../../base/clock.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { type FetchedWal, timelineOfFile } from '../copy/copy-wal.ts';
 import { type DataDirectory, walFileName, walFileSuffix, walFilesIn } from '../files/data-directory.ts';
@@ -43,6 +44,23 @@ export async function walSource(
       } finally {
         await file.close();
       }
+    },
+  };
+}
+
+const checkEveryMs = 2_000;
+
+/** The same WAL for a read that may take minutes. `check` runs every two seconds, and ends the read by throwing. */
+export function withPeriodicCheck(wal: WalSource, clock: Pick<Clock, 'monotonicMs'>, check: () => Promise<void>): WalSource {
+  let checkedAtMs = clock.monotonicMs();
+  return {
+    segmentBytes: wal.segmentBytes,
+    read: async (lsn, length) => {
+      if (clock.monotonicMs() - checkedAtMs >= checkEveryMs) {
+        await check();
+        checkedAtMs = clock.monotonicMs();
+      }
+      return wal.read(lsn, length);
     },
   };
 }
