@@ -81,7 +81,12 @@ export async function prepareCopy(
 }
 
 /** A promotion of this standby waits for the copy, so the copy must end when the primary is gone. */
-async function requirePrimary({ settings }: CopyPreparation, request: CopyRequest, here: LookRow, signal: AbortSignal): Promise<void> {
+async function requirePrimary(
+  { settings }: CopyPreparation,
+  request: CopyRequest,
+  here: LookRow,
+  signal: AbortSignal,
+): Promise<void> {
   const primary = await connectToPrimary(request.primaryUrl, settings, signal);
   try {
     await verifyPrimary(primary, { systemIdentifier: here.systemIdentifier, major: majorOf(here.versionNum) }, signal);

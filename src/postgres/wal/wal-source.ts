@@ -51,7 +51,11 @@ export async function walSource(
 const checkEveryMs = 2_000;
 
 /** The same WAL for a read that may take minutes. `check` runs every two seconds, and ends the read by throwing. */
-export function withPeriodicCheck(wal: WalSource, clock: Pick<Clock, 'monotonicMs'>, check: () => Promise<void>): WalSource {
+export function withPeriodicCheck(
+  wal: WalSource,
+  clock: Pick<Clock, 'monotonicMs'>,
+  check: () => Promise<void>,
+): WalSource {
   let checkedAtMs = clock.monotonicMs();
   return {
     segmentBytes: wal.segmentBytes,

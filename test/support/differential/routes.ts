@@ -257,10 +257,14 @@ async function secondSite(trial: Trial): Promise<void> {
   const gamma = west.member('gamma');
   await gamma.agent.start();
   await untilReady(west, namesOf(allSlots), ['gamma'], 'gamma');
-  await trial.work(east.server, allSlots, 1);
-  const backlogs = await backlogsOf(east.server, allSlots);
+  // Unlike the older slots, these arrive by template.
+  const later = trial.major < 16 ? [] : plainSlots.slice(0, 1).map((slot) => ({ ...slot, name: 'later' }));
+  await createSlots(east.server, later);
+  const slots = [...allSlots, ...later];
+  await trial.work(east.server, slots, 1);
+  const backlogs = await backlogsOf(east.server, slots);
   await restartpoint(gamma.server, east.server);
-  await untilReady(west, namesOf(allSlots), ['gamma'], 'gamma');
+  await untilReady(west, namesOf(slots), ['gamma'], 'gamma');
   await Promise.all([east.agent.kill(), east.server.kill()]);
   await slotkeeper(gamma, 'promote-cluster', '--force');
   await untilWritable(gamma.server);

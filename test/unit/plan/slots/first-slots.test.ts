@@ -41,6 +41,7 @@ describe('a copy of a server that has not been started', () => {
     expect(after(fresh({ view: { ledger } }), [done(first(), result)]).ledger?.slots.get('orders')).toEqual({
       made: false,
       decodable: true,
+      mappingsFrom: 0x2000n,
       firstRestartLsn: 0x2000n,
       incarnation: 0x1000n,
       identity: null,

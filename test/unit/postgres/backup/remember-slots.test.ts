@@ -28,7 +28,7 @@ describe('the ledger of a restored server', () => {
       await rememberSlots(dataDirectory(folder), '7', { placed, lost: [{ slot: 'lost', position: 8n }], isCurrent });
     const { slots } = await readLedgerFile(dataDirectory(folder), owner);
     expect([...slots.keys()]).toEqual(names);
-    expect(slots.get('orders')).toEqual({ ...known, firstRestartLsn: 9n });
+    expect(slots.get('orders')).toEqual({ ...known, firstRestartLsn: 9n, mappingsFrom: 9n });
     expect(slots.get('lost')?.incarnation).toBe(8n);
   });
 });
