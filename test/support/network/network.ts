@@ -76,8 +76,9 @@ export class Network {
     await this.#bridge.configure(
       `ip link add name to-${host} up master lan type veth peer name eth0 address ${macOf(host)} netns ${machine.pid}`,
     );
+    // A peer's packet may create an entry first.
     const neighbors = without(this.hosts, host).map(
-      (peer) => `neighbor add ${addressOf(peer)} lladdr ${macOf(peer)} dev eth0 nud permanent`,
+      (peer) => `neighbor replace ${addressOf(peer)} lladdr ${macOf(peer)} dev eth0 nud permanent`,
     );
     const setup = ['link set lo up', 'link set eth0 up', `address add ${addressOf(host)}/28 dev eth0`, ...neighbors];
     await machine.configure(`echo '${setup.join('\n')}' | ip -batch -

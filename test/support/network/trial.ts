@@ -168,7 +168,8 @@ function historyEvidence(
     const ready = entry.slots.filter(({ verdict }) => verdict.kind === 'ready').map(({ slot }) => slot);
     return { ...failover, slots: { ready, withGap: entry.gaps.map(({ slot }) => slot) } };
   });
-  return { gaps: added(({ gaps }) => gaps), undone: added(({ undone = [] }) => undone), failovers };
+  const unverified = now.slice(earlier.length).flatMap((entry) => entry.unverified?.slots ?? []);
+  return { unverified, gaps: added(({ gaps }) => gaps), undone: added(({ undone = [] }) => undone), failovers };
 }
 
 async function keepState(lab: Lab, name: string): Promise<string> {
