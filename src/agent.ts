@@ -226,7 +226,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
 
 /** A turn visits every slot. From this many actions of one kind on, their starts share a turn, and so do their outcomes. */
 const leastBatch = 4;
-const batchWaitMs = 500;
+const batchWaitMs = 1_500;
 /** How long a leader that is asked to exit waits for a standby. By default, one tries to reconnect every 5 s. */
 const successorMs = 12_000;
 /** The longest time without an observation. Usually looks come more often; this covers a look that hangs. */

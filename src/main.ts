@@ -42,6 +42,8 @@ function prepareProcess(parsed: string): void {
     // Agents run for months on every database host, so they must use little memory: V8 collects young objects more often
     // instead of growing their space (6 MiB and more).
     setFlagsFromString('--semi-space-growth-factor=1');
+    // With many slots, garbage reaches the old space, which by default may grow to four times its live size.
+    setFlagsFromString('--heap-growing-percent=50');
     // There is so little to collect that waking other threads would cost more.
     setFlagsFromString('--no-parallel-scavenge');
   } else if (command === 'upgrade') {

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { Ledger } from '../domain/local.ts';
 import { defaultWalSegmentBytes } from '../domain/server.ts';
 import { majorOf } from '../domain/version.ts';
-import { type ConnectOptions, type Connection, connect } from './connection/client.ts';
+import { type ConnectOptions, type Connection, connect, type KnownServer } from './connection/client.ts';
 import { createSlotKeeper } from './backup/slot-keeper.ts';
 import type { PlacedSlot } from './copy/copy-staging.ts';
 import { dataDirectory } from './files/data-directory.ts';
@@ -65,11 +65,12 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     for (const heard of lostHeard) heard();
   };
   const looker = createLooker((signal) => open({ onLost }, signal));
+  const known: KnownServer = {};
   const pool = createPool({
     clock,
     ...poolLimits,
     maxOpen: (settings.connectionLimit ?? defaultConnectionLimit) - connectionsOutsidePool,
-    connect: (database, signal) => open({ statementTimeoutMs: timeouts.advanceMs }, signal, database),
+    connect: (database, signal) => open({ statementTimeoutMs: timeouts.advanceMs, known }, signal, database),
   });
   const ask = <Result>(statement: Statement<Result>, signal: AbortSignal): Promise<Result> =>
     pool.run(address.database, statement, signal);
@@ -141,6 +142,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
 
   const lookWithFiles = async (signal: AbortSignal): Promise<{ row: LookRow; seen: SeenOnDisk }> => {
     let row = await looker.look(signal);
+    known.major = majorOf(row.versionNum);
     let identities = await slotIdentities?.(logicalSlotNames(row));
     if (identities?.anyUnsure === true) {
       // A slot may have been replaced since the look. The second look keeps the new slot from getting the old slot's positions.

@@ -78,6 +78,8 @@ export function logEvent(
   member: string,
   format: LogSettings['format'] = 'plain',
 ): void {
+  // There is one of these for every advance of every slot.
+  if (event.kind === 'action_done' && !logger.isLevelEnabled('debug')) return;
   const { level, text } = wordsOf(event, member);
   // The plain log omits what another line already says. Programs wait for particular events, so they get each one.
   const isRaised = format === 'json' && level === 'debug' && !steps.has(event.kind);

@@ -31,7 +31,7 @@ import {
   remember,
   withStanding,
 } from './memory.ts';
-import type { Observation } from './observation.ts';
+import { type Observation, partsOf } from './observation.ts';
 import { afterRestore, restoredAfterWrite } from './restored.ts';
 import { findSlot, sessionId } from './select.ts';
 import { isAdvance, withFinishedAdvances, withStartedAdvances } from './slots/advances.ts';
@@ -88,7 +88,10 @@ export function fold(view: View, observation: Observation, decodeConfig: ConfigD
   // Both clocks must be of one moment, otherwise they would seem to drift apart.
   const { atMs, wallMs } = observation;
   const timed: View = atMs < view.nowMs ? view : { ...view, nowMs: atMs, nowWallMs: wallMs };
-  const known = rememberClusterSlots(view, rememberLead(view, learn(timed, observation, decodeConfig)));
+  const led = rememberLead(view, learn(timed, observation, decodeConfig));
+  // The start of an advance says nothing new about any slot.
+  if (partsOf(observation).every((part) => part.kind === 'started' && isAdvance(part.action))) return led;
+  const known = rememberClusterSlots(view, led);
   const learnt = rememberRequests(rememberGate(rememberNative(remember(known))));
   return withStanding({ ...learnt, verdicts: verdictsOf(learnt) });
 }

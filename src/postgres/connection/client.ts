@@ -20,7 +20,18 @@ export interface ConnectOptions {
   readonly forPerson?: boolean;
   /** Called when somebody else ends the connection, once. */
   readonly onLost?: () => void;
+  readonly known?: KnownServer;
 }
+
+/** Shared by connections that are opened often. Each field saves a round trip. */
+export interface KnownServer {
+  major?: number;
+  /** When the server last declined TLS, by `performance.now()`. Used only where the SSL mode permits a plain connection. */
+  declinedTlsAtMs?: number;
+}
+
+/** Covers one round of advances. */
+const declinedTlsForMs = 1_000;
 
 /** One connection that is used for one statement at a time. */
 export interface Connection {
@@ -91,7 +102,9 @@ async function connectWith(
       keepAlive: true,
       keepAliveInitialDelayMillis: 10_000,
       connectionTimeoutMillis: options.connectTimeoutMs,
-      ...(options.forPerson === true ? {} : { options: sessionOptions(options.statementTimeoutMs) }),
+      ...(options.forPerson === true
+        ? {}
+        : { options: sessionOptions(options.statementTimeoutMs, options.known?.major) }),
       // Not `true`: with `database`, the ordinary lines of pg_hba.conf apply, and no `replication` line is needed.
       ...(options.replication === true ? { replication: 'database' } : {}),
       ...(options.replication === 'physical' ? { replication: 'true' } : {}),
@@ -99,12 +112,14 @@ async function connectWith(
     const ssl = sslFor(credentials.ssl, secrets);
     const owner = await ownerForRoot(address);
     if (owner !== null) base.stream = () => new OwnersSocket(owner);
-    const { onLost } = options;
+    const { known = {} } = options;
+    const mayBePlain = ssl !== false && (credentials.ssl.mode === 'prefer' || credentials.ssl.mode === 'allow');
+    const isPlain = mayBePlain && performance.now() - (known.declinedTlsAtMs ?? -Infinity) < declinedTlsForMs;
     const attempt = (config: pg.ClientConfig): Promise<OpenConnection> =>
-      open({ ...config, ssl }, verb, signal, onLost).catch((error: unknown) => {
-        const mayBePlain = ssl !== false && (credentials.ssl.mode === 'prefer' || credentials.ssl.mode === 'allow');
-        if (mayBePlain && isWithoutTls(error)) return open({ ...config, ssl: false }, verb, signal, onLost);
-        throw error;
+      open({ ...config, ssl: isPlain ? false : ssl }, verb, signal, options).catch((error: unknown) => {
+        if (!mayBePlain || !isWithoutTls(error)) throw error;
+        known.declinedTlsAtMs = performance.now();
+        return open({ ...config, ssl: false }, verb, signal, options);
       });
     return await attempt(base).catch((error: unknown) => {
       if (!isByLoginTrigger(error)) throw error;
@@ -165,7 +180,7 @@ async function open(
   config: pg.ClientConfig & { replication?: string },
   verb: string,
   signal: AbortSignal,
-  onLost: (() => void) | undefined,
+  { onLost, known }: ConnectOptions,
 ): Promise<OpenConnection> {
   if (signal.aborted) throw givenUp(verb);
   const client = new pg.Client(config);
@@ -196,7 +211,8 @@ async function open(
   try {
     await abortable(verb, client.connect(), signal, close);
     // A physical replication connection accepts no SQL.
-    if (config.replication !== 'true') await abortable(verb, client.query(withoutNewerTimeouts().text), signal, close);
+    if (config.replication !== 'true' && known?.major === undefined)
+      await abortable(verb, client.query(withoutNewerTimeouts().text), signal, close);
     isConnected = true;
   } catch (error) {
     void close();

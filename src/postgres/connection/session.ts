@@ -30,9 +30,16 @@ const ours: Readonly<Record<string, string>> = {
   jit: 'off',
 };
 
-/** The `options` of a connection, as libpq has them. `client_encoding` is sent by `pg` itself. */
-export function sessionOptions(statementTimeoutMs: number): string {
-  return Object.entries({ ...ours, statement_timeout: String(statementTimeoutMs) })
+/**
+ * The `options` of a connection, as libpq has them. `client_encoding` is sent by `pg` itself. With the server's `major`
+ * they replace `withoutNewerTimeouts`.
+ */
+export function sessionOptions(statementTimeoutMs: number, major = 0): string {
+  const newer = {
+    ...(major >= 14 ? { idle_session_timeout: '0' } : {}),
+    ...(major >= 17 ? { transaction_timeout: '0' } : {}),
+  };
+  return Object.entries({ ...ours, ...newer, statement_timeout: String(statementTimeoutMs) })
     .map(([name, value]) => `-c ${name}=${value.replaceAll(/[\\ ]/g, '\\$&')}`)
     .join(' ');
 }

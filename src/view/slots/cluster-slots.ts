@@ -1,4 +1,3 @@
-import { equal } from '../../base/equal.ts';
 import { onceForEach } from '../../base/once.ts';
 import type { Ledger } from '../../domain/local.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -23,8 +22,9 @@ export function rememberClusterSlots(before: View, view: View): View {
   const known =
     look.role === 'primary' ? onPrimary(before, view, look, ledger) : onStandby(before.local, view, look, ledger);
   if (known === null) return view;
-  const clusterSlots = [...new Set(known)].sort();
-  return equal(clusterSlots, ledger.clusterSlots) ? view : { ...view, ledger: { ...ledger, clusterSlots } };
+  const names = new Set(known);
+  const isSame = ledger.clusterSlots?.length === names.size && ledger.clusterSlots.every((name) => names.has(name));
+  return isSame ? view : { ...view, ledger: { ...ledger, clusterSlots: [...names].sort() } };
 }
 
 /** Every slot on a primary, except what a consumer had created here before the promotion. Such a slot joins once it is followed. */

@@ -33,9 +33,10 @@ export function methodOf(view: View, look: ServerLook, followed: FollowedSlot): 
 export const methodsOf = onceForEachPair((view: View, look: ServerLook): ((followed: FollowedSlot) => Method) => {
   const wanted = configOf(view)?.failoverSlots.method;
   if (wanted === 'file_copy' || majorOf(look.versionNum) < templatesSince) return () => 'file_copy';
-  const isNative = isNativePossible(view, look) && (wanted !== 'template' || isSyncOn(look));
+  let isNative: boolean | undefined;
+  const mayBeNative = (): boolean => isNativePossible(view, look) && (wanted !== 'template' || isSyncOn(look));
   return ({ report }) => {
-    if (isNative && report.failover) return 'native';
+    if (report.failover && (isNative ??= mayBeNative())) return 'native';
     // PostgreSQL drops two_phase when it copies a slot, so the copy would be a different slot.
     return report.twoPhase ? 'file_copy' : 'template';
   };

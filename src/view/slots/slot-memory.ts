@@ -38,8 +38,9 @@ export function memoryOf(view: View, look: ServerLook, followed: FollowedSlot, i
   );
   const isKept = !isOtherPrimary && before.protectedFrom !== null;
   const sinceLsn = isKept ? before.protectedSinceLsn : (currentStatus(view.consul.keys)?.optime ?? null);
+  // No spread here: this runs for every slot in every turn, and a literal is several times cheaper.
   return {
-    ...before,
+    lastAdvance: before.lastAdvance,
     aheadSinceMs: ahead ? (before.aheadSinceMs ?? view.nowMs) : null,
     reader: readerOf(view, look, followed.name, ahead),
     protectedFrom,
