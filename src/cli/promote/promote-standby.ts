@@ -1,20 +1,18 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { openPorts, systemClock as clock } from '../../ports.ts';
 import { connect, type Connection } from '../../postgres/connection/client.ts';
-import { type DataDirectory, dataDirectory, ownershipOf } from '../../postgres/files/data-directory.ts';
-import { writeSynced } from '../../postgres/files/durable-file.ts';
+import { type DataDirectory, dataDirectory } from '../../postgres/files/data-directory.ts';
 import { pause } from '../../postgres/managed/pause.ts';
 import { postmasterOf } from '../../postgres/promotion/barrier.ts';
 import { promoteBeyond } from '../../postgres/promotion/promote-beyond.ts';
+import { promoteFile, signalPromotion } from '../../postgres/promotion/promote-signal.ts';
 import { forgetSkip } from '../../postgres/promotion/skip-window.ts';
 import { isHeldByBarrier } from '../../postgres/promotion/suspension.ts';
 import type { Credentials } from '../../postgres/settings.ts';
 import { isInRecovery } from '../../postgres/sql/recovery-state.ts';
-import { signal as send } from '../../process/process-table.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
 import { UsageError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
@@ -63,12 +61,8 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     if (!(await connection.run(isInRecovery(), stop))) return terminal.out(`${name} is already a primary.`);
     if (await isHeldByBarrier(directory.root, postmaster)) throw new Error(`${name} is already being promoted`);
     const session = connection;
-    const request = async (): Promise<void> => {
-      if (options.prepare) return untilRequested(directory, session, stop);
-      // This is all that pg_ctl promote does, and it needs no bin_dir.
-      await writeSynced(promoteFile(directory), '', await ownershipOf(directory));
-      send(postmaster, 'SIGUSR1');
-    };
+    const request = (): Promise<void> =>
+      options.prepare ? untilRequested(directory, session, stop) : signalPromotion(directory, postmaster);
     if (beyond === null) {
       await forgetSkip(directory);
       if (options.prepare) return;
@@ -84,10 +78,6 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
   } finally {
     await Promise.all([connection?.close(), server.close()]);
   }
-}
-
-function promoteFile({ root }: DataDirectory): string {
-  return join(root, 'promote');
 }
 
 /** Waits for the caller's `pg_ctl promote`. Without a barrier its file may be gone before it is seen. */

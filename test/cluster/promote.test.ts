@@ -1,0 +1,139 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { childrenOf, usageOf } from '../../src/process/process-table.ts';
+import { type SandboxMember, slotkeeperScript } from '../sandbox/cluster.ts';
+import { signalProcess } from '../sandbox/system.ts';
+import { timeoutMs, untilLeads, untilReady } from '../support/cluster-state.ts';
+import { memberSlots, slotkeeper, useCluster } from '../support/cluster.ts';
+import { eventually } from '../support/eventually.ts';
+
+const orders = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
+
+/** The primary moves from alpha to beta, gamma and delta. The slot has no consumer, so every skip adds to what it retains. */
+describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
+  const standbys = ['beta', 'gamma', 'delta'];
+  const cluster = useCluster({
+    members: [{ name: 'alpha', upstream: null }, ...standbys.map((name) => ({ name, upstream: 'alpha' }))],
+    major: 15,
+    settings: { max_slot_wal_keep_size: '32MB', wal_keep_size: '0', autovacuum: 'off' },
+  });
+  const member = (name: string): SandboxMember => cluster().member(name);
+  const gaps = async (): Promise<unknown[]> =>
+    ((await cluster().read()).slotHistory?.value ?? []).flatMap((entry) => entry.gaps);
+  const postmaster = (name: string): Promise<number> =>
+    eventually(() => member(name).server.postmasterPid(), { what: 'a postmaster' });
+  const isSuspended = async (name: string): Promise<boolean> => usageOf(await postmaster(name))?.state === 'T';
+  const untilResumed = (name: string): Promise<unknown> =>
+    eventually(async () => !(await isSuspended(name)), { what: 'the postmaster to run', timeoutMs });
+
+  /** Writes at the first possible moment. Resolves to the WAL position of that row. */
+  async function firstWrite(name: string): Promise<bigint> {
+    const sql = `insert into t default values returning (at - '0/0')::text as at`;
+    const rows = await eventually(() => member(name).server.query<{ at: string }>(sql), {
+      what: 'a write',
+      timeoutMs,
+      intervalMs: 5,
+    });
+    return BigInt(rows[0]?.at ?? 0);
+  }
+
+  /** Resolves to the ceiling that the lost primary had published. */
+  async function lose(name: string): Promise<bigint> {
+    await member(name).server.kill();
+    await member(name).agent.stop();
+    const ceiling = (await cluster().read()).status?.value?.extras?.ceiling;
+    if (ceiling == null) throw new Error('status has no ceiling');
+    return ceiling;
+  }
+
+  async function follow(leader: string, others: readonly string[]): Promise<void> {
+    await untilLeads(cluster(), leader);
+    const { server } = member(leader);
+    await server.query('checkpoint');
+    for (const name of others) {
+      await member(name).server.follow(server);
+      await member(name).server.untilReplayed(server);
+      await member(name).server.query('checkpoint');
+    }
+    await untilReady(cluster(), ['orders'], others, leader);
+  }
+
+  test('refuses bad input, and a second primary', async () => {
+    await member('alpha').server.query('create table t (at pg_lsn default pg_current_wal_insert_lsn())');
+    await cluster().configure({ slots: { orders, ...memberSlots(cluster()) }, failover_slots: { restart: 'allow' } });
+    await cluster().startAgents();
+    await untilReady(cluster(), ['orders'], standbys, 'alpha');
+    await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(/is still running/);
+    await expect(slotkeeper(member('beta'), 'promote', '--beyond', '5')).rejects.toThrow(/must be a WAL position/);
+    await expect(slotkeeper(member('beta'), 'promote', '--force', '--beyond', 'FFFFFF/0')).rejects.toThrow(
+      /cannot skip/,
+    );
+    expect(await slotkeeper(member('alpha'), 'promote')).toContain('already a primary');
+    expect(await member('beta').server.isInRecovery()).toBe(true);
+  });
+
+  test('--prepare reopens a standby that nobody promotes', async () => {
+    await slotkeeper(member('beta'), 'promote', '--prepare');
+    expect(await isSuspended('beta')).toBe(true);
+    await untilResumed('beta');
+    expect(await member('beta').server.isInRecovery()).toBe(true);
+  });
+
+  test('skips before the first write, and no member loses the slot to its limit', async () => {
+    const ceiling = await lose('alpha');
+    const [at, printed] = await Promise.all([firstWrite('beta'), slotkeeper(member('beta'), 'promote')]);
+    expect(at).toBeGreaterThan(ceiling);
+    expect(printed).toContain('nothing committed');
+    await follow('beta', ['gamma', 'delta']);
+    expect(await gaps()).toEqual([]);
+  });
+
+  test('--prepare guards the pg_ctl promote that follows it', async () => {
+    const ceiling = await lose('beta');
+    const { server } = member('gamma');
+    await slotkeeper(member('gamma'), 'promote', '--prepare');
+    const written = firstWrite('gamma');
+    // What pg_ctl promote does.
+    await writeFile(join(server.dataDir, 'promote'), '');
+    signalProcess(await postmaster('gamma'), 'SIGUSR1');
+    const at = await written;
+    expect(at).toBeGreaterThan(ceiling);
+    await follow('gamma', ['delta']);
+    expect(await gaps()).toEqual([]);
+  });
+
+  test('a killed promotion reopens the server, and a commit before the skip is recorded as a gap', async () => {
+    const { server, agent } = member('delta');
+    const ceiling = await lose('gamma');
+    // Holds the promotion just before the server accepts writes.
+    await server.alterSystem({
+      recovery_end_command: `touch ending; timeout 120 sh -c 'until [ -e go ]; do sleep 0.05; done'`,
+    });
+    const killPromotion = async (withGuard: boolean): Promise<void> => {
+      const command = spawn(process.execPath, [slotkeeperScript(), 'promote', agent.configFile], { stdio: 'ignore' });
+      const ended = once(command, 'exit');
+      await eventually(async () => existsSync(join(server.dataDir, 'ending')) && (await isSuspended('delta')), {
+        what: 'the barrier',
+        timeoutMs,
+      });
+      if (withGuard && command.pid !== undefined)
+        for (const { pid } of childrenOf({ pid: command.pid })) signalProcess(pid, 'SIGKILL');
+      command.kill('SIGKILL');
+      await ended;
+      await untilResumed('delta');
+    };
+    // The agent resumes the postmaster if the guard cannot; without an agent the guard does.
+    await killPromotion(true);
+    await agent.stop();
+    await killPromotion(false);
+    await writeFile(join(server.dataDir, 'go'), '');
+    expect(await firstWrite('delta')).toBeLessThan(ceiling);
+    await agent.start();
+    await eventually(async () => (await gaps()).length > 0, { what: 'the gap', timeoutMs });
+    expect(await gaps()).toContainEqual(expect.objectContaining({ slot: 'orders', to: ceiling }));
+  });
+});
