@@ -56,9 +56,13 @@ const makers: Readonly<Record<string, Maker>> = {
     };
     const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\n`);
     await writeFile(join(control, 'control'), lines.join(''));
-    await run('dpkg-deb', ['--root-owner-group', '-Zxz', '--build', tree, join(outputs, file)], {
-      timeoutMs: packingMs,
-    });
+    await run(
+      'dpkg-deb',
+      ['--root-owner-group', '-Zxz', `-z${compressionLevel}`, '--build', tree, join(outputs, file)],
+      {
+        timeoutMs: packingMs,
+      },
+    );
     await rm(control, { recursive: true });
     return `packages/${file}`;
   },
@@ -68,6 +72,7 @@ const makers: Readonly<Record<string, Maker>> = {
     const defined = {
       ...{ _topdir: top, _rpmdir: outputs, _rpmfilename: '%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm' },
       ...{ given_version: version, given_summary: summary, given_description: description, given_tree: tree },
+      given_level: compressionLevel,
     };
     const defines = Object.entries(defined).flatMap(([name, value]) => ['--define', `${name} ${value}`]);
     const spec = join(parts, 'slotkeeper.spec');
@@ -135,7 +140,12 @@ async function put(tree: string, path: string, content: Buffer | string, mode = 
   await chmod(file, mode);
 }
 
-const { values, positionals } = parseArgs({ options: { arch: { type: 'string' } }, allowPositionals: true });
+const { values, positionals } = parseArgs({
+  options: { arch: { type: 'string' }, fast: { type: 'boolean' } },
+  allowPositionals: true,
+});
+/** `--fast` is for packages that only tests install. */
+const compressionLevel = values.fast === true ? '0' : '6';
 const arch = values.arch ?? process.arch;
 const asked = positionals.length > 0 ? positionals : Object.keys(makers);
 // The image is made of the .deb.
@@ -143,7 +153,7 @@ const kinds = asked.includes('image') && !asked.includes('deb') ? ['deb', ...ask
 const unknown = kinds.find((kind) => !Object.hasOwn(makers, kind));
 if (!(arch === 'x64' || arch === 'arm64') || unknown !== undefined) {
   console.error(
-    `usage: npm run package -- [--arch ${Object.keys(machines).join('|')}] [${Object.keys(makers).join('] [')}]`,
+    `usage: npm run package -- [--fast] [--arch ${Object.keys(machines).join('|')}] [${Object.keys(makers).join('] [')}]`,
   );
   process.exitCode = 2;
 } else {

@@ -83,7 +83,7 @@ const tasks = {
     if (extent === 'ci') await runTypeScript('scripts/prerequisites.ts', [...needs]);
     if (suites.some((suite) => !suite.serverless)) await runTypeScript('scripts/setup.ts', []);
     const packages = new Set(suites.flatMap((suite) => suite.packages ?? []));
-    if (packages.size > 0) await tasks.package([...packages]);
+    if (packages.size > 0) await tasks.package(['--fast', ...packages]);
     const isWholeRun = args.every((arg) => arg === '--ci' || arg === '--long');
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
     const [checks, tests] = await Promise.all([
