@@ -10,7 +10,6 @@ import { isGeneratedConf, memberConfName } from '../managed/member-conf.ts';
 import { ownFiles } from '../managed/place.ts';
 import { textOf } from '../managed/server-conf.ts';
 import { unpinSettings } from '../restart/pinned-settings.ts';
-import { recordedFiles } from '../restart/working-settings.ts';
 import { settingOf } from './recover.ts';
 
 const ruleFiles = { hba_file: 'pg_hba.conf', ident_file: 'pg_ident.conf' } as const;
@@ -41,12 +40,15 @@ export async function forgetMemberSettings(directory: DataDirectory): Promise<vo
  * an unused one from initdb that admits everybody.
  */
 async function originalsRules(directory: DataDirectory, conf: string): Promise<readonly string[]> {
-  const recorded = await recordedFiles(directory);
-  return Object.entries(ruleFiles).flatMap(([setting, name]) => {
+  const settings: string[] = [];
+  for (const [setting, name] of Object.entries(ruleFiles)) {
     const path = settingIn(conf, setting) ?? '';
-    const isOriginal = isInDataDirectory(path) || recorded.includes(join(dirname(path), 'postgresql.base.conf'));
-    return isOriginal && basename(path) === name && existsSync(join(directory.root, name)) ? [setting] : [];
-  });
+    const copy = await textOf(join(directory.root, name));
+    if (copy === null || basename(path) !== name) continue;
+    // On another host the original is missing. The files of initdb begin with a title, and generated ones do not.
+    if (existsSync(path) ? isInDataDirectory(path) : !copy.startsWith('# PostgreSQL ')) settings.push(setting);
+  }
+  return settings;
 }
 
 function isInDataDirectory(path: string): boolean {

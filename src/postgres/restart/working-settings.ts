@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
-import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
+import { ownershipOf } from '../files/data-directory.ts';
 import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
 import { isOfRecovery, settingsOfSafety } from '../managed/conf-text.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
@@ -26,18 +26,7 @@ const schema = z.object({
 });
 export type WorkingSettings = z.infer<typeof schema>;
 
-const noteName = `${ownPrefix}working-settings`;
-const noteOf = ({ place }: ManagedContext): string => join(place.directory.root, noteName);
-
-/** The paths that the configuration files had on the member that last ran on this data; empty = unknown. */
-export async function recordedFiles({ root }: DataDirectory): Promise<readonly string[]> {
-  const path = join(root, noteName);
-  try {
-    return schema.parse(parseStored('workingSettings', (await textOf(path)) ?? '', path)).files;
-  } catch {
-    return [];
-  }
-}
+const noteOf = ({ place }: ManagedContext): string => join(place.directory.root, `${ownPrefix}working-settings`);
 
 /** Null = nothing usable is recorded for this member and major version. */
 export async function readWorkingSettings(work: ManagedContext): Promise<WorkingSettings | null> {

@@ -1,4 +1,4 @@
-import { appendFile, readFile, rm } from 'node:fs/promises';
+import { appendFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -88,6 +88,7 @@ describe.each((await completePostgres()).slice(-1))('a base backup of a synchron
 
   test("keeps the operator's own settings in restore-slots, with warnings", async () => {
     const restored = await restore('own');
+    await writeFile(join(restored.dataDir, 'pg_hba.conf'), '# PostgreSQL sample rules\nlocal all all trust\n');
     await appendFile(join(restored.dataDir, 'postgresql.conf'), `hba_file = '${restored.home}/etc/pg_hba.conf'\n`);
     await appendFile(join(restored.dataDir, 'postgresql.auto.conf'), "synchronous_standby_names = 'barman'\n");
     expect(JSON.parse(await restoreSlots(restored))).toMatchObject({
