@@ -34,13 +34,13 @@ export function heldByFormat(view: View, kind: ActionKind): Reason | null {
 }
 
 /**
- * Why this standby is no candidate. A promotion must record its term. Without the other formats it could not report what
- * consumers lose, which an operator may accept and which does not apply to the last leader.
+ * Why this standby is no candidate. A promotion must record its term and its WAL skip. Without the other formats it
+ * could not report what consumers lose, which an operator may accept and which does not apply to the last leader.
  */
 export function unfitByFormat(view: View): Reason | null {
   const isAccepted = isManualFailover(view) || view.consul.keys?.terms?.value?.at(-1)?.leader === view.self.name;
   return (
-    newerBecause(view, ['terms', 'term']) ??
+    newerBecause(view, ['terms', 'term', 'walSkip']) ??
     (isAccepted ? null : newerBecause(view, ['status', 'slotHistory', 'ledger', 'scope']))
   );
 }

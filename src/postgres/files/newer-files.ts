@@ -10,6 +10,7 @@ const inside: Readonly<Record<string, StoredFormat>> = {
   'slotkeeper.state.json': 'ledger',
   'slotkeeper.slots.json': 'slotNotes',
   'slotkeeper.term': 'term',
+  'slotkeeper.skip': 'walSkip',
   'slotkeeper.scope': 'scope',
   'slotkeeper.working-settings': 'workingSettings',
   'slotkeeper.copy/intent.json': 'copyIntent',

@@ -1,11 +1,12 @@
-import { readFile, rm } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import type { Lsn } from '../../domain/lsn.ts';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
 import type { SkipWindow } from '../../domain/wal-skip.ts';
 import { type DataDirectory, historyFileName, ownershipOf } from '../files/data-directory.ts';
-import { nullWhenMissing, replaceFile } from '../files/durable-file.ts';
+import { nullWhenMissing } from '../files/durable-file.ts';
+import { removeStored, replaceStored } from '../files/stored-file.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
 import { firstCommit } from '../wal/first-commit.ts';
 import type { TimelineFiles } from '../wal/wal-pages.ts';
@@ -27,7 +28,7 @@ export function noteSkip(directory: DataDirectory, skip: Pick<Note, 'beyond' | '
 }
 
 export function forgetSkip(directory: DataDirectory): Promise<void> {
-  return rm(pathOf(directory), { force: true });
+  return removeStored('walSkip', pathOf(directory));
 }
 
 /**
@@ -65,5 +66,5 @@ async function writeNote(directory: DataDirectory, note: Note): Promise<void> {
   const text = JSON.stringify(stamped('walSkip', note), (_name, value: unknown) =>
     typeof value === 'bigint' ? String(value) : value,
   );
-  await replaceFile(pathOf(directory), text, await ownershipOf(directory));
+  await replaceStored('walSkip', pathOf(directory), text, await ownershipOf(directory));
 }

@@ -22,5 +22,7 @@ test.each([
   await writeFile(join(root, 'pg_hba.conf'), `${title}local all all peer\n`);
   await writeFile(join(root, 'postgresql.conf'), `${header}\nhba_file = '${home}/pg_hba.conf'\n`);
   await forgetMemberSettings(dataDirectory(root));
-  expect((await readFile(join(root, 'postgresql.conf'), 'utf8')).includes('hba_file') ? 'kept' : 'removed').toBe(result);
+  expect((await readFile(join(root, 'postgresql.conf'), 'utf8')).includes('hba_file') ? 'kept' : 'removed').toBe(
+    result,
+  );
 });
