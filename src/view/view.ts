@@ -1,6 +1,7 @@
 import type { Action } from '../domain/action.ts';
 import type { ClusterKeys, Key, Member, SlotHistoryEntry, Status } from '../domain/cluster.ts';
 import type { DynamicConfig, Tags } from '../domain/config.ts';
+import type { Arrivals, AsPrimary } from '../domain/consumer-memory.ts';
 import type { DiskState } from '../domain/disk.ts';
 import type { FailsafeMemory } from '../domain/failsafe.ts';
 import type { Health } from '../domain/health.ts';
@@ -20,8 +21,6 @@ import type { SlotVerdict } from '../domain/slot.ts';
 import type { Xid } from '../domain/xid.ts';
 import type { DataMemory } from './lead/data-memory.ts';
 import type { ReplacedSync, SeenRequest } from './lead/handover-memory.ts';
-import type { Arrivals } from './slots/arrivals.ts';
-import type { AsPrimary } from './slots/as-primary.ts';
 
 /** This member, as the agent's configuration file describes it. A reload changes only the tags, the site and `managed`. */
 export interface Self {

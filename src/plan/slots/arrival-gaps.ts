@@ -1,9 +1,9 @@
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
+import type { Arrival } from '../../domain/consumer-memory.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
 import type { Gap } from '../../domain/slot.ts';
 import { beginningOf } from '../../view/select.ts';
-import type { Arrival } from '../../view/slots/arrivals.ts';
 import { furthestRead } from '../../view/slots/positions.ts';
 import type { Promotion, View } from '../../view/view.ts';
 import { withUndone } from './unverified.ts';

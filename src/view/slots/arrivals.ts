@@ -1,31 +1,8 @@
-import type { Status } from '../../domain/cluster.ts';
+import type { Arrivals } from '../../domain/consumer-memory.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isTransient, logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
-
-/** A consumer asked for changes from `start` on, while its slot was at `position`. PostgreSQL sends nothing in between. */
-export interface Arrival {
-  readonly position: Lsn;
-  readonly start: Lsn;
-}
-
-/** What a primary remembers about the consumers that connect on its timeline. */
-export interface Arrivals {
-  readonly timeline: number;
-  /** The last `status` of the server that this one replaced; null = none, or this run of the agent has not seen it. */
-  readonly formerStatus: Status | null;
-  /** Each slot's position when the agent began to watch this timeline. */
-  readonly initial: ReadonlyMap<string, Lsn>;
-  /** Each slot's last position that lay within the WAL. */
-  readonly positions: ReadonlyMap<string, Lsn>;
-  /** The slots that no consumer has used since the agent began to watch. */
-  readonly awaited: ReadonlySet<string>;
-  /** The first connection to each of the other slots, where it was seen. */
-  readonly first: ReadonlyMap<string, Arrival>;
-  /** Consumers that were seen with a position beyond the end of the WAL. */
-  readonly ahead: ReadonlyMap<string, Arrival>;
-}
 
 /** The highest position that each slot's consumer has confirmed or asked for. */
 export function claimedPositions(look: ServerLook): ReadonlyMap<string, Lsn> {

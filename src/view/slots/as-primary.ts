@@ -1,21 +1,10 @@
+import type { AsPrimary } from '../../domain/consumer-memory.ts';
 import type { DiskState, TermOnDisk } from '../../domain/disk.ts';
-import type { FormerPrimaryReport } from '../../domain/former-primary.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
 import { confirmedPositions } from './arrivals.ts';
-
-/**
- * How far consumers read while this server was a primary. It outlives a rewind or a new copy. The agent inspects the data
- * before either, so neither has to wait for it.
- */
-export interface AsPrimary extends FormerPrimaryReport {
-  /** The last poll of the running primary; null = this run of the agent made none. */
-  readonly polled: { readonly look: ServerLook; readonly atMs: number } | null;
-  /** The slots were read after the server stopped. Later positions may be the agent's own advances. */
-  readonly isFinal: boolean;
-}
 
 /** After a longer time without a poll, a consumer may have come and gone unnoticed. */
 const unwatchedMs = 10_000;
