@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import pg from 'pg';
 import type { PostgresServer } from '../sandbox/postgres-server.ts';
 
 const moveEveryMs = 2_000;
@@ -29,10 +30,16 @@ export async function moveSlots(
       for (let round = 0; !stop.aborted; round += 1) {
         await delay(Math.max(0, firstAtMs + (round + ((round * Math.SQRT2) % 1)) * moveEveryMs - performance.now()));
         await client.query('INSERT INTO events VALUES (1)');
-        const { rows } = await client.query<{ position: string | null }>(
-          `SELECT min((pg_replication_slot_advance(slot_name, (SELECT pg_current_wal_flush_lsn()))).end_lsn - '0/0') AS position
+        const { rows } = await client
+          .query<{ position: string | null }>(
+            `SELECT min((pg_replication_slot_advance(slot_name, (SELECT pg_current_wal_flush_lsn()))).end_lsn - '0/0') AS position
            FROM pg_replication_slots WHERE database = current_database() AND NOT active AND slot_name LIKE 'slot\\_%'`,
-        );
+          )
+          .catch((error: unknown) => {
+            // The agent itself may move a new slot that nobody has read yet.
+            if (error instanceof pg.DatabaseError && error.code?.startsWith('55') === true) return { rows: [] };
+            throw error;
+          });
         const position = rows[0]?.position ?? null;
         if (position !== null)
           moves.push({ database, position: BigInt(position), atMs: performance.now(), copiedAtMs: null });

@@ -27,6 +27,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/security.md': 'there are no certificates: test/cluster/rotation.test.ts',
   'docs/data-directory.md': 'nothing leads: test/cluster/former-primary.test.ts',
   'docs/formats.md': 'there is no older release: test/suites/upgrade/rolling.test.ts',
+  'docs/scale.md': 'there are few slots: test/cluster/many-slots.test.ts',
   'docs/FACTS.md': 'it has no commands',
   'docs/development.md': 'for a clone of this repository',
   'docs/network-lab.md': 'for a clone of this repository',
