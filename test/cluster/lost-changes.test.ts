@@ -1,0 +1,72 @@
+import { describe, expect, test } from 'vitest';
+import { currentStatus } from '../../src/cluster/members.ts';
+import { parseLsn } from '../../src/domain/lsn.ts';
+import { signalProcess } from '../sandbox/system.ts';
+import { timeoutMs, untilReady } from '../support/cluster-state.ts';
+import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
+import { eventually } from '../support/eventually.ts';
+import { managedMajors } from '../support/majors.ts';
+import { untilWhole } from '../support/managed-cluster.ts';
+
+describe('changes that a consumer or the cluster has lost', { timeout: 4 * timeoutMs }, () => {
+  const cluster = useCluster({
+    ha: 'manage',
+    major: Math.max(...managedMajors()),
+    members: oneStandby,
+  });
+  const until = <T>(what: string, check: () => Promise<T | undefined | false>) =>
+    eventually(check, { what, timeoutMs });
+
+  test('are unknown after a failover, until the former primary has read its slots', async () => {
+    await cluster().startAgents();
+    const old = cluster().member(await untilWhole(cluster()));
+    const next = cluster().member(old.name === 'alpha' ? 'beta' : 'alpha');
+    await old.server.query('create table orders (id int)');
+    const declaration = 'slots.orders={type: logical, database: postgres, plugin: test_decoding}';
+    await slotkeeper(old, 'edit-config', '--force', '--set', declaration, '--set', 'failover_slots.restart=allow');
+    await untilReady(cluster(), ['orders'], [next.name], old.name);
+    await old.server.query('checkpoint');
+    await next.server.untilReplayed(old.server);
+
+    // As in a partition, neither Consul nor the standby learns of what follows.
+    const [sender] = await old.server.query<{ pid: number }>('select pid from pg_stat_replication');
+    for (const pid of [sender!.pid, old.agent.process().pid]) signalProcess(pid, 'SIGSTOP');
+    await old.server.query('insert into orders values (1)');
+    const changes = await old.server.query<{ lsn: string }>(
+      `select lsn from pg_logical_slot_get_changes('orders', null, null)`,
+    );
+    await old.server.query('checkpoint');
+    await old.server.kill();
+    await old.agent.kill();
+
+    await untilWhole(cluster(), [next.name]);
+    const entry = async () => (await cluster().read()).slotHistory?.value?.find(({ timeline }) => timeline === 2);
+    await until('the record of the promotion', entry);
+    expect(await next.server.query('select id from orders')).toEqual([]);
+    expect(await slotkeeper(next, 'slots', '--history', '-f', 'tsv')).toMatch(/\torders\t.*\tunknown\t/);
+
+    await old.agent.start();
+    const [undone] = await until('the report of the former primary', async () => (await entry())?.undone);
+    const read = parseLsn(changes.at(-1)!.lsn)!;
+    expect(undone?.slot).toBe('orders');
+    expect(undone?.from).toBeLessThan(read);
+    expect(undone?.to).toBeGreaterThanOrEqual(read);
+    expect((await entry())?.unverified).toBeUndefined();
+    await untilWhole(cluster());
+  });
+
+  test('recreate-slot recreates a lost slot once', async () => {
+    const leader = cluster().member(await untilWhole(cluster()));
+    const lose = async (): Promise<void> => {
+      await until('the drop', () => leader.server.query(`select pg_drop_replication_slot('orders')`));
+      await until('the loss', async () => currentStatus(await cluster().read())?.extras?.lost.has('orders'));
+    };
+    await lose();
+    expect(await slotkeeper(leader, 'recreate-slot', 'orders', '--force')).toContain('Now take a new snapshot');
+    const gaps = (await cluster().read()).slotHistory?.value?.flatMap((entry) => entry.gaps);
+    expect(gaps?.at(-1)).toMatchObject({ slot: 'orders', to: expect.any(BigInt) as bigint });
+    await lose();
+    expect(await slotkeeper(leader, 'slots')).toContain('slotkeeper recreate-slot');
+    expect(await leader.server.query(`select 1 from pg_replication_slots where slot_name = 'orders'`)).toEqual([]);
+  });
+});
