@@ -28,7 +28,8 @@ export function memberSlotsAfter(view: View): LeadMemory['memberSlots'] {
   const keptMs = (configOf(view)?.lead.memberSlotsTtl ?? Infinity) * 1_000;
   const own = slotNameFromMemberName(view.self.name);
   // A new leader measures the time anew, since the list comes from another leader or an earlier run.
-  const isOthers = before.size === 0 || !holdsLeader(view);
+  // Its own list may still name a slot that has just expired.
+  const isOthers = (before.size === 0 && view.memory.statusWrittenAtMs === null) || !holdsLeader(view);
   const retained = isOthers ? (view.consul.keys?.status?.value?.retainSlots ?? []) : [];
   const isLeadersWord = !holdsLeader(view) && currentStatus(view.consul.keys) !== null;
   const slots = new Map(isLeadersWord ? [] : [...before].filter(([, atMs]) => view.nowMs - atMs < keptMs));
