@@ -1,6 +1,9 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { parseDocument } from 'yaml';
 import { Consumer } from '../../demo/consumer.ts';
-import type { SandboxMember } from '../../sandbox/cluster.ts';
+import { type SandboxMember, slotkeeperScript } from '../../sandbox/cluster.ts';
 import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { missingToManage } from '../../sandbox/binaries.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
@@ -36,6 +39,12 @@ describe.runIf(isComplete)('beside Patroni', { timeout: 240_000 }, () => {
     };
     mixed = await MixedCluster.open(dynamicConfig, major);
     consumer = new Consumer({ slot: 'orders', publication: 'orders', findPrimary: () => mixed.cluster.primaryUrl() });
+    for (const { agent } of mixed.cluster.members.values()) {
+      const file = parseDocument(await readFile(agent.configFile, 'utf8'));
+      const hook = [process.execPath, slotkeeperScript(), 'promote', '--prepare', agent.configFile];
+      file.setIn(['postgresql', 'pre_promote'], hook.map((word) => `'${word}'`).join(' '));
+      await writeFile(agent.configFile, file.toString());
+    }
     await mixed.startAll(['patroni', 'patroni', 'patroni']);
     await mixed.beginTraffic();
   }, 240_000);
@@ -86,6 +95,13 @@ describe.runIf(isComplete)('beside Patroni', { timeout: 240_000 }, () => {
     const next = await mixed.untilWhole(...mixed.names.filter((name) => name !== leader));
     expect(next).not.toBe(leader);
     await mixed.untilMoreRows(100);
+    // The barrier of pre_promote has kept the writer out until the WAL was skipped.
+    const note = join(memberOf(next).server.dataDir, 'slotkeeper.skip');
+    const checked = await eventually(
+      async () => (JSON.parse(await readFile(note, 'utf8')) as { checked?: object }).checked,
+      { what: 'the check of the WAL skip' },
+    );
+    expect(checked).toMatchObject({ commits: 'none' });
     const expected = [...mixed.writer.acknowledged.keys()].filter((row) => row > lastBeforeSlot);
     expect(expected.length).toBeGreaterThan(100);
     await eventually(() => expected.every((row) => consumer.rows.has(row)), {

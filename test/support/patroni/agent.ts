@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { SandboxMember } from '../../sandbox/cluster.ts';
+import { type SandboxMember, slotkeeperScript } from '../../sandbox/cluster.ts';
 import type { Sandbox, SandboxProcess } from '../../sandbox/processes.ts';
 import { editFile } from '../member-file.ts';
 import type { Patroni } from './fetch.ts';
@@ -29,7 +29,7 @@ export function patroniOf(
         args: ['-m', 'patroni', agent.configFile],
         logFile,
         user: 'server',
-        reads: [modules],
+        reads: [modules, slotkeeperScript()],
         env: { PYTHONPATH: modules, PYTHONDONTWRITEBYTECODE: '1' },
       });
     },
