@@ -66,7 +66,10 @@ const pausePerSlotMs = 0.5;
 function shortestPauseMs(view: View): number {
   const { keys } = view.consul;
   if (keys === null || leaderName(keys) === null || keys.failover !== null || competesWithPatroni(view)) return 0;
-  return Math.min(glanceMs, Math.floor((view.local.look?.slots.length ?? 0) * pausePerSlotMs));
+  return Math.min(
+    glanceMs,
+    Math.floor(Math.max(view.local.look?.slots.length ?? 0, view.verdicts.length) * pausePerSlotMs),
+  );
 }
 
 function hasComeToRest({ local: { look }, memory: { movedAtMs, walMovedAtMs }, nowMs }: View): boolean {

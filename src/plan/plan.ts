@@ -1,4 +1,5 @@
 import { equal } from '../base/equal.ts';
+import { grouped } from '../base/grouped.ts';
 import type { Action, ActionKind } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
 import type { Member } from '../domain/cluster.ts';
@@ -174,20 +175,23 @@ function planLedger(view: View): readonly Intent[] {
  * Actions on slots wait for a connection, and must not be outdated when they get one. Advances are exempt: they share
  * statements, and an old target is harmless.
  */
-const mostOfOneKind = 32;
+const mostOfOneKind = 64;
+/** More start only when this few still run. Replaced one by one, they would not form batches, and each would take its own turns. */
+const nextWaveAt = 16;
 
 /** The actions that may start now, one per lane except the leader's (C2), and the holds of those that may not. */
 function passed(view: View, intents: readonly Intent[]): Pick<Plan, 'actions' | 'holds' | 'isComplete'> {
   const actions = new Map<string, Action>();
   const holds: Hold[] = [];
   let isComplete = true;
-  const counts = new Map<ActionKind, number>();
+  const room = new Map<ActionKind, number>();
+  for (const [kind, { length }] of grouped(view.running.values(), ({ action }) => action.kind))
+    room.set(kind, length > nextWaveAt ? 0 : mostOfOneKind - length);
   const admit = (action: Action): boolean => {
-    const count = (counts.get(action.kind) ?? 0) + 1;
-    counts.set(action.kind, count);
-    return count <= mostOfOneKind || isAdvance(action);
+    const left = room.get(action.kind) ?? mostOfOneKind;
+    room.set(action.kind, left - 1);
+    return left > 0 || isAdvance(action);
   };
-  for (const { action } of view.running.values()) admit(action);
   for (const intent of intents) {
     if (intent.kind === 'hold') {
       holds.push(intent.hold);

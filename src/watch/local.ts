@@ -1,4 +1,4 @@
-import { Observable, Subject, Subscription, throttleTime } from 'rxjs';
+import { Observable, Subject, Subscription, throttle, timer } from 'rxjs';
 import type { Observation } from '../view/observation.ts';
 import { type Emit, hasNews, type LocalPlace, lookOnce, nothingRemembered } from './local-look.ts';
 import { type Pace, Rhythm } from './rhythm.ts';
@@ -28,21 +28,28 @@ export function watchLocal({ pace$, nudge$, ...place }: LocalWatch): Observable<
     inputs.add(pace$.subscribe({ next: (pace) => rhythm.setPace(pace), error }));
     inputs.add(nudge$.subscribe({ next: () => rhythm.nudge(), error }));
     // Events during the pause count at its end, because they may be newer than the look that the last nudge caused.
-    const nudgeEvery = (ms: number): (() => void) => {
+    const nudgeEvery = (pauseMs: () => number): (() => void) => {
       const heard$ = new Subject<void>();
-      const paced$ = heard$.pipe(throttleTime(ms, clock.scheduler, { leading: true, trailing: true }));
+      const paced$ = heard$.pipe(throttle(() => timer(pauseMs(), clock.scheduler), { leading: true, trailing: true }));
       inputs.add(paced$.subscribe({ next: () => rhythm.nudge(), error }));
       return () => heard$.next();
     };
-    inputs.add(server.onLost(nudgeEvery(lostPauseMs)));
+    inputs.add(server.onLost(nudgeEvery(() => lostPauseMs)));
     let isSilent = false;
+    let slotCount = 0;
     const emit: Emit = (news) => {
-      if (news.kind === 'look') isSilent = false;
+      if (news.kind === 'look') [isSilent, slotCount] = [false, news.look.slots.length];
       if (news.kind === 'server_trouble') isSilent = true;
       subscriber.next({ ...news, atMs: clock.monotonicMs(), wallMs: clock.wallMs() });
     };
     watchVitals(place, () => isSilent, emit, stop.signal).catch(error);
-    look(place, rhythm, nudgeEvery(slotsPauseMs), emit, stop.signal).catch(error);
+    look(
+      place,
+      rhythm,
+      nudgeEvery(() => Math.max(slotsPauseMs, slotCount * pausePerSlotMs)),
+      emit,
+      stop.signal,
+    ).catch(error);
     return inputs;
   });
 }
@@ -51,6 +58,7 @@ export function watchLocal({ pace$, nudge$, ...place }: LocalWatch): Observable<
 const lostPauseMs = 1_000;
 /** The same for a tool that makes and drops slots all the time. */
 const slotsPauseMs = 250;
+const pausePerSlotMs = 2;
 
 async function look(
   place: LocalPlace,

@@ -40,7 +40,7 @@ export interface ScaleCost {
 export type ScaleResult = ScaleCost | { readonly failure: string };
 
 const mostDatabases = 20;
-const timeoutMs = 90_000;
+const timeoutMs = 120_000;
 
 /** A managed primary and one standby, with declared slots that all move every two seconds. */
 export async function measureScale(

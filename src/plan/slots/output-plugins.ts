@@ -1,3 +1,5 @@
+import { onceForEach } from '../../base/once.ts';
+import type { DynamicConfig } from '../../domain/config.ts';
 import { listOfNames, namesIn } from '../../domain/list-setting.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
@@ -62,7 +64,10 @@ function isListedByUs(view: View, plugin: string): boolean {
 }
 
 function declaredPlugins(view: View): readonly string[] {
-  return [...(configOf(view)?.slots.values() ?? [])]
-    .flatMap((slot) => (slot.type === 'logical' ? slot.plugin : []))
-    .sort();
+  const config = configOf(view);
+  return config === null ? [] : pluginsIn(config);
 }
+
+const pluginsIn = onceForEach(({ slots }: DynamicConfig): readonly string[] =>
+  [...new Set([...slots.values()].flatMap((slot) => (slot.type === 'logical' ? slot.plugin : [])))].sort(),
+);

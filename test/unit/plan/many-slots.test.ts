@@ -60,13 +60,15 @@ test('a batch gives the same view as its observations one by one', () => {
   expect(after(view, [batch(starts), batch(ends)], 0)).toEqual(after(view, [...starts, ...ends], 0));
 });
 
-test('all advances start at once, other actions 32 at a time', () => {
+test('all advances start at once, other actions in waves of 64', () => {
   expect(actionsOf(withManySlots(200, behind), 'advance_logical_slot')).toHaveLength(200);
   const view = withManySlots(200, { member: 'alpha', present: 'half', published: 'none', versionNum: 150_018 });
   const creations = actionsOf(view, 'create_logical_slot');
-  expect(creations).toHaveLength(32);
-  const busy = after(view, [batch(creations.slice(2).map((action) => ({ kind: 'started', action })))]);
-  expect(actionsOf(busy, 'create_logical_slot')).toHaveLength(2);
+  expect(creations).toHaveLength(64);
+  const busy = (count: number): View =>
+    after(view, [batch(creations.slice(0, count).map((action) => ({ kind: 'started', action })))]);
+  expect(actionsOf(busy(62), 'create_logical_slot')).toHaveLength(0);
+  expect(actionsOf(busy(16), 'create_logical_slot')).toHaveLength(48);
 });
 
 test.each([
