@@ -134,7 +134,7 @@ export function describePromotion({ slots, gaps, undone = [], unverified }: Slot
   const ready = logical.filter(({ verdict }) => verdict.kind === 'ready').length;
   const unknown = unknownSlots({ undone, unverified }).size;
   const doubt = unknown === 0 ? '' : `, unknown for ${unknown} whether consumers hold changes that the cluster lost`;
-  const none = unknown === 0 ? 'nothing lost' : 'no gap';
+  const none = unknown + undone.length === 0 ? 'nothing lost' : 'no gap';
   const lost = gaps.length === 0 ? none : `lost: ${gaps.map(({ slot }) => slot).join(', ')}`;
   const vain = undone.length === 0 ? '' : `, read in vain: ${undone.map(({ slot }) => slot).join(', ')}`;
   return `${ready} of ${logical.length} slots were ready, ${lost}${vain}${doubt}`;

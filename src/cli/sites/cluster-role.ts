@@ -44,6 +44,8 @@ export interface DemoteClusterOptions extends Omit<PromoteClusterOptions, 'beyon
 
 /** A shutdown writes a checkpoint first, and a rewind may follow. */
 const timeoutMs = 60_000;
+/** A promotion may skip gigabytes of WAL. */
+const promotionTimeoutMs = 300_000;
 /** The leader of a standby cluster publishes every 30 seconds when the other site last answered. */
 const lastWordMs = 40_000;
 /** The leader asks a server that has not answered every five seconds. */
@@ -216,11 +218,13 @@ async function change(
     const member = leaderIn(keys);
     const hasStream = whyNoStream === undefined || member?.replicationState === 'streaming';
     // The leader publishes its new timeline only after the WAL skip.
+    const extras = role === 'primary' ? (keys.status?.value?.extras ?? null) : null;
     const isSkipping =
-      role === 'primary' && currentStatus(keys)?.extras?.timeline === requests?.beyond?.timeline && requests !== null;
+      extras !== null && (extras.remote !== undefined || extras.timeline === requests?.beyond?.timeline);
     return member?.role === role && member.state === 'running' && hasStream && !isSkipping;
   };
-  const done = waitForKeys(reading, timeoutMs, terminal.stop, (keys) => ({ isEnough: isDone(keys), seen: keys }));
+  const limitMs = role === 'primary' ? promotionTimeoutMs : timeoutMs;
+  const done = waitForKeys(reading, limitMs, terminal.stop, (keys) => ({ isEnough: isDone(keys), seen: keys }));
   const keys = await unlessInterrupted(done, terminal, `it goes on; slotkeeper list ${scope} shows how far it is`);
   const leader = leaderName(keys);
   for (const line of listLines(summarize(scope, keys, []), terminal)) terminal.out(line);
@@ -242,6 +246,6 @@ async function change(
     }
     terminal.err(`${leader} is a standby leader, but gets no stream: ${why}`);
   }
-  terminal.err(`It is not done after ${timeoutMs / 1_000} seconds, and goes on`);
+  terminal.err(`It is not done after ${limitMs / 1_000} seconds, and goes on`);
   return exitCodes.failure;
 }

@@ -222,6 +222,7 @@ describe('the commands of operators', () => {
     await statusAt(0x9000n);
     await eventually(async () => (await stored('config')) === '{"ttl":30}', { what: 'a cluster of its own' });
     await lock('members/alpha', encodeMember(aMember('alpha', { role: 'primary' })));
+    await some.set(`${scope}/status`, encodeStatus(aStatusWith({ term: entries[0]!.modifyIndex, timeline: 2 })));
     expect(await promoted).toBe(exitCodes.ok);
   });
 
