@@ -130,7 +130,12 @@ describe('instead of Patroni, and back', () => {
       await slotkeeper(first(), 'edit-config', '--force', ...settings.flatMap((setting) => ['--set', setting]));
       await untilReady();
     });
-    expect(stage).toMatchObject({ ...nothingLost, restarts: { ...noRestart, beta: 1, gamma: 1 } });
+    expect(stage).toMatchObject({ ...nothingLost, restarts: { alpha: 0 } });
+    for (const name of ['beta', 'gamma']) {
+      expect((await beside.get(name)!.logTail(1_000)).match(/Restarting PostgreSQL/g)).toHaveLength(1);
+      // If Patroni's loop finds the server stopped, Patroni restarts it too.
+      expect([1, 2]).toContain(stage.restarts[name]);
+    }
   });
 
   test('Patroni hands over, and the consumer goes on', async () => {

@@ -110,7 +110,8 @@ exec /usr/bin/python3 '${package_}/usr/bin/barman' --config '${config}' "$@"`,
     archiveCommand: `cp %p ${incoming}/%f`,
     restoreCommand: () => `${file} get-wal shop %f > "%p"`,
     backup: async () => {
-      await call('cron');
+      // `barman cron` would return before this has run.
+      await call('archive-wal', 'shop');
       await call('backup', 'shop', '--wait');
     },
     expireBlindly: async () => {
