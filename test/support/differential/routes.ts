@@ -280,7 +280,8 @@ async function openSandbox(): Promise<Sandbox> {
 /** `since`: the first major version on which the route is tested. */
 export const routes = {
   'file copy': { since: 15, run: fileCopy },
-  'foreign copy': { since: 15, run: foreignCopy },
+  // Before 16 such a copy of an idle slot is not ready, because it could belong to an earlier slot of that name.
+  'foreign copy': { since: 16, run: foreignCopy },
   template: { since: 16, run: template },
   native: { since: 17, run: native },
   restore: { since: 15, run: restore },
