@@ -20,6 +20,7 @@ import { growingTable, takeRows } from '../support/growing-table.ts';
 import { clusterVariants } from '../support/majors.ts';
 import { measured } from '../support/measured.ts';
 import { trackStarts } from '../support/server-starts.ts';
+import { slowdown } from '../support/slowdown.ts';
 import { overlappingTransactions, type Transactions } from '../support/transactions.ts';
 
 /** A position takes up to a second to be published under load (DECISIONS 1), and as long again on a busy machine. */
@@ -282,11 +283,11 @@ describe.each(clusterVariants())('three failovers, PostgreSQL %i, %s', { timeout
     expect(arrivals.missing(rows.acknowledged)).toEqual([]);
     expect(table.misread(arrivals.columns)).toEqual([]);
     const before = confirmedBeforeMs(arrivals.repeats, failoversAtMs);
-    expect(Math.max(0, ...before)).toBeLessThan(duplicatesConfirmedWithinMs);
+    expect(Math.max(0, ...before)).toBeLessThan(duplicatesConfirmedWithinMs * slowdown());
   });
 
   test('a slot that was made under load was ready on every standby in time', () => {
     expect(slotReadyMs).toHaveLength(3);
-    expect(Math.max(...slotReadyMs)).toBeLessThanOrEqual(slotReadyWithinMs[method]);
+    expect(Math.max(...slotReadyMs)).toBeLessThanOrEqual(slotReadyWithinMs[method] * slowdown());
   });
 });

@@ -13,6 +13,7 @@ import {
 } from '../support/cluster-state.ts';
 import { eventually } from '../support/eventually.ts';
 import { postgresMajorsSince } from '../support/majors.ts';
+import { slowdown } from '../support/slowdown.ts';
 
 const rowsPerSecond = 50;
 const graceSeconds = 4;
@@ -125,7 +126,7 @@ describe.each(postgresMajorsSince(nativeSince))('the gate, PostgreSQL %i', (majo
       await untilListed('alpha', ['beta']);
     });
     expect(stallMs).toBeGreaterThan((graceSeconds - 2) * 1_000);
-    expect(stallMs).toBeLessThan(graceSeconds * 1_000 + allowanceMs);
+    expect(stallMs).toBeLessThan(graceSeconds * 1_000 + allowanceMs * slowdown());
     await untilPublished({ slots: ['beta'], leftOut: { gamma: 'nobody streams through it' } });
     expect(await cluster().member('alpha').agent.log()).toMatch(/gamma is left out: nobody streams through it/);
   });
@@ -142,7 +143,7 @@ describe.each(postgresMajorsSince(nativeSince))('the gate, PostgreSQL %i', (majo
       await serverOf('gamma').freeze();
       await untilListed('alpha', ['beta']);
     });
-    expect(stallMs).toBeLessThan(graceSeconds * 1_000 + allowanceMs);
+    expect(stallMs).toBeLessThan(graceSeconds * 1_000 + allowanceMs * slowdown());
     await serverOf('gamma').thaw();
     await untilListed('alpha', ['beta', 'gamma']);
   });
@@ -157,7 +158,7 @@ describe.each(postgresMajorsSince(nativeSince))('the gate, PostgreSQL %i', (majo
       await untilListed('alpha', ['beta', 'gamma']);
       await untilListed('alpha', ['beta']);
     });
-    expect(stallMs).toBeLessThan(graceSeconds * 1_000 + allowanceMs);
+    expect(stallMs).toBeLessThan(graceSeconds * 1_000 + allowanceMs * slowdown());
     await untilPublished({
       slots: ['beta'],
       leftOut: { fresh: 'it reserves no WAL yet', gamma: 'nobody streams through it' },

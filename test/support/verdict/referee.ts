@@ -1,4 +1,3 @@
-import { availableParallelism, loadavg } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ClusterKeys, SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import type { Consumer } from '../../demo/consumer.ts';
@@ -6,6 +5,7 @@ import type { LoggedRow, WriteLog } from '../../demo/write-log.ts';
 import type { SandboxCluster } from '../../sandbox/cluster.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import { askAgent } from '../cluster-state.ts';
+import { slowdown } from '../slowdown.ts';
 import type { Allowance, Evidence, Failover, Prediction, WritableRun } from './evidence.ts';
 import { notChecked } from './finding.ts';
 import { consumerEvidence, rowsOnPrimary, writePeriods } from './traffic.ts';
@@ -42,12 +42,6 @@ interface Kill {
 
 /** The write budget is three times the default `ttl`: a takeover after a lost host, on a loaded machine. */
 const defaults = { withoutWritesMs: 90_000, takeoverSlackMs: 15_000, catchUpMs: 60_000 };
-
-/** The factor for time limits: 1 up to two runnable processes per core, then in proportion to the load, and at most 10. */
-function slowdown(): number {
-  const [load = 0] = loadavg();
-  return Math.min(10, Math.max(1, load / availableParallelism() / 2));
-}
 
 /** The rows whose loss an earlier verdict has covered, perhaps that of another site. */
 const coveredLosses = new WeakSet<LoggedRow>();
