@@ -2,7 +2,7 @@ import { currentStatus } from '../../cluster/members.ts';
 import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
 import type { PhysicalSlot } from '../../domain/slot.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { holdsLeader, physicalSlots } from '../../view/select.ts';
+import { holdsLeader, isTransient, physicalSlots } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 
 // A declared physical slot keeps the xmin of its last client. When its server becomes a standby, feedback passes that xmin to
@@ -18,6 +18,7 @@ export function slotsOfDepartedClients(view: View, look: ServerLook): readonly P
   return physicalSlots(look)
     .filter(({ active, xmin, catalogXmin }) => !active && (xmin !== null || catalogXmin !== null))
     .filter(({ name }) => view.config?.slots.get(name)?.type === 'physical')
+    .filter((slot) => !isTransient(slot))
     .filter(
       (slot) =>
         onLeader?.get(slot.name)?.active === true ||

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { equal } from '../../../src/base/equal.ts';
 import { currentStatus } from '../../../src/cluster/members.ts';
 import { keyOf, laneOf, type Action, type ActionKind } from '../../../src/domain/action.ts';
-import { invalidationOf, type LogicalSlot, tableSyncSlotPattern } from '../../../src/domain/slot.ts';
+import { invalidationOf, type LogicalSlot, type PhysicalSlot, tableSyncSlotPattern } from '../../../src/domain/slot.ts';
 import { walHolderName, isTemplateName } from '../../../src/domain/template.ts';
 import { plan } from '../../../src/plan/plan.ts';
 import { fold } from '../../../src/view/fold.ts';
@@ -34,6 +34,12 @@ function isReplaced(view: View, slot: LogicalSlot): boolean {
   const aheadSinceMs = view.memory.slots.get(slot.name)?.aheadSinceMs ?? null;
   const isUseless = damageOf(followed, slot) !== null || aheadSinceMs !== null;
   return isUseless && templateFor(look, followed).kind === 'usable';
+}
+
+/** A standby's declared slot that is recreated without the xmin of a client that now streams from the leader (S4.35). */
+function hasClientOnLeader(view: View, { name, xmin, catalogXmin }: PhysicalSlot): boolean {
+  if (lookOf(view).role !== 'standby' || view.config?.slots.get(name)?.type !== 'physical') return false;
+  return (xmin ?? catalogXmin) !== null && statusOf(view)?.extras?.physical.get(name)?.active === true;
 }
 
 const lookOf = (view: View) => view.local.look!;
@@ -130,6 +136,7 @@ describe('what is dropped (S4)', () => {
         expect(isIgnored(config, slot) && !isTemplateName(slot.name)).toBe(false);
         if (isTemplateName(slot.name) && lookOf(view).role === 'standby') continue;
         if (slot.type === 'logical' && isReplaced(view, slot)) continue;
+        if (slot.type === 'physical' && hasClientOnLeader(view, slot)) continue;
         // A standby that never leads keeps no slots for others, and one that is followed needs its name.
         const isInTheWay = followedSlots(view)?.some(({ name }) => name === slot.name) === true;
         const isOfNoUse =

@@ -70,6 +70,10 @@ describe('a declared physical slot with an xmin on a standby', () => {
     expect([true, false].map((active) => isDropped({ status: status(active) }))).toEqual([true, false]);
   });
 
+  test('stays if it is temporary', () => {
+    expect(isDropped(noted('west'), { slots: [{ ...west, temporary: true }] })).toBe(false);
+  });
+
   test('is recreated once its site is promoted, not before', () => {
     expect(isDropped(noted('west'))).toBe(true);
     expect(isDropped(noted('west'), { timeline: 1 })).toBe(false);
