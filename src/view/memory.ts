@@ -125,7 +125,7 @@ export function memoryAfterLook(view: View, look: ServerLook, startedAtMs: numbe
   const feedback = before?.startedAtWallMs === look.startedAtWallMs ? view.memory.feedback : null;
   const membersIndex = { proven: startedAtMs >= nextAtMs ? next : proven, next, nextAtMs };
   const positions = positionsAfterLook(view, before, look);
-  const [arrivals, asPrimary] = [arrivalsAfterLook(view, look), asPrimaryAfterLook(view, look)];
+  const [arrivals, asPrimary] = [arrivalsAfterLook(view, look, startedAtMs), asPrimaryAfterLook(view, look)];
   const memory = { ...view.memory, feedback, membersIndex, positions, arrivals, asPrimary };
   if (before !== null && before.systemIdentifier !== look.systemIdentifier) return memory;
   if (look.role === 'standby') {

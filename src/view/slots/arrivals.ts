@@ -22,7 +22,7 @@ export function confirmedPositions(look: ServerLook): Map<string, Lsn> {
 }
 
 /** The memory after a poll that `view` does not contain yet; null on a standby. */
-export function arrivalsAfterLook(view: View, look: ServerLook): Arrivals | null {
+export function arrivalsAfterLook(view: View, look: ServerLook, startedAtMs: number): Arrivals | null {
   const end = look.currentLsn;
   if (look.role !== 'primary' || end === null) return null;
   const { arrivals } = view.memory;
@@ -30,7 +30,7 @@ export function arrivalsAfterLook(view: View, look: ServerLook): Arrivals | null
   const confirmed = confirmedPositions(look);
   const ahead = new Map(known.ahead);
   // A poll reads the end of the WAL before the slots, so only positions from the previous poll are certainly beyond it.
-  const previous = known === arrivals ? view.local.look : null;
+  const previous = known === arrivals && startedAtMs !== view.local.lookedAtMs ? view.local.look : null;
   for (const [slot, start] of previous === null ? [] : claimedPositions(previous))
     if (start > maxLsn(end, ahead.get(slot)?.start ?? 0n))
       ahead.set(slot, { position: known.positions.get(slot) ?? 0n, start });

@@ -29,6 +29,7 @@ const keysWith = (...entries: readonly SlotHistoryEntry[]): ClusterKeys =>
   someKeys({ history: aKey(switches), slotHistory: aKey(entries) });
 const recorded = (...entries: readonly SlotHistoryEntry[]): Undated => ({ kind: 'keys', keys: keysWith(...entries) });
 const seen = (look: ServerLook): Undated => ({ kind: 'look', startedAtMs: nowMs, look });
+const later = (step: Undated): Undated => (step.kind === 'look' ? { ...step, startedAtMs: nowMs + 1 } : step);
 const walsender = {
   applicationName: 'c',
   clientAddress: null,
@@ -138,7 +139,7 @@ describe('a consumer that arrives at the new primary', () => {
     ['it confirms nothing', [poll(0xb000n)], 0xb000n],
     [
       'only its confirmation is visible',
-      [poll(null, 0xb000n), poll(null, 0xb000n), poll(null, 0xb000n, { currentLsn: 0xc000n })],
+      [poll(null, 0xb000n), later(poll(null, 0xb000n)), poll(null, 0xb000n, { currentLsn: 0xc000n })],
       0xb000n,
     ],
   ])('gets one gap although %s', (_name, steps, to) => {
@@ -150,7 +151,7 @@ describe('a consumer that arrives at the new primary', () => {
 
   test('gets a gap without any promotion, as after a restored snapshot', () => {
     const ahead = poll(0xb000n, 0x3000n, { timeline: 1 });
-    const view = after(aView('alpha'), [poll(null, 0x3000n, { timeline: 1 }), ahead, ahead]);
+    const view = after(aView('alpha'), [poll(null, 0x3000n, { timeline: 1 }), ahead, later(ahead)]);
     expect(gapsOf(view)).toMatchObject([{ from: 0x3000n, to: 0xb000n }]);
   });
 
