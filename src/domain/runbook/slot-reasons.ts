@@ -211,7 +211,7 @@ export const standbyReasonEntries: Readonly<Record<keyof typeof standbyReasons, 
       'A physical slot between this standby and the primary is invalidated, so VACUUM may remove catalog rows that the copies need.',
     byItself:
       'Member slots and declared physical slots are replaced, unless the cluster is paused or `ignore_slots` covers them.',
-    toDo: 'Recreate any other slot yourself, or declare it: `slotkeeper edit-config --set slots.<slot>.type=physical`.',
+    toDo: 'Recreate any other slot yourself, or declare it: `slotkeeper edit-config --set slots.<name>.type=physical`.',
   },
   link_protects_less: {
     means: 'A server on the way to the primary keeps fewer catalog rows than the slot needs.',

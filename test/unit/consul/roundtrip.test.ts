@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { boundSlotHistory, encodeHistory, encodeSlotHistory } from '../../../src/consul/codec/history.ts';
@@ -375,7 +376,8 @@ describe('slot_history is bounded', () => {
   });
 
   test('but the newest always stays', () => {
-    const all = [entryOf(1, 'x'), entryOf(2, 'x'.repeat(300_000))];
+    const incompressible = randomBytes(300_000).toString('base64');
+    const all = [entryOf(1, 'x'), entryOf(2, incompressible)];
     expect(boundSlotHistory(all)).toEqual([all[1]]);
   });
 });

@@ -91,7 +91,7 @@ describe('verdicts', () => {
   });
 
   test('a slot that stays unusable is told, and louder once that is old', () => {
-    const why = notReady('not created yet');
+    const why = { kind: 'not_ready', reason: { code: 'not_created' } } as const;
     expect(saidOf([0, ready], [10, why], [16, why], [30, why], [71, why], [900, why], [910, ready])).toEqual([
       '16 info Slot orders is not ready on beta, for 6 s now: it is not created yet',
       '71 warn Slot orders is not ready on beta, for 61 s now: it is not created yet',

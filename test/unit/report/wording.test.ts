@@ -97,7 +97,7 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   slot_verdict_changed: [
     {
       ...{ slot: 'gamma', type: 'logical', from: 'not_ready', position: null, ageMs: 5_100, isFirst: true },
-      to: { kind: 'not_ready', reason: 'not created yet' },
+      to: { kind: 'not_ready', code: 'not_created', reason: 'not created yet' },
     },
     'info',
     'Slot gamma is not ready on node2, for 5.1 s now: it is not created yet',

@@ -78,7 +78,8 @@ class Miniature {
       .filter((other) => other !== name)
       .map((other) => {
         const idle = this.idle.get(`${name} ${other}`);
-        return aPhysicalSlot({ name: other, active: idle === undefined, restartLsn: idle ?? currentLsn });
+        if (idle === undefined) return aPhysicalSlot({ name: other, restartLsn: currentLsn });
+        return aPhysicalSlot({ name: other, active: false, restartLsn: idle, xmin: null, catalogXmin: null });
       });
     if (name === 'alpha') return aPrimaryLook({ currentLsn, slots: [...physical, slot] });
     const upstream = name === 'beta' ? 'alpha' : 'beta';
