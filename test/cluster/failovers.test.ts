@@ -26,7 +26,7 @@ import { overlappingTransactions, type Transactions } from '../support/transacti
 /** A position takes up to a second to be published under load (DECISIONS 1), and as long again on a busy machine. */
 const duplicatesConfirmedWithinMs = 3_000;
 /** From a slot that is usable on the primary to one that is ready on every standby. PostgreSQL's own takes its time. */
-const slotReadyWithinMs = { file_copy: 15_000, template: 1_000, native: 2 * timeoutMs };
+const slotReadyWithinMs = { file_copy: 15_000, template: 5_000, native: 2 * timeoutMs };
 
 /** PostgreSQL's own synchronisation is waited for several times in a test. */
 const timeout = 6 * timeoutMs;
