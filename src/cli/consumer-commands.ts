@@ -53,7 +53,8 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .example('$0 recreate-slot orders', 'Waits until the slot exists'),
       run(async (args) => {
         const { recreateSlot } = await import('./slots/recreate-slot.ts');
-        const { slot, database = null, plugin = null, force } = args;
+        const { slot, force } = args;
+        const [database, plugin] = [args.database ?? null, args.plugin ?? null];
         return recreateSlot({ ...accessOf(args), slot, database, plugin, force }, terminal);
       }),
     )

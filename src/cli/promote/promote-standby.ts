@@ -45,7 +45,10 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
   let connection: Connection | null = null;
   try {
     const look = await server.look(stop);
-    if (look.role === 'primary') return terminal.out(`${name} is already a primary.`);
+    if (look.role === 'primary') {
+      terminal.out(`${name} is already a primary.`);
+      return;
+    }
     if (!options.force && !options.prepare)
       await refuseSecondPrimary(look, postgresql.address.database, superuser(), stop);
     const beyond = await skipTarget(config, look, options.beyond, warn, stop);
@@ -58,7 +61,10 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     );
     const postmaster = await postmasterOf(directory, connection, stop);
     // Two failover hooks may run at once, and the second has waited at the first one's barrier.
-    if (!(await connection.run(isInRecovery(), stop))) return terminal.out(`${name} is already a primary.`);
+    if (!(await connection.run(isInRecovery(), stop))) {
+      terminal.out(`${name} is already a primary.`);
+      return;
+    }
     if (await isHeldByBarrier(directory.root, postmaster)) throw new Error(`${name} is already being promoted`);
     const session = connection;
     const request = (): Promise<void> =>
@@ -68,7 +74,8 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       if (options.prepare) return;
       await request();
       while (await connection.run(isInRecovery(), stop)) await pause(clock, pollMs, stop);
-      return terminal.out(`Promoted ${name} without a WAL skip.`);
+      terminal.out(`Promoted ${name} without a WAL skip.`);
+      return;
     }
     await promoteBeyond({ directory, clock, connection, beyond, request, warn }, stop);
     terminal.out(`Promoted ${name} and skipped its WAL past ${formatLsn(beyond)}.`);

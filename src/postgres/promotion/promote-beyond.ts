@@ -86,10 +86,12 @@ async function replayBacklog({ connection, clock }: PromotionSteps, signal: Abor
 }
 
 async function untilPrimary(steps: PromotionSteps, onProgress: () => void, signal: AbortSignal): Promise<void> {
-  for (let last = 0n; ; await pause(steps.clock, pollMs, signal)) {
+  let last = 0n;
+  for (;;) {
     const { isStandby, replayed } = await steps.connection.run(recoveryProgress(), signal);
     if (!isStandby || replayed > last) onProgress();
     if (!isStandby) return;
     last = replayed;
+    await pause(steps.clock, pollMs, signal);
   }
 }

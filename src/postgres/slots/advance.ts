@@ -75,7 +75,10 @@ export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOpti
         signal,
       );
       // Only separate statements show which slot has failed.
-      if (results === null) return sendInParts(requests, 1);
+      if (results === null) {
+        sendInParts(requests, 1);
+        return;
+      }
       const postponed: Request[] = [];
       for (const request of requests) {
         const result = results.get(request.name);

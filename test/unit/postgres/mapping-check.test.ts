@@ -41,7 +41,7 @@ function reasonsIn(look: ServerLook): readonly (string | null)[] {
 
 test('a slot is not ready until its WAL has been read, and looks continue meanwhile', async () => {
   const { world, check, see } = anAgent();
-  let finish = (_why: null): void => undefined;
+  let finish: (why: null) => void = () => undefined;
   world.result = () => new Promise((resolve) => (finish = resolve));
   expect(reasonsIn(await see(slot('a', 100n)))).toEqual(['mappings_unchecked']);
   expect(reasonsIn(await see(slot('a', 100n)))).toEqual(['mappings_unchecked']);

@@ -57,7 +57,6 @@ describe('a former primary that returns', () => {
     seen(aPrimaryLook({ slots: [{ ...slot, active: true }], replication: [{ ...walsender, sentLsn }] }));
   const stopped = (end: bigint | null, saved = 0x3000n, isCopy = false): Undated => {
     const usual = aDisk();
-    if (usual.kind !== 'cluster') throw new Error('no data');
     const control = { ...usual.control, timeline: 1, state: 'in production' } as const;
     return {
       kind: 'disk',
