@@ -21,11 +21,14 @@ export function agentCredentials(
 ): Credential {
   const { consul, clock, superuser } = ports;
   const { address, dataDir } = latest().postgresql;
+  const updateLifeline = (): void => lifeline?.useConsul({ ...latest().consul, inUse: consul.secretsInUse() });
   const forConsul: Credential = {
     state: () => consul.credential.state(),
     refresh: async () => {
+      // Also beforehand: the agent may die while it tests a token whose predecessor is already revoked.
+      updateLifeline();
       await consul.credential.refresh();
-      lifeline?.useConsul({ ...latest().consul, inUse: consul.secretsInUse() });
+      updateLifeline();
     },
   };
   const duty = lifeline === null ? 'report' : 'reload';
