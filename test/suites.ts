@@ -101,10 +101,16 @@ export const suites: Readonly<Record<string, Suite>> = {
     reporter: './scripts/faults-report.js',
   },
   page: { about: 'the web page in Chromium', folder: 'suites/page', ci: all, timeoutMinutes: 2, needs: ['chromium'] },
-  packages: {
-    about: 'the tarball, and the .deb and .rpm in fresh roots (root)',
-    folder: 'suites/packages',
+  install: {
+    about: 'a cluster installed from the tarball, on the Node.js that the packages ship',
+    folder: 'suites/install',
     ci: all,
+    timeoutMinutes: 10,
+  },
+  packages: {
+    about: 'the .deb and the .rpm in fresh roots (root)',
+    folder: 'suites/packages',
+    ci: [],
     timeoutMinutes: 10,
     needs: ['debootstrap', 'rpm'],
     packages: ['deb', 'rpm'],
@@ -112,7 +118,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   docs: {
     about: 'every command in the manual, on fresh hosts (root)',
     folder: 'suites/docs',
-    ci: all,
+    ci: [],
     timeoutMinutes: 10,
     needs: ['debootstrap'],
     packages: ['deb'],

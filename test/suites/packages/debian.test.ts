@@ -5,13 +5,12 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findConsul } from '../../sandbox/locate.ts';
 import { run } from '../../sandbox/run.ts';
-import { isCiSelection } from '../../support/extent.ts';
 
 const packages = fileURLToPath(new URL('../../../packages/', import.meta.url));
 const minutes = 60_000;
 
 /** A fresh installation of each release that packages are for, with its own PostgreSQL. Needs root and debootstrap. */
-describe.each(isCiSelection ? ['bookworm'] : ['bookworm', 'trixie'])('on Debian %s', (release) => {
+describe.each(['bookworm', 'trixie'])('on Debian %s', (release) => {
   let root = '';
 
   beforeAll(async () => {
