@@ -6,6 +6,7 @@ import { nativeSince } from '../../src/view/slots/method.ts';
 import { timeoutMs } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole as untilClusterIsWhole, untilStandbysAreSynchronous } from '../support/managed-cluster.ts';
 import { rowsThrough } from '../support/rows-through.ts';
@@ -22,7 +23,7 @@ async function variants(): Promise<readonly Variant[]> {
   return (await completePostgres()).flatMap(({ major, version }) => {
     const usual = { title: `ha: manage, from empty folders, PostgreSQL ${version}`, major, failoverSlots: {} };
     const native = { ...usual, title: `${usual.title}, native slots`, failoverSlots: { method: 'native' } };
-    return major < nativeSince ? [usual] : [usual, native];
+    return major < nativeSince || isCiSelection ? [usual] : [usual, native];
   });
 }
 
@@ -183,6 +184,8 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
   });
 
   test('upgrade: each agent makes way for the next one, and no server is restarted', async () => {
+    // The lease must outlast the restart of an agent on a loaded host.
+    await cluster().configure({ ...JSON.parse((await cluster().read()).configText ?? '{}'), ttl: 120 });
     const leader = await untilWhole();
     const standbys = [...cluster().members.keys()].filter((name) => name !== leader);
     const fromMs = performance.now();

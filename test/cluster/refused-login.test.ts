@@ -47,7 +47,8 @@ describe('ha: manage, servers that refuse their agents', { timeout: 4 * timeoutM
     members: oneStandby,
     ha: 'manage',
     major: postgres!.major,
-    dynamicConfig: { primary_start_timeout: 0 },
+    // The lease must outlast the restart of an agent on a loaded host.
+    dynamicConfig: { ttl: 120, primary_start_timeout: 0 },
   });
   const alpha = (): SandboxMember => cluster().member('alpha');
   const beta = (): SandboxMember => cluster().member('beta');

@@ -19,6 +19,8 @@ describe(`from ${from} to this version, one host after the other`, { timeout: 6 
     ha: 'manage',
     ...(postgres && { major: postgres.major }),
     dynamicConfig: {
+      // The lease must outlast the restart of an agent on a loaded host.
+      ttl: 90,
       synchronous_mode: true,
       slots: { [slot]: { type: 'logical', database: 'postgres', plugin: 'pgoutput' } },
     },

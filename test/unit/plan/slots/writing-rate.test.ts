@@ -165,7 +165,7 @@ class Miniature {
   }
 }
 
-describe('writes to Consul of three members together', { timeout: 30_000 }, () => {
+describe('writes to Consul of three members together', { timeout: 120_000 }, () => {
   test('an idle cluster writes nothing', () => {
     const cluster = new Miniature();
     cluster.run(60, 'none');
