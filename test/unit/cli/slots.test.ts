@@ -31,6 +31,11 @@ describe('slots', () => {
     ]);
   });
 
+  it('does not call a slot absent from the primary when the status is unreadable', () => {
+    const rows = slotRows({ ...keys, status: { ...keys.status!, value: null } });
+    expect(rows.find(({ slot, role }) => slot === 'orders' && role === 'leader')).toMatchObject({ verdict: 'unknown' });
+  });
+
   it('knows a slot of a member by what the leader publishes, also while no member says anything', () => {
     const silent = { ...keys, members: new Map([...keys.members].map(([name, it]) => [name, { ...it, value: null }])) };
     const { extras } = keys.status!.value!;
