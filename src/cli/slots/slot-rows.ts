@@ -55,7 +55,7 @@ export function slotRows(keys: ClusterKeys): readonly SlotRow[] {
       const role = member === leader ? 'leader' : 'replica';
       if (role === 'leader' && (told === null || told.verdict.kind === 'ready')) {
         if (keys.status !== null && status === null)
- return { slot, type, member, role, ...nothing, verdict: 'unknown', reason: 'the key status cannot be read' };
+          return { slot, type, member, role, ...nothing, verdict: 'unknown', reason: 'the key status cannot be read' };
         const reason = lost !== null ? lost.why : published === null ? 'not on the primary yet' : '';
         const verdict = lost !== null ? 'lost' : published === null ? 'not_ready' : 'primary';
         return { slot, type, member, role, ...nothing, verdict, position: published, reason };

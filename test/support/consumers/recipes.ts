@@ -11,6 +11,7 @@ import { run } from '../../sandbox/run.ts';
 import { resolveCommand } from '../../sandbox/server-user.ts';
 import type { ClusterUnderTest } from '../cluster.ts';
 import { eventually } from '../eventually.ts';
+import { isCiSelection } from '../extent.ts';
 import { debezium } from './debezium.ts';
 import { debianPackages, librariesOf } from './debian.ts';
 import { fileOf, subscriptionOn, type Following } from './following.ts';
@@ -201,7 +202,8 @@ export async function findRecipes(major: number): Promise<{
     'several hosts': severalHosts,
     'slotkeeper connect': throughConnect,
     HAProxy: throughHaproxy,
-    PgBouncer: throughPgbouncer,
+    // Neither Debian 12 nor conda-forge has a version that passes replication connections.
+    ...(isCiSelection ? {} : { PgBouncer: throughPgbouncer }),
     pg_recvlogical: receivedInALoop,
     'psycopg2 with wal2json': () => psycopg2(major),
     'Consul DNS': byConsulDns,
