@@ -2,6 +2,7 @@ import { ownCandidacy } from '../../../src/plan/lead/race.ts';
 import { toldRemoteSlots } from '../../../src/view/lead/remote-slots.ts';
 import { beyondAtPromotion } from '../../../src/view/slots/positions.ts';
 import { verdictsOf } from '../../../src/view/slots/verdict.ts';
+import { estimatedBeyond } from '../../../src/view/slots/site-bound.ts';
 import { replace } from '../breakable.ts';
 import { aheadOfConsumers, withoutGaps } from '../mutants.ts';
 import type { LeadMutant } from './lead-mutants.ts';
@@ -25,6 +26,7 @@ export const leadSlotMutants: readonly LeadMutant[] = [
         const told = real(view, look);
         return { ...told, ceiling: told.remote.end };
       });
+      replace(estimatedBeyond, () => () => null);
     },
   },
   {
