@@ -64,6 +64,13 @@ describe('instead of Patroni, and back', () => {
       await mixed.managerOf(name).stop();
       await setHa(name, by);
       await mixed.start(name, by);
+      await eventually(
+        async () => {
+          const { ok } = await fetch(`${memberOf(name).agent.restUrl}/health`, { method: 'HEAD' });
+          return ok && (await mixed.cluster.read()).members.get(name)?.value?.state === 'running';
+        },
+        { what: `${name} to run under ${by}`, timeoutMs: 60_000, intervalMs: 200 },
+      );
     }
   }
 
@@ -191,6 +198,7 @@ describe('instead of Patroni, and back', () => {
       await slotkeeper(first(), 'edit-config', '--force', ...settings.flatMap((setting) => ['--set', setting]));
       await slotkeeper(first(), 'pause', '--wait');
       await replaceAll('patroni');
+      await mixed.untilWhole();
       await patronictl('resume', '--wait');
       await mixed.untilWhole();
     });
