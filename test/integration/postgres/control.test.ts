@@ -76,7 +76,7 @@ describe.each(await postgresUnderTest())('stopping and starting PostgreSQL $vers
     const control = controlBy({ kind: 'pg_ctl', binDir: postgres.binDir, logFile: null });
     const running = async (): Promise<number> => (await postmasterPid(directory))!;
     const groupsOf = async (pid: number): Promise<string | undefined> =>
-      /^Groups:\s*(.*?)\s*$/m.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1];
+      /^Groups:(.*)$/m.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1];
     await control.stop();
     process.env['ARCHIVE_KEY'] = 'of the unit file';
     try {
@@ -92,7 +92,10 @@ describe.each(await postgresUnderTest())('stopping and starting PostgreSQL $vers
     await control.stop();
     await control.start(before);
     const after = await startEnvironmentOf(await running());
-    expect(after?.environment).toMatchObject({ ...before!.environment, PWD: '/' });
+    expect(after?.environment).toMatchObject({
+      ...before!.environment,
+      PWD: process.geteuid?.() === 0 ? '/' : process.cwd(),
+    });
     expect(after?.limits).toEqual(['--nofile=1234:4321']);
     expect(await groupsOf(await running())).toBe(groups);
     // A start about whose predecessor nothing is known is that of a login.

@@ -52,9 +52,10 @@ test.runIf(process.geteuid?.() === 0)('a program has no temporary folder that it
 });
 
 test('another user gets to a folder only where every folder above it lets him in', () => {
+  const other = { ...nobody, uid: (process.geteuid?.() ?? 0) + 1 };
   const inner = join(folder, 'inner');
   mkdirSync(inner, { mode: 0o755 });
-  expect(mayReach(nobody, inner)).toBe(true);
+  expect(mayReach(other, inner)).toBe(true);
   chmodSync(folder, 0o700);
-  expect(mayReach(nobody, inner)).toBe(false);
+  expect(mayReach(other, inner)).toBe(false);
 });
