@@ -10,6 +10,8 @@ import { agentOf } from './agent-of.ts';
 
 /** The version that people have: a commit. */
 const from = process.env['SLOTKEEPER_UPGRADE_FROM'] ?? '8279f3e';
+/** The first release does not handle SIGUSR2. */
+const needsPause = from.startsWith('498a554');
 const slot = 'orders';
 const [postgres] = await completePostgres();
 
@@ -45,10 +47,12 @@ describe(`from ${from} to this version, one host after the other`, { timeout: 6 
   async function replaceAgent(name: string, program?: string): Promise<void> {
     const { agent, server } = cluster().member(name);
     const before = await startedAt(server);
-    agent.process().signal('SIGUSR2');
+    if (needsPause) await slotkeeper(cluster().member(name), 'pause', '--wait');
+    agent.process().signal(needsPause ? 'SIGTERM' : 'SIGUSR2');
     expect(await agent.process().exited).toEqual({ code: 0, signal: null });
     await agent.start(program);
     await untilWhole(cluster());
+    if (needsPause) await slotkeeper(cluster().member(name), 'resume', '--wait');
     expect(await startedAt(server)).toBe(before);
   }
 
