@@ -99,13 +99,12 @@ describe(`from ${from} to this version, one host after the other`, { timeout: 6 
 
   test('back to the older version, with a switchover between the two', async () => {
     const leader = await untilWhole(cluster());
-    const [candidate = ''] = await untilStandbysAreSynchronous(cluster());
-    await replaceAgent(candidate, older);
+    for (const name of othersThan(leader)) await replaceAgent(name, older);
     await untilAllIsWell();
-    await untilStandbysAreSynchronous(cluster());
+    const [candidate = ''] = await untilStandbysAreSynchronous(cluster());
     await slotkeeper(cluster().member(leader), 'switchover', '--candidate', candidate, '--force');
     expect(await untilWhole(cluster())).toBe(candidate);
-    for (const name of othersThan(candidate)) await replaceAgent(name, older);
+    await replaceAgent(leader, older);
     await untilAllIsWell();
   });
 });
