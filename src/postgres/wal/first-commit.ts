@@ -1,9 +1,9 @@
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { readWal, type TimelineFiles, walPageBytes } from './wal-pages.ts';
+import { fileHeaderBytes, pageHeaderBytes, recordHeaderBytes } from './wal-record.ts';
 
 const page = BigInt(walPageBytes);
 const chunkBytes = 16 * walPageBytes;
-const recordHeaderBytes = 24;
 const resources = { wal: 0, transaction: 1, logicalMessage: 21 } as const;
 const switchInfo = 0x40;
 /** COMMIT, PREPARE, COMMIT PREPARED and ROLLBACK PREPARED: consumers with `two_phase` receive all four. */
@@ -15,7 +15,8 @@ const deliveredInfos: readonly number[] = [0x00, 0x10, 0x30, 0x40];
  */
 export async function firstCommit(files: TimelineFiles, from: Lsn, to: Lsn): Promise<Lsn | null> {
   const segment = BigInt(files.segmentBytes);
-  const pastHeader = (at: Lsn): Lsn => (at % page !== 0n ? at : at + (at % segment === 0n ? 40n : 24n));
+  const pastHeader = (at: Lsn): Lsn =>
+    at % page !== 0n ? at : at + BigInt(at % segment === 0n ? fileHeaderBytes : pageHeaderBytes);
   /** The position after so many bytes of a record, which page headers interrupt. */
   const after = (start: Lsn, bytes: number): Lsn => {
     let at = start;
