@@ -4,7 +4,8 @@ import type { Consumer } from '../../demo/consumer.ts';
 import type { LoggedRow, WriteLog } from '../../demo/write-log.ts';
 import type { SandboxCluster } from '../../sandbox/cluster.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
-import { askAgent } from '../cluster-state.ts';
+import { askAgent, timeoutMs } from '../cluster-state.ts';
+import { eventually } from '../eventually.ts';
 import { slowdown } from '../slowdown.ts';
 import type { Allowance, Evidence, Failover, Prediction, WritableRun } from './evidence.ts';
 import { notChecked } from './finding.ts';
@@ -94,11 +95,21 @@ export class Referee {
     this.#witness = new Witness(this.#servers, probe);
   }
 
-  /** Asks an agent what a failover would do, then kills the primary and its agent. The verdict compares the outcome. */
+  /**
+   * Waits until an agent names a successor, then kills the primary and its agent. The verdict compares the outcome. A standby
+   * reports that it can lead only after it has read `sync`, so the outlook follows that key with a delay.
+   */
   async killPrimary(primary: string, asked: string = primary): Promise<Prediction> {
     const { agent, server } = this.#cluster.member(primary);
     const timeline = (await this.#cluster.read()).members.get(primary)?.value?.timeline ?? Infinity;
-    const predicted = await askAgent<Prediction>(this.#cluster.member(asked), '/failover-outlook');
+    const predicted = await eventually(
+      async () => {
+        const outlook = await askAgent<Prediction>(this.#cluster.member(asked), '/failover-outlook');
+        if (outlook.successor === null) throw new Error(JSON.stringify(outlook));
+        return outlook;
+      },
+      { what: `${asked} to name a successor`, timeoutMs },
+    );
     this.#kills.push({ predicted, primary, timeline, atMs: performance.now() });
     await Promise.all([agent.kill(), server.kill()]);
     return predicted;
