@@ -9,6 +9,8 @@ import { createConsulClient, type ConsulClient } from './consul/client.ts';
 import { memberKey, scopeKeys } from './consul/keys.ts';
 import type { ConsulSecrets } from './consul/request.ts';
 import { combined, type Credential } from './credentials/credential.ts';
+import { formerServiceName } from './domain/former-names.ts';
+import { serviceName } from './domain/service.ts';
 import { holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts';
 import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
 import { machineMs, type NoticeFacts } from './lifeline/message.ts';
@@ -242,8 +244,15 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
     service: {
       id: `${service}/${config.name}`,
       name: serviceName(service),
+      formerName: formerServiceName(service),
       monitoring:
-        config.ha === 'beside' ? null : { id: `${slotsService}/${config.name}`, name: serviceName(slotsService) },
+        config.ha === 'beside'
+          ? null
+          : {
+              id: `${slotsService}/${config.name}`,
+              name: serviceName(slotsService),
+              formerName: formerServiceName(slotsService),
+            },
       tags: consul.serviceTags,
       address: postgresql.connectAddress.host,
       port: postgresql.connectAddress.port,
@@ -259,16 +268,10 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
       consul.checks.length > 0
         ? null
         : {
-            name: `slotkeeper-${serviceName(config.scope)}-${serviceName(config.name)}`,
+            name: `slotkeeper-${formerServiceName(config.scope)}-${formerServiceName(config.name)}`,
             address: postgresql.connectAddress.host,
           },
   };
 }
 
-/** A valid DNS label, by Patroni's rule: lower case, with `-` for invalid characters. */
-export function serviceName(scope: string): string {
-  return scope
-    .toLowerCase()
-    .replaceAll(/[^a-z0-9-]+/g, '-')
-    .replaceAll(/^-+|-+$/g, '');
-}
+export { serviceName };

@@ -4,12 +4,17 @@
 import { ConsulError, type CheckSpec, type ConsulPort, type ServiceSpec } from '../consul/port.ts';
 import { slotsCheckId, type CheckState, type ServiceState } from '../domain/service.ts';
 
-/** What the registration needs to know besides the service's state. */
-export interface ServiceConfig {
+interface Named {
   readonly id: string;
   readonly name: string;
+  /** The name that version 0.1.0 registered. */
+  readonly formerName?: string;
+}
+
+/** What the registration needs to know besides the service's state. */
+export interface ServiceConfig extends Named {
   /** The service `<scope>-slots`. Null = this is that service, because Patroni registers the database. */
-  readonly monitoring: { readonly id: string; readonly name: string } | null;
+  readonly monitoring: Named | null;
   readonly tags: readonly string[];
   readonly address: string | null;
   readonly port: number;
@@ -39,6 +44,8 @@ export interface ServiceReporter {
 export function serviceReporter(consul: ConsulPort, service: ServiceConfig): ServiceReporter {
   const { monitoring } = service;
   let registered: ServiceState | null = null;
+  let hasFormerNames = false;
+  const named = ({ id, name, formerName = name }: Named): Named => ({ id, name: hasFormerNames ? formerName : name });
   const ownCheck = (check: CheckState): CheckState => (monitoring === null ? check : { ...check, status: 'passing' });
   const update = (id: string, { status, output }: CheckState, signal: AbortSignal): Promise<'updated' | 'unknown'> =>
     consul.updateTtlCheck(slotsCheckId(id), status, output, signal);
@@ -49,22 +56,23 @@ export function serviceReporter(consul: ConsulPort, service: ServiceConfig): Ser
     await update(spec.id, check, signal);
     // While the status stays the same, Consul keeps new text from the catalog for minutes (check_update_interval). A changed
     // definition is copied at once, with the text.
-    const notes = `The health of the slots is the status of the service ${(monitoring ?? service).name}.`;
+    const notes = `The health of the slots is the status of the service ${named(monitoring ?? service).name}.`;
     const checks = spec.checks.map((each) => (each.kind === 'ttl' ? { ...each, notes } : each));
     await consul.registerService({ ...spec, checks }, signal);
   };
   const registerOwn = async (state: ServiceState, signal: AbortSignal): Promise<void> => {
     // After a failure the registered role is unknown, and `report` must not bring the former one back.
     registered = null;
-    await registerWith(serviceSpec(service, state), ownCheck(state.slots), signal);
+    hasFormerNames = state.hasFormerNames === true;
+    await registerWith(serviceSpec({ ...service, ...named(service) }, state), ownCheck(state.slots), signal);
     registered = state;
   };
   const registerMonitoring = async (check: CheckState, signal: AbortSignal): Promise<void> => {
     if (monitoring === null) return;
-    const checks = [slotsCheck(monitoring, monitoringTtlSeconds, check.status)];
+    const checks = [slotsCheck(named(monitoring), monitoringTtlSeconds, check.status)];
     // No tags: load balancers select their backends by tag.
     await registerWith(
-      { ...monitoring, tags: [], address: service.address, port: service.port, checks },
+      { ...named(monitoring), tags: [], address: service.address, port: service.port, checks },
       check,
       signal,
     );

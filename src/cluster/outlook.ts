@@ -3,12 +3,13 @@ import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/c
 import type { Bid } from '../domain/lead.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import { type Reason } from '../domain/reason.ts';
-import { slotNameFromMemberName, type SlotVerdict } from '../domain/slot.ts';
+import { type SlotVerdict } from '../domain/slot.ts';
 import { whyNot } from './candidates.ts';
 import { configIn, isPausedIn, timesIn } from './config.ts';
 import { bidsMs, favouredSites, guardMs, isBefore, type Rival } from './election.ts';
 import { requestIn } from './handover.ts';
 import { currentStatus, primariesIn } from './members.ts';
+import { memberSlotIn } from './names.ts';
 import { slotFix } from './outlook-fixes.ts';
 import { slotRiskOf } from './slot-risk.ts';
 import { splitIn, type Split } from './split.ts';
@@ -205,7 +206,7 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
   const status = currentStatus(keys);
   const member = keys.members.get(name)?.value ?? null;
   if (status === null || member === null) return null;
-  const slot = member.extras?.primarySlotName ?? slotNameFromMemberName(name);
+  const slot = member.extras?.primarySlotName ?? memberSlotIn(keys, name);
   const positions = [status.slots.get(slot), member.receiveLsn, member.xlogLocation].map((lsn) => lsn ?? 0n);
   const furthest = positions.reduce((most, lsn) => (lsn > most ? lsn : most));
   const lead = configIn(keys)?.lead;

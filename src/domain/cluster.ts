@@ -102,6 +102,8 @@ export interface StatusExtras {
   readonly remote?: RemoteReport;
   /** Standby cluster without `follow_slots`: the same, for `promote-cluster` only. Absent = nothing was heard. */
   readonly otherSite?: RemoteReport;
+  /** The services have Patroni's names. Recorded only for a scope that version 0.1.0 spelled differently. */
+  readonly patroniServiceNames?: true;
   /** How large the leader's WAL files are; absent = `defaultWalSegmentBytes`. */
   readonly walSegmentBytes?: number;
   /** The declared slots, sorted. It shows what was declared after the configuration has changed. Absent = none. */
@@ -187,6 +189,8 @@ export interface Member {
   /** Patroni's words: `running`, `starting`, `stopped`, `crashed`, … */
   readonly state: string;
   readonly role: MemberRole;
+  /** A primary that `/primary` does not offer to clients yet. Its key has Patroni's role `promoted`. */
+  readonly isPromoting?: true;
   /** The Patroni version whose formats the member speaks; null = it does not say. */
   readonly version: string | null;
   readonly xlogLocation: Lsn | null;

@@ -1,3 +1,5 @@
+import { spelledOut } from './slot.ts';
+
 /** What the agent registers with its local Consul agent: one service named after the scope, its role as tag. */
 export interface ServiceState {
   readonly tags: readonly string[];
@@ -5,12 +7,23 @@ export interface ServiceState {
   readonly checkPath: string;
   /** The state that the check `slots` starts with. */
   readonly slots: CheckState;
+  /** The cluster keeps the service names of version 0.1.0. */
+  readonly hasFormerNames?: true;
 }
 
 /** State and words of the check `slots`, as Consul's health views show them. */
 export interface CheckState {
   readonly status: 'passing' | 'warning' | 'critical';
   readonly output: string;
+}
+
+/** The service name for a scope, by Patroni's rule. The limit leaves room for a tag and the domain in a DNS name. */
+export function serviceName(scope: string): string {
+  return scope
+    .toLowerCase()
+    .replaceAll(/[. _]/g, '-')
+    .replaceAll(/[^a-z0-9-]/gu, spelledOut)
+    .slice(0, 230);
 }
 
 export function slotsCheckId(serviceId: string): string {

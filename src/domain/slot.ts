@@ -10,19 +10,20 @@ export const tableSyncSlotPattern = /^pg_[0-9]+_sync_[0-9]+_[0-9]+$/;
 
 /**
  * The name of a member's physical slot, by Patroni's rule. Letters become lower case, `-` and `.` become `_`, and other
- * characters their code point in hexadecimal (`uXXXX`). At most 63 characters. Two members can get the same name.
+ * characters their code point in decimal (`u0058`). At most 63 characters. Two members can get the same name.
+ * For the name in an existing cluster, use `memberSlotIn`.
  */
 export function slotNameFromMemberName(member: string): string {
-  let name = '';
-  for (const char of member.toLowerCase()) name += allowedFor(char);
-  return name.slice(0, 63);
+  return member
+    .toLowerCase()
+    .replaceAll(/[-.]/g, '_')
+    .replaceAll(/[^a-z0-9_]/gu, spelledOut)
+    .slice(0, 63);
 }
 
-/** The character, or its replacement if a slot name can't contain it. */
-function allowedFor(char: string): string {
-  if ((char >= 'a' && char <= 'z') || (char >= '0' && char <= '9') || char === '_') return char;
-  if (char === '-' || char === '.') return '_';
-  return `u${(char.codePointAt(0) ?? 0).toString(16).padStart(4, '0')}`;
+/** Patroni's replacement for a character that a name cannot contain. */
+export function spelledOut(char: string): string {
+  return `u${String(char.codePointAt(0)).padStart(4, '0')}`;
 }
 
 /** `pg_replication_slots.wal_status`; null on a slot that reserves nothing. */

@@ -1,5 +1,5 @@
 import { fractionOf } from '../base/backoff.ts';
-import { slotNameFromMemberName } from './slot.ts';
+import { formerSlotName } from './former-names.ts';
 
 /** Every PostgreSQL has this plugin, and a copy of the slot may use another one (FACTS 2). */
 export const templatePlugin = 'pgoutput';
@@ -12,7 +12,7 @@ export const templatePrefix = 'slotkeeper_template_';
  * characters are replaced and a hash makes the name unique.
  */
 export function templateName(database: string): string {
-  const plain = slotNameFromMemberName(database);
+  const plain = formerSlotName(database);
   if (plain === database && templatePrefix.length + plain.length <= 63) return templatePrefix + plain;
   const mark = Math.floor(fractionOf(database) * 0x1_0000_0000)
     .toString(16)

@@ -1,3 +1,4 @@
+import { memberSlotIn } from '../cluster/names.ts';
 import { newerKeysIn } from '../cluster/newer-keys.ts';
 import { provenPrimaries, whichToStop } from '../cluster/split.ts';
 import { newerFormatProblem } from '../domain/stored-format.ts';
@@ -9,7 +10,6 @@ import { heartbeat } from '../domain/heartbeat.ts';
 import type { Problem } from '../domain/problem.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { decodingOf, type ServerLook } from '../domain/server.ts';
-import { slotNameFromMemberName } from '../domain/slot.ts';
 import { majorOf, oldestMajor, versionText } from '../domain/version.ts';
 import {
   answeredFailure,
@@ -231,7 +231,7 @@ function standbyProblems(view: View, look: ServerLook): Problem[] {
   // With `ha: manage`, slotkeeper sets `primary_slot_name` itself, unless `use_slots` is off.
   const isOurs = hasMemberSlots(view);
   if (look.settings.primarySlotName === '' && needsFeedback(view) && !isOurs) {
-    const name = slotNameFromMemberName(view.self.name);
+    const name = memberSlotIn(view.consul.keys, view.self.name);
     const byHand = `\`slotkeeper edit-config --set slots.${name}.type=physical\`, then on this standby: \`ALTER SYSTEM SET primary_slot_name = '${name}'; SELECT pg_reload_conf();\``;
     problems.push({
       code: 'primary_slot_name',

@@ -40,13 +40,15 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const { self } = view;
   const { look } = view.local;
   const fresh = freshLook(view.local);
+  const role = memberRole(view);
   const waits = handoverWaits(view);
   const formerPrimary = formerPrimaryReport(view);
   return {
     connUrl: self.connUrl,
     apiUrl: self.apiUrl,
     state: self.ha === 'manage' ? managedState(view) : stateOf(view),
-    role: memberRole(view),
+    role,
+    ...(role === 'primary' && (!holdsLeader(view) || closedBecause(view) !== null) ? { isPromoting: true } : {}),
     version: patroniFormatVersion,
     xlogLocation: look === null ? null : furthestOf(look),
     receiveLsn: look?.receivedLsn ?? null,

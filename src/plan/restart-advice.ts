@@ -2,12 +2,12 @@ import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { configIn } from '../cluster/config.ts';
 import { currentStatus, downstreamOf } from '../cluster/members.ts';
+import { memberSlotIn } from '../cluster/names.ts';
 import { isHarmless, outlookOf } from '../cluster/outlook.ts';
 import { splitIn } from '../cluster/split.ts';
 import { standbysUnder, syncLeaderIn } from '../cluster/sync.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import { sentenceOf } from '../domain/reason.ts';
-import { slotNameFromMemberName } from '../domain/slot.ts';
 import type { View } from '../view/view.ts';
 
 /** Whether a server may be restarted now: without a cost, at the stated cost, or not. */
@@ -88,7 +88,7 @@ function failoverCosts(keys: ClusterKeys, name: string): readonly string[] {
 function othersWait(keys: ClusterKeys, name: string): readonly string[] {
   const below = downstreamOf(keys, name);
   const gate = currentStatus(keys)?.extras?.gate ?? null;
-  const isAwaited = gate?.enforcedBy != null && gate.slots.includes(slotNameFromMemberName(name));
+  const isAwaited = gate?.enforcedBy != null && gate.slots.includes(memberSlotIn(keys, name));
   const graceSeconds = configIn(keys)?.failoverSlots.standbySlotsGraceSeconds;
   const howLong =
     graceSeconds === undefined

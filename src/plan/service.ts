@@ -1,4 +1,5 @@
 import { equal } from '../base/equal.ts';
+import { hasFormerServices } from '../cluster/names.ts';
 import { checkStateOf, checkStatusOf } from '../domain/check.ts';
 import { leaderName } from '../domain/cluster.ts';
 import type { CheckState, ServiceState } from '../domain/service.ts';
@@ -28,7 +29,11 @@ export function planService(view: View): readonly Intent[] {
   // A primary that is not the leader must get no clients.
   const server = isLeader ? answeringServer(view.local)?.role : undefined;
   const role = ownRole(view, { server, isLeader: isLeader && view.self.ha === 'manage' }).replace('_', '-');
-  const wanted: Omit<ServiceState, 'slots'> = { tags: [role], checkPath: `/${role}` };
+  const wanted: Omit<ServiceState, 'slots'> = {
+    tags: [role],
+    checkPath: `/${role}`,
+    ...(hasFormerServices(view.self.scope, view.memory.lastStatus) ? { hasFormerNames: true } : {}),
+  };
   if (service === null || !equal({ ...service.state, slots: null }, { ...wanted, slots: null }))
     return [act({ kind: 'register_service', service: { ...wanted, slots: wantedCheck(view) } })];
   const sinceMs = view.nowMs - (checkReportedAtMs ?? -Infinity);

@@ -58,7 +58,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   page: [],
   connect: ['base', 'domain', 'cluster', 'view', 'config', 'consul', 'postgres', 'peer', 'watch'],
   'agent.ts': ['base', 'domain', 'cluster', 'view', 'plan', 'rx', 'consul', 'postgres', 'peer', 'watch', 'act'],
-  'ports.ts': ['base', 'credentials', 'config', 'consul', 'postgres', 'peer', 'lifeline', 'agent.ts'],
+  'ports.ts': ['base', 'domain', 'credentials', 'config', 'consul', 'postgres', 'peer', 'lifeline', 'agent.ts'],
   'agent-credentials.ts': ['config', 'credentials', 'postgres', 'lifeline', 'report', 'ports.ts'],
   'reload.ts': ['base', 'credentials', 'postgres', 'domain', 'config', 'report'],
   'run.ts': [

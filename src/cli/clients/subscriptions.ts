@@ -1,8 +1,8 @@
 import { lookup } from 'node:dns/promises';
 import { describeError } from '../../base/errors.ts';
+import { serviceNameIn } from '../../cluster/names.ts';
 import { formatAddress, parseAddress } from '../../config/address.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
-import { serviceName } from '../../ports.ts';
 import { serversIn, targetOf, type Target } from '../../postgres/connection/libpq.ts';
 import { redact } from '../../report/redact.ts';
 import { withCluster } from '../cluster.ts';
@@ -51,7 +51,7 @@ export async function subscriptions(options: SubscriptionsOptions, terminal: Ter
     const members = memberServers(keys);
     const isSame = await comparison([...members, ...found.flatMap(({ connection }) => serversIn(connection))]);
     const judged = found.flatMap((there): readonly Judged[] => {
-      const route = routeOf(there.connection, members, serviceName(access.scope), isSame);
+      const route = routeOf(there.connection, members, serviceNameIn(keys, access.scope), isSame);
       return readsFrom(keys, there, route) ? [{ there, row: subscriptionRow(keys, there, route) }] : [];
     });
     const rows = judged.map(({ row }) => row);

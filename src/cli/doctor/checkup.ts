@@ -1,4 +1,5 @@
 import { currentStatus } from '../../cluster/members.ts';
+import { memberSlotIn } from '../../cluster/names.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
 import { checkStateOf } from '../../domain/check.ts';
 import { leaderName, type ClusterKeys, type GateReport } from '../../domain/cluster.ts';
@@ -90,7 +91,7 @@ function gateFix(keys: ClusterKeys, gate: GateReport | null): string | null {
   const cascades = new Set(
     [...keys.members]
       .filter(([, { value }]) => ![null, leaderName(keys)].includes(value?.extras?.upstream ?? null))
-      .map(([name]) => slotNameFromMemberName(name)),
+      .map(([name]) => memberSlotIn(keys, name)),
   );
   const isWhole = [...gate.leftOut.keys()].every((slot) => cascades.has(slot));
   return isWhole ? null : 'start the standbys that are left out, or see why they are behind';

@@ -1,7 +1,8 @@
+import { memberSlotIn } from '../../cluster/names.ts';
 import { adviceOn, codeOf } from '../../domain/reason.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import { slotNameFromMemberName, type Method, type SlotVerdict, type VerdictKind } from '../../domain/slot.ts';
+import { type Method, type SlotVerdict, type VerdictKind } from '../../domain/slot.ts';
 import { lagBytes } from '../status/cluster-summary.ts';
 import type { Colour } from '../terminal/table.ts';
 
@@ -48,7 +49,7 @@ export function slotRows(keys: ClusterKeys): readonly SlotRow[] {
     const concerned = members.filter((member) =>
       isOnOne
         ? keys.members.get(member)?.value?.slots.has(slot)
-        : type !== 'physical' || slotNameFromMemberName(member) !== slot,
+        : type !== 'physical' || memberSlotIn(keys, member) !== slot,
     );
     return concerned.map((member): SlotRow => {
       const told = keys.members.get(member)?.value?.slots.get(slot) ?? null;

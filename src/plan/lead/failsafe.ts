@@ -1,8 +1,8 @@
 import { equal } from '../../base/equal.ts';
+import { memberSlotIn } from '../../cluster/names.ts';
 import type { FailsafeCall } from '../../domain/failsafe.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
-import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { servingServer } from '../../view/health.ts';
 import { silentAfterTtls } from '../../view/lead/acceptance.ts';
 import { failsafeOthers, unlistedBecause } from '../../view/lead/failsafe.ts';
@@ -79,7 +79,7 @@ function callOf(view: View, ttlSeconds: number): FailsafeCall {
   const { name, connUrl, apiUrl } = view.self;
   const status = wantedStatus(view);
   const end = freshLook(view.local)?.currentLsn ?? null;
-  const own = end === null ? [] : [[slotNameFromMemberName(name), end] as const];
+  const own = end === null ? [] : [[memberSlotIn(view.consul.keys, name), end] as const];
   return {
     leader: name,
     connUrl,

@@ -1,9 +1,9 @@
 import { addressOf, downstreamOf } from '../../cluster/members.ts';
+import { memberSlotIn } from '../../cluster/names.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Upstream } from '../../domain/lead.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { Reason } from '../../domain/reason.ts';
-import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { holdsLeader, ownUpstream } from '../../view/select.ts';
 import { hasMemberSlots } from '../../view/slots/physical-slots.ts';
@@ -17,7 +17,7 @@ export function upstreamAt(view: View, member: string): Upstream | null {
   const key = view.consul.keys?.members.get(member);
   const address = key === undefined ? null : addressOf(key);
   if (address === null) return null;
-  const slot = hasMemberSlots(view) ? slotNameFromMemberName(view.self.name) : null;
+  const slot = hasMemberSlots(view) ? memberSlotIn(view.consul.keys, view.self.name) : null;
   return { member, host: address.host, port: address.port, slot };
 }
 

@@ -1,4 +1,5 @@
 import { currentStatus } from '../../cluster/members.ts';
+import { memberSlotIn } from '../../cluster/names.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -6,7 +7,6 @@ import { maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { positionOf } from '../../domain/server.ts';
 import type { PhysicalSlot } from '../../domain/slot.ts';
-import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { toldPosition } from '../../view/lead/acceptance.ts';
 import { agreedTerm } from '../../view/lead/lease.ts';
 import {
@@ -82,7 +82,7 @@ export function slotsWithForgottenXmin(view: View, look: ServerLook): readonly P
 /** The leader decides when a declared slot or the slot of an absent member ends, and its `status` may lag behind the configuration. */
 function mayBeKeptByLeader(view: View, name: string): boolean {
   const status = view.consul.keys?.status;
-  if (view.self.tags.nofailover || name === slotNameFromMemberName(view.self.name)) return false;
+  if (view.self.tags.nofailover || name === memberSlotIn(view.consul.keys, view.self.name)) return false;
   return status?.value == null || status.problem !== null || wasAskedFor(view, name);
 }
 
@@ -158,5 +158,5 @@ function toldByMember(memory: Memory, [name, { value }]: NamedMember): Lsn | nul
 type NamedMember = readonly [name: string, key: Key<Member>];
 
 function membersOf(consul: ConsulView, slot: string): readonly NamedMember[] {
-  return [...(consul.keys?.members ?? [])].filter(([member]) => slotNameFromMemberName(member) === slot);
+  return [...(consul.keys?.members ?? [])].filter(([member]) => memberSlotIn(consul.keys, member) === slot);
 }

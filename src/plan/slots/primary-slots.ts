@@ -1,10 +1,11 @@
+import { memberSlotIn } from '../../cluster/names.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { decodingOf, type ServerLook } from '../../domain/server.ts';
 import { matchesFilter } from '../../domain/slot-filter.ts';
 import type { DeclaredSlot, LogicalSlot, Slot } from '../../domain/slot.ts';
-import { invalidationOf, slotNameFromMemberName } from '../../domain/slot.ts';
+import { invalidationOf } from '../../domain/slot.ts';
 import { isTemplateName, templateName, templatePlugin } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
 import {
@@ -154,7 +155,7 @@ function withoutTemplate(
   const known = new Set(
     members
       .filter(([, { value }]) => value?.extras?.upstream != null)
-      .map(([member]) => slotNameFromMemberName(member)),
+      .map(([member]) => memberSlotIn(view.consul.keys, member)),
   );
   const strangers = physicalSlots(look).filter((slot) => slot.active && !known.has(slot.name));
   const withoutOne = members

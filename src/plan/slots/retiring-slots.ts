@@ -1,10 +1,11 @@
 import { onceForEach } from '../../base/once.ts';
+import { memberSlotIn } from '../../cluster/names.ts';
 import type { StatusExtras } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { matchesFilter } from '../../domain/slot-filter.ts';
-import { type LogicalSlot, type Slot, slotNameFromMemberName } from '../../domain/slot.ts';
+import { type LogicalSlot, type Slot } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { retiringRemoteSlots } from '../../view/lead/remote-slots.ts';
 import { findSlot, freshLook, isIgnored, isTransient, logicalSlots, physicalSlots } from '../../view/select.ts';
@@ -94,7 +95,7 @@ function unwantedPhysical(view: View, config: DynamicConfig, look: ServerLook): 
     .filter((slot) => wasAskedFor(view, slot.name) || (!areMembersKnown && willBeDropped(view, slot.name)))
     .map(({ name }) => name);
   // The leader's own slot exists only on the standbys.
-  const own = slotNameFromMemberName(view.self.name);
+  const own = memberSlotIn(view.consul.keys, view.self.name);
   if (wasAskedFor(view, own) && !hasMemberSlots(view)) names.push(own);
   return names.filter((name) => !config.slots.has(name) && !wantedPhysicalSlots(view).has(name));
 }

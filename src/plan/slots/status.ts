@@ -1,5 +1,6 @@
 import { equal } from '../../base/equal.ts';
 import { onceForEachPair } from '../../base/once.ts';
+import { memberSlotIn, serviceNamesReport } from '../../cluster/names.ts';
 import type { LogicalSlotReport, LostSlot, PhysicalSlotReport, Status, StatusExtras } from '../../domain/cluster.ts';
 import { lackedOfSite, otherSiteOf } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -8,7 +9,7 @@ import type { RemoteReport } from '../../domain/remote-slots.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { furthestOf } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
-import { invalidationOf, slotNameFromMemberName, tableSyncSlotPattern } from '../../domain/slot.ts';
+import { invalidationOf, tableSyncSlotPattern } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { toldOtherSite, toldRemoteSlots, withRemoteLink } from '../../view/lead/remote-slots.ts';
 import { followsRemoteSlots, standbyClusterOf } from '../../view/lead/standby-cluster.ts';
@@ -88,6 +89,7 @@ export function wantedStatus(view: View): Status | null {
     ceiling: remote === null ? wantedCeiling(view, look, end) : remote.ceiling,
     ...(reserve === undefined ? {} : { walReserve: { until: reserve.until, bytes: reserve.bytes } }),
     gate: gateReport(view),
+    ...serviceNamesReport(view.self.scope, view.memory.lastStatus),
     ...retirementReport(view),
     ...(remote === null ? {} : { remote: remote.remote }),
     ...(otherSite === null ? {} : { otherSite }),
@@ -124,7 +126,7 @@ function physicalPositions(view: View, look: ServerLook, end: Lsn): ReadonlyMap<
     if (isPublished && slot.restartLsn !== null) positions.set(slot.name, slot.restartLsn);
   }
   // The standbys keep a slot for this server, which has all WAL.
-  if (isOfMembers) positions.set(slotNameFromMemberName(view.self.name), end);
+  if (isOfMembers) positions.set(memberSlotIn(view.consul.keys, view.self.name), end);
   return positions;
 }
 
@@ -193,7 +195,9 @@ function lostSlots(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> 
   const isPhysical = (name: string): boolean =>
     findSlot(look, name)?.type === 'physical' ||
     before.retainSlots.includes(name) ||
-    [view.self.name, ...(view.consul.keys?.members.keys() ?? [])].map(slotNameFromMemberName).includes(name);
+    [view.self.name, ...(view.consul.keys?.members.keys() ?? [])].some(
+      (member) => memberSlotIn(view.consul.keys, member) === name,
+    );
   const wasLogical = (name: string): boolean => (config === null ? !isPhysical(name) : isDeclared(name));
   const had = before.extras?.logical.keys() ?? [...before.slots.keys()].filter(wasLogical);
   for (const name of had) {

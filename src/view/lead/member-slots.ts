@@ -1,5 +1,5 @@
 import { currentStatus } from '../../cluster/members.ts';
-import { slotNameFromMemberName } from '../../domain/slot.ts';
+import { memberSlotIn } from '../../cluster/names.ts';
 import { configOf, holdsLeader } from '../select.ts';
 import { hasMemberSlots } from '../slots/physical-slots.ts';
 import type { LeadMemory, View, ConsulView } from '../view.ts';
@@ -13,7 +13,7 @@ export function retainedSlots(view: View): readonly string[] {
   if (view.self.ha !== 'manage' || config === null) return view.memory.lastStatus?.retainSlots ?? [];
   const { slots, lead } = config;
   if (!hasMemberSlots(view) || lead.memberSlotsTtl === 0) return [];
-  const own = view.self.tags.nostream ? [] : [slotNameFromMemberName(view.self.name)];
+  const own = view.self.tags.nostream ? [] : [memberSlotIn(view.consul.keys, view.self.name)];
   return [...new Set([...view.memory.lead.memberSlots.keys(), ...own])]
     .filter((name) => slots.get(name)?.type !== 'physical')
     .sort();
@@ -26,7 +26,7 @@ export function retainedSlots(view: View): readonly string[] {
 export function memberSlotsAfter(view: View): LeadMemory['memberSlots'] {
   const before = view.memory.lead.memberSlots;
   const keptMs = (configOf(view)?.lead.memberSlotsTtl ?? Infinity) * 1_000;
-  const own = slotNameFromMemberName(view.self.name);
+  const own = memberSlotIn(view.consul.keys, view.self.name);
   // A new leader measures the time anew, since the list comes from another leader or an earlier run.
   // Its own list may still name a slot that has just expired.
   const isOthers = (before.size === 0 && view.memory.statusWrittenAtMs === null) || !holdsLeader(view);
@@ -40,5 +40,5 @@ export function memberSlotsAfter(view: View): LeadMemory['memberSlots'] {
 function presentSlots(consul: ConsulView): readonly string[] {
   return [...(consul.keys?.members ?? [])]
     .filter(([, key]) => key.value?.tags.nostream !== true)
-    .map(([member]) => slotNameFromMemberName(member));
+    .map(([member]) => memberSlotIn(consul.keys, member));
 }

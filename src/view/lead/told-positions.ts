@@ -1,8 +1,8 @@
 import { currentStatus } from '../../cluster/members.ts';
+import { memberSlotIn } from '../../cluster/names.ts';
 import type { Acceptance, FailsafeCall } from '../../domain/failsafe.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { furthestOf } from '../../domain/server.ts';
-import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { freshLook } from '../select.ts';
 import { mostPassedBytes } from '../slots/positions.ts';
 import type { View } from '../view.ts';
@@ -32,7 +32,7 @@ export function believedPositions(
   for (const [name, position] of slots) {
     const published = status.slots.get(name);
     const report = logical.get(name) ?? null;
-    const isKnown = published !== undefined || name === slotNameFromMemberName(leader);
+    const isKnown = published !== undefined || name === memberSlotIn(keys, leader);
     const isSame = (incarnations.get(name) ?? null) === (report?.incarnation ?? null);
     if (!isKnown || !isSame || position < (published ?? 0n)) continue;
     // Physical slots never move past the WAL that is here, so they need no such check.

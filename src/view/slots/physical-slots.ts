@@ -1,6 +1,6 @@
 import { onceForEach } from '../../base/once.ts';
+import { memberSlotIn } from '../../cluster/names.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
-import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { configOf, followedSlots, freshLook, holdsLeader } from '../select.ts';
 import type { View } from '../view.ts';
 
@@ -28,7 +28,7 @@ export const wantedPhysicalSlots = onceForEach((view: View): ReadonlyMap<string,
   }
   for (const [slot, { type }] of configOf(view)?.slots ?? [])
     if (type === 'physical' && !isLast && !wanted.has(slot)) wanted.set(slot, 'unknown');
-  wanted.delete(slotNameFromMemberName(view.self.name));
+  wanted.delete(memberSlotIn(view.consul.keys, view.self.name));
   wanted.delete(view.local.look?.settings.primarySlotName ?? '');
   // The primary has a logical slot of this name. A physical one here would block its copy.
   for (const { name } of followedSlots(view) ?? []) wanted.delete(name);
@@ -48,7 +48,7 @@ function membersSlots(view: View): ReadonlyMap<string, SlotUse> {
   const slots = new Map<string, SlotUse>();
   for (const [member, { value }] of keys?.members ?? []) {
     if (keys === null || member === view.self.name || value?.tags.nostream === true) continue;
-    const slot = slotNameFromMemberName(member);
+    const slot = memberSlotIn(view.consul.keys, member);
     const isHere = isToStreamFromHere(view, keys, member) || slots.get(slot) === 'here';
     slots.set(slot, isHere ? 'here' : 'elsewhere');
   }

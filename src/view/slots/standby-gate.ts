@@ -1,10 +1,10 @@
+import { memberSlotIn } from '../../cluster/names.ts';
 import { standbysUnder } from '../../cluster/sync.ts';
 import type { ActionOf } from '../../domain/action.ts';
 import type { Member } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { AlterableSetting, ServerLook } from '../../domain/server.ts';
 import type { PhysicalSlot } from '../../domain/slot.ts';
-import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { configOf, findSlot, freshLook } from '../select.ts';
 import type { GateMemory, GateSlotMemory, View, Memory } from '../view.ts';
 
@@ -65,7 +65,7 @@ function slotsOf(view: View, look: ServerLook): GateMemory['slots'] {
  */
 function everyStandby(view: View, look: ServerLook): readonly AskedSlot[] {
   const asked = new Map<string, string | null>();
-  const others = new Set([slotNameFromMemberName(view.self.name)]);
+  const others = new Set([memberSlotIn(view.consul.keys, view.self.name)]);
   for (const [member, { tags }] of livingMembers(view)) {
     const name = slotOfMember(view, member);
     if (tags.nofailover || tags.nostream) others.add(name);
@@ -92,8 +92,8 @@ function formerSlots(view: View, look: ServerLook): readonly (readonly [string, 
 function slotByName(view: View, look: ServerLook, wanted: string): readonly AskedSlot[] {
   const living = livingMembers(view);
   if (living.has(wanted)) return [{ name: slotOfMember(view, wanted), member: wanted }];
-  const name = findSlot(look, wanted)?.type === 'physical' ? wanted : slotNameFromMemberName(wanted);
-  if (wanted === view.self.name || name === slotNameFromMemberName(view.self.name)) return [];
+  const name = findSlot(look, wanted)?.type === 'physical' ? wanted : memberSlotIn(view.consul.keys, wanted);
+  if (wanted === view.self.name || name === memberSlotIn(view.consul.keys, view.self.name)) return [];
   const owner = [...living.keys()].find((member) => slotOfMember(view, member) === name);
   return [{ name, member: owner ?? view.memory.gate.slots?.get(name)?.member ?? null }];
 }
@@ -111,7 +111,7 @@ function livingMembers(view: View): ReadonlyMap<string, Member> {
 function slotOfMember(view: View, name: string): string {
   const extras = livingMembers(view).get(name)?.extras ?? null;
   const used = extras?.upstream === view.self.name ? extras.primarySlotName : null;
-  return used ?? slotNameFromMemberName(name);
+  return used ?? memberSlotIn(view.consul.keys, name);
 }
 
 function stateOf(view: View, look: ServerLook, { name, member }: AskedSlot): GateSlotMemory {

@@ -64,8 +64,8 @@ describe('slot names', () => {
   test.each([
     ['alpha', 'alpha'],
     ['PG-1.example', 'pg_1_example'],
-    ['a b', 'au0020b'],
-    ['é', 'u00e9'],
+    ['a b', 'au0032b'],
+    ['é', 'u0233'],
   ])('%s has the slot %s', (member, slot) => {
     expect(slotNameFromMemberName(member)).toBe(slot);
   });
