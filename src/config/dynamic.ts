@@ -1,3 +1,4 @@
+import { shell, typed } from '../base/command.ts';
 import { grouped } from '../base/grouped.ts';
 import { slotsBesidePatroni } from './beside-patroni.ts';
 import type { DecodedConfig, DynamicConfig, Ha, LeadConfig, SlotMatcher } from '../domain/config.ts';
@@ -313,10 +314,11 @@ function holdsAnything(value: unknown): boolean {
 const wording: Wording = {
   place: (path) => `cluster configuration: ${pathText(path)}`,
   fix: ({ kind, path, allowed }) => {
-    // A name that a shell would change could not be pasted into a command.
+    // --set has no way to quote a part of a path.
     if (!path.every((part) => /^[A-Za-z0-9_-]+$/.test(part))) return '`slotkeeper edit-config`';
     const value = kind === 'adjusted' ? allowed : kind === 'unknown_key' || kind === 'unused' ? 'null' : '…';
-    return `\`slotkeeper edit-config --set ${path.join('.')}=${value}\``;
+    if (value === '…') return typed(shell`slotkeeper edit-config --set ${path.join('.')}=…`);
+    return typed(shell`slotkeeper edit-config --set ${path.join('.')}=${value}`);
   },
 };
 

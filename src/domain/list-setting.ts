@@ -9,5 +9,5 @@ export function namesIn(list: string): readonly string[] {
 
 /** The value of a list setting. PostgreSQL folds unquoted names to lower case. */
 export function listOfNames(names: readonly string[]): string {
-  return names.map((name) => (/^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name}"`)).join(', ');
+  return names.map((name) => (/^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`)).join(', ');
 }

@@ -2,6 +2,7 @@ import { closeSync, constants, openSync, writeSync } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { describeError } from '../base/errors.ts';
+import { shellWord } from '../base/quote.ts';
 import type { WatchdogSettings } from './message.ts';
 
 /**
@@ -99,7 +100,7 @@ function unusable(device: string, error: unknown): string {
 function tooSlow(device: string, timeoutMs: number, leaseMs: number): string {
   return (
     `the timeout of the watchdog ${device}, ${timeoutMs / 1_000} s, is longer than the lease allows: ` +
-    `wdctl --settimeout ${Math.max(1, Math.floor(leaseMs / 1_000))} ${device}`
+    `wdctl --settimeout ${Math.max(1, Math.floor(leaseMs / 1_000))} ${shellWord(device)}`
   );
 }
 

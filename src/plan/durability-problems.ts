@@ -1,3 +1,4 @@
+import { settingNames, sql, typed } from '../base/command.ts';
 import { syncSays } from '../cluster/sync.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
@@ -22,7 +23,7 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
       code: name,
       severity: 'error',
       what: `${name} is off: ${consequence}`,
-      fix: `\`ALTER SYSTEM SET ${name} = on; SELECT pg_reload_conf();\` or correct the file or option that says so`,
+      fix: `${typed(sql`ALTER SYSTEM SET ${settingNames([name])} = on; SELECT pg_reload_conf();`)} or correct the file or option that says so`,
     });
   };
   if (!settings.fsync)

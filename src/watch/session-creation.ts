@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.ts';
+import { shell, typed } from '../base/command.ts';
 import { describeError } from '../base/errors.ts';
 import { TtlRefusedError, type ConsulPort, type SessionSpec } from '../consul/port.ts';
 import { leaseSeconds } from '../domain/lead.ts';
@@ -98,6 +99,6 @@ export function clampProblem(session: HeldSession): Problem {
     what:
       `Consul does not take a session TTL of ${wanted} s (${share} of the configured ttl): ` +
       `the session has ${session.ttlSeconds} s`,
-    fix: `\`slotkeeper edit-config --set ttl=${Math.ceil(session.ttlSeconds * times)}\`, or set session_ttl_min on the Consul servers`,
+    fix: `${typed(shell`slotkeeper edit-config --set ttl=${Math.ceil(session.ttlSeconds * times)}`)}, or set session_ttl_min on the Consul servers`,
   };
 }

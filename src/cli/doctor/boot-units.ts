@@ -1,5 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { shell, typed } from '../../base/command.ts';
 import type { Finding } from './checkup.ts';
 
 /** Where systemd finds the units that start at boot: the enabled ones, and those that Debian's generator adds for each cluster. */
@@ -23,11 +24,11 @@ export async function bootUnits(dataDir: string, root = '/'): Promise<readonly s
 }
 
 export function bootUnitFinding(member: string, unit: string): Finding {
-  const { major, cluster } = unitName.exec(unit)?.groups ?? {};
+  const { major, cluster = '' } = unitName.exec(unit)?.groups ?? {};
   const fix =
     major === undefined
-      ? `\`systemctl disable ${unit}\``
-      : `\`echo manual > /etc/postgresql/${major}/${cluster}/start.conf && systemctl daemon-reload\``;
+      ? typed(shell`systemctl disable ${unit}`)
+      : typed(shell`echo manual > /etc/postgresql/${major}/${cluster}/start.conf && systemctl daemon-reload`);
   return {
     member,
     subject: 'boot',

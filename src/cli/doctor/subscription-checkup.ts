@@ -1,3 +1,4 @@
+import { inProse, serverIdentifier, sql, typed } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
 import type { AgentConfig } from '../../config/agent.ts';
@@ -46,6 +47,6 @@ export function commitFindings(
       found:
         `subscription ${name} in database ${database} has synchronous_commit = ${synchronousCommit}, so it confirms rows to its ` +
         'publisher before a synchronous standby has them; a failover can lose those rows',
-      fix: `on the primary, in database ${database}: \`ALTER SUBSCRIPTION ${name} SET (synchronous_commit = on);\``,
+      fix: `on the primary, in database ${inProse(database)}: ${typed(sql`ALTER SUBSCRIPTION ${serverIdentifier(name)} SET (synchronous_commit = on);`)}`,
     }));
 }

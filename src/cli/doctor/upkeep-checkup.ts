@@ -1,4 +1,5 @@
 import { realpath } from 'node:fs/promises';
+import { inProse, sql, typed } from '../../base/command.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { connect } from '../../postgres/connection/client.ts';
 import { type UnreadSlot, type Upkeep, upkeep } from '../../postgres/sql/upkeep.ts';
@@ -36,7 +37,7 @@ async function dataDirFindings(
   const [ours, theirs] = await Promise.all([configured, actual].map((path) => realpath(path).catch(() => path)));
   if (ours === theirs) return [];
   const found = `postgresql.data_dir is ${configured}, and the server at this address runs in ${actual}`;
-  const fix = `set postgresql.data_dir to ${actual}, or correct the server's address`;
+  const fix = `set postgresql.data_dir to ${inProse(actual)}, or correct the server's address`;
   return [{ member, subject: 'data_dir', state: 'error', found, fix }];
 }
 
@@ -60,7 +61,7 @@ function idleFinding(member: string, { name, bytes, transactions }: UnreadSlot):
     subject: 'idle slot',
     state: 'warning',
     found: `nobody reads from slot ${name}, and the server keeps ${kept.join(' and ')} for it`,
-    fix: `start its consumer; if there is none any more, take the slot out with \`slotkeeper edit-config\`, or \`SELECT pg_drop_replication_slot('${name}');\``,
+    fix: `start its consumer; if there is none any more, take the slot out with \`slotkeeper edit-config\`, or ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`,
   };
 }
 

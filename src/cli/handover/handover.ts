@@ -1,3 +1,4 @@
+import { shell } from '../../base/command.ts';
 import { titled } from '../../base/titled.ts';
 import { configIn, isPausedIn } from '../../cluster/config.ts';
 import { heldBackBecause, impossibleBecause, isPromotionOpen, withReason } from '../../cluster/handover-refusal.ts';
@@ -69,7 +70,7 @@ export function handOver(action: Action, options: HandoverOptions, terminal: Ter
       return exitCodes.ok;
     }
     const done = untilDone(action, candidate, reading, terminal, written.entries[0]?.modifyIndex ?? 0);
-    const goesOn = `the ${action} goes on; slotkeeper list ${access.scope} shows who leads`;
+    const goesOn = `the ${action} goes on; ${shell`slotkeeper list ${access.scope}`.text} shows who leads`;
     return unlessInterrupted(done, terminal, goesOn);
   });
 }

@@ -1,3 +1,5 @@
+import { shell } from '../../base/command.ts';
+import { sqlIdentifier } from '../../base/quote.ts';
 import { titled } from '../../base/titled.ts';
 import { parseAddress, type HostPort } from '../../config/address.ts';
 import type { Ha } from '../../domain/config.ts';
@@ -148,7 +150,9 @@ async function loginElsewhere(
   if (known !== null && (await enters(known)) === true) return { password: known, passfile: null, isMissing: false };
   if (ask === undefined) return { password, passfile: null, isMissing: true };
   terminal.out(`The agent also connects to the other members, which ask for the password of ${username}.`);
-  terminal.out(`Where it has none yet, give it one on the primary: psql -c '\\password ${username}'`);
+  terminal.out(
+    `Where it has none yet, give it one on the primary: ${shell`psql -c ${`\\password ${sqlIdentifier(username)}`}`.text}`,
+  );
   for (;;) {
     const typed = await ask('Password (empty: none for now): ', 'secret');
     if (typed === '') return { password, passfile: null, isMissing: true };

@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { shell } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable.ts';
 import { decodeAgentConfig, type AgentConfig } from '../../config/agent.ts';
@@ -93,7 +94,7 @@ async function conclude(config: AgentConfig, configFile: string, terminal: Termi
     terminal.out('\nslotkeeper doctor finds:');
     for (const line of findingLines(open, config.scope, config.name, terminal)) terminal.out(line);
   }
-  terminal.out(`\nNext: ${runs ? `slotkeeper slots -c ${configFile}` : startCommand(config, configFile)}`);
+  terminal.out(`\nNext: ${runs ? shell`slotkeeper slots -c ${configFile}`.text : startCommand(config, configFile)}`);
   return exitCodes.ok;
 }
 
@@ -104,5 +105,5 @@ function startCommand({ postgresql }: AgentConfig, configFile: string): string {
   if (hasUnit && configFile === defaultConfigFile) return 'systemctl enable --now slotkeeper';
   const isRoot = process.geteuid?.() === 0;
   const user = postgresql.address.host.startsWith('/') && isRoot ? `runuser -u postgres -- ` : '';
-  return `${user}slotkeeper agent ${configFile}`;
+  return `${user}${shell`slotkeeper agent ${configFile}`.text}`;
 }

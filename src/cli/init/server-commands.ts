@@ -2,6 +2,8 @@ import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { shell } from '../../base/command.ts';
+import { shellWord } from '../../base/quote.ts';
 import { unitIn } from '../../postgres/control/server-unit.ts';
 import type { Account } from '../../postgres/control/server-user.ts';
 
@@ -12,22 +14,17 @@ export interface ServerCommands {
 }
 
 export function byUnit(unit: string): ServerCommands {
-  return { start: `systemctl start ${unit}`, stop: `systemctl stop ${unit}` };
+  return { start: shell`systemctl start ${unit}`.text, stop: shell`systemctl stop ${unit}`.text };
 }
 
 /** pg_autoctl starts a stopped server again at once, unless it is in maintenance. */
 export function byAutoctl(dataDir: string, binDir: string | null): ServerCommands {
-  const data = quoted(dataDir);
-  const pgCtl = binDir === null ? 'pg_ctl' : quoted(join(binDir, 'pg_ctl'));
+  const data = shellWord(dataDir);
+  const pgCtl = binDir === null ? 'pg_ctl' : shellWord(join(binDir, 'pg_ctl'));
   return {
     start: `pg_autoctl disable maintenance --pgdata ${data}`,
     stop: `pg_autoctl enable maintenance --pgdata ${data} && ${pgCtl} stop -m fast -D ${data}`,
   };
-}
-
-/** Quoted for a shell, if necessary. */
-function quoted(word: string): string {
-  return /^[\w/.-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }
 
 /** The distribution's systemd unit that the server on this data directory runs in; null = none, or the directory is private. */

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { shell } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import { isMap } from '../../config/field.ts';
 import type { ClusterReading } from '../cluster.ts';
@@ -55,7 +56,7 @@ export function reinit(options: ReinitOptions, terminal: Terminal, timeoutMs = u
     if (!options.wait) return ended;
     const copied: boolean[] = [];
     for (const member of started) {
-      const goesOn = `${member.name} goes on copying; slotkeeper list ${reading.access.scope} shows when it streams`;
+      const goesOn = `${member.name} goes on copying; ${shell`slotkeeper list ${reading.access.scope}`.text} shows when it streams`;
       copied.push(await unlessInterrupted(isCopied(reading, member, terminal, timeoutMs), terminal, goesOn));
     }
     return copied.includes(false) ? exitCodes.failure : ended;

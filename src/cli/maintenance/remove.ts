@@ -1,3 +1,4 @@
+import { shell } from '../../base/command.ts';
 import { refuseNewerKeys } from '../../cluster/newer-keys.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
@@ -77,7 +78,9 @@ async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal):
   const isSlotkeepers = keys.terms !== null || (status === null ? besideNames.length === 0 : status.extras !== null);
   if (isSlotkeepers && !hasPatroni(keys)) return { isBesidePatroni: false, keys, names };
   if (besideNames.length === 0)
-    throw new Error(`a Patroni leads ${scope}, and none of its keys are slotkeeper's: patronictl remove ${scope}`);
+    throw new Error(
+      `a Patroni leads ${scope}, and none of its keys are slotkeeper's: ${shell`patronictl remove ${scope}`.text}`,
+    );
   const beside = decodeKeys(scopeKeys(namespace, scope, 'beside_patroni'), read, decodeDynamicConfig);
   refuseNewerKeys(beside.keys);
   return { isBesidePatroni: true, keys: beside.keys, names: besideNames };

@@ -1,3 +1,4 @@
+import { shell } from '../../base/command.ts';
 import { type ClusterKeys, type Member } from '../../domain/cluster.ts';
 import type { ClusterReading } from '../cluster.ts';
 import { confirmed } from '../terminal/confirmation.ts';
@@ -85,7 +86,7 @@ export async function askEach(
     const { name } = member;
     const left = members.slice(at + 1).map((other) => other.name);
     const unasked = left.length === 0 ? '' : `; not asked: ${left.join(', ')}`;
-    const goesOn = `${name} goes on with it${unasked}; slotkeeper list ${access.scope} shows the result`;
+    const goesOn = `${name} goes on with it${unasked}; ${shell`slotkeeper list ${access.scope}`.text} shows the result`;
     const words = await unlessInterrupted(told(member), terminal, goesOn).catch((error: unknown) => {
       if (!(error instanceof MemberError)) throw error;
       return `Failed: ${action} for member ${name} (${error.message})`;

@@ -1,3 +1,4 @@
+import { shell } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import { configIn, isPausedIn } from '../../cluster/config.ts';
 import { addressOf, currentStatus } from '../../cluster/members.ts';
@@ -225,7 +226,11 @@ async function change(
   };
   const limitMs = role === 'primary' ? promotionTimeoutMs : timeoutMs;
   const done = waitForKeys(reading, limitMs, terminal.stop, (keys) => ({ isEnough: isDone(keys), seen: keys }));
-  const keys = await unlessInterrupted(done, terminal, `it goes on; slotkeeper list ${scope} shows how far it is`);
+  const keys = await unlessInterrupted(
+    done,
+    terminal,
+    `it goes on; ${shell`slotkeeper list ${scope}`.text} shows how far it is`,
+  );
   const leader = leaderName(keys);
   for (const line of listLines(summarize(scope, keys, []), terminal)) terminal.out(line);
   if (isDone(keys)) {

@@ -1,3 +1,4 @@
+import { shell } from '../../base/command.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { verdictWords } from '../../domain/check.ts';
@@ -114,7 +115,7 @@ export function lostLines(keys: ClusterKeys, fitting: Fitting): readonly string[
   return [...(keys.status?.value?.extras?.lost ?? [])].flatMap(([slot, { from, why }]) => {
     const to = recorded.find((gap) => gap.slot === slot && gap.from === from)?.to ?? null;
     const words = `${slot} is lost: changes from ${describeRange({ from, to })} (${why})`;
-    const advice = `Run slotkeeper recreate-slot ${slot}, then take a new snapshot for its consumer.`;
+    const advice = `Run ${shell`slotkeeper recreate-slot ${slot}`.text}, then take a new snapshot for its consumer.`;
     return [...noteLines(' ! ', words, fitting, 'red'), ...noteLines('   ', advice, fitting)];
   });
 }

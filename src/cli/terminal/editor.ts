@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { shell } from '../../base/command.ts';
 import { ConfigurationError, problemLines } from '../failure.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -43,7 +44,7 @@ export async function editText<T>(
     isKept = latest !== original;
     if (isKept) {
       await write(latest);
-      terminal.err(`Your text is kept: slotkeeper edit-config --replace ${file}`);
+      terminal.err(`Your text is kept: ${shell`slotkeeper edit-config --replace ${file}`.text}`);
     }
     throw error;
   } finally {

@@ -1,4 +1,5 @@
 import { listed } from '../../base/listed.ts';
+import { shellWord } from '../../base/quote.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { upgradeTargets } from '../../postgres/upgrade/findings.ts';
@@ -49,7 +50,7 @@ export function nextSteps(
     '  2. systemctl start slotkeeper',
     '  3. slotkeeper resume',
     `  4. On each standby${others.length === 0 ? '' : ` (${others.join(', ')})`}: the same two settings, then systemctl restart slotkeeper. It copies the leader.`,
-    `  5. ${made.binDir}/vacuumdb --all --analyze-in-stages${major < statisticsSince ? '' : ' --missing-stats-only'}`,
+    `  5. ${shellWord(made.binDir)}/vacuumdb --all --analyze-in-stages${major < statisticsSince ? '' : ' --missing-stats-only'}`,
     '  6. Make a new backup: older ones are of the old version.',
     `The old data is in ${old.dataDir}. As long as it is there, slotkeeper upgrade --undo goes back to it, without what is written from now on.`,
   ];

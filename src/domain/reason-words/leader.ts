@@ -1,3 +1,4 @@
+import { shell } from '../../base/command.ts';
 import { sizeText } from '../../base/size.ts';
 import { formatLsn, type Lsn } from '../lsn.ts';
 import type { Cause, Say } from './cause.ts';
@@ -88,7 +89,7 @@ export const leaderReasons = {
     `its server is on timeline ${timeline}, and was on ${offered} when it went for the leader key`,
   has_handed_over: () => 'it has handed over',
   lacks_data: ({ cause, member }: { readonly cause: Cause; readonly member: string }, say: Say) =>
-    `${say(cause)} (slotkeeper failover --candidate ${member} has it lead, and loses what it lacks)`,
+    `${say(cause)} (${shell`slotkeeper failover --candidate ${member}`.text} has it lead, and loses what it lacks)`,
   slots_required: ({ unready }: Unready) => `${unready} of its slots are not ready, and promotion_guard requires all`,
   lags: ({ bytes, allowed }: { readonly bytes: bigint; readonly allowed: number }) =>
     `it is ${sizeText(bytes)} behind, and maximum_lag_on_failover allows ${sizeText(allowed)}`,

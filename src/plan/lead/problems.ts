@@ -1,3 +1,4 @@
+import { shell, typed } from '../../base/command.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
@@ -53,7 +54,7 @@ function takeoverProblems(view: View): readonly Problem[] {
   const unled = view.memory.lead.vacant === null ? null : notTakenOverBecause(view);
   if (unled === null) return [];
   const { scope, name } = view.self;
-  const anyhow = `if this cluster is to go on from here: \`slotkeeper failover ${scope} --candidate ${name}\``;
+  const anyhow = `if this cluster is to go on from here: ${typed(shell`slotkeeper failover ${scope} --candidate ${name}`)}`;
   const first =
     unled.code === 'led_elsewhere'
       ? "correct scope or namespace in the agent's file"
@@ -85,7 +86,7 @@ function diskProblems(view: View, disk: DiskState): readonly Problem[] {
   if (conflict !== null) {
     const { scope, name } = view.self;
     const what = `the server is not started before another member leads: ${sentenceOf(conflict)}`;
-    const fix = `start the member that led last; if it is lost: \`slotkeeper failover ${scope} --candidate ${name}\``;
+    const fix = `start the member that led last; if it is lost: ${typed(shell`slotkeeper failover ${scope} --candidate ${name}`)}`;
     return [{ code: 'unproven_data', severity: 'error', what, fix }];
   }
   const relation = relationOnDisk(view, disk);
@@ -96,7 +97,7 @@ function diskProblems(view: View, disk: DiskState): readonly Problem[] {
 
 function diverged({ self: { scope, name } }: View, why: string): Problem {
   const what = `the data can not be followed with: ${why}`;
-  return { code: 'diverged', severity: 'error', what, fix: `\`slotkeeper reinit ${scope} ${name}\`` };
+  return { code: 'diverged', severity: 'error', what, fix: typed(shell`slotkeeper reinit ${scope} ${name}`) };
 }
 
 /** A member of a standby cluster that runs but receives nothing from the remote primary. */
@@ -153,7 +154,8 @@ function failureProblems(view: View): readonly Problem[] {
     const isOver =
       failure === null || isReplaced || isEarly || (view.nowMs - failure.lastAtMs > triedAgainMs && atWork !== kind);
     if (isOver) return [];
-    const command = kind === 'rewind' ? `: \`slotkeeper reinit ${view.self.scope} ${view.self.name}\`` : '';
+    const command =
+      kind === 'rewind' ? `: ${typed(shell`slotkeeper reinit ${view.self.scope} ${view.self.name}`)}` : '';
     return [
       { code: `${code}_failed`, severity: 'error', what: `${what}: ${failure.message}`, fix: `${fix}${command}` },
     ];
@@ -190,8 +192,8 @@ function vacancyProblems(view: View): readonly Problem[] {
   if (held === undefined || isTold || !isStuck(view)) return [];
   const what = `nobody leads, and this member does not: ${sentenceOf(held.hold.why)}`;
   const { scope, name } = view.self;
-  const anyhow = `\`slotkeeper failover ${scope} --candidate ${name}\``;
-  const fix = isPaused(view) ? `\`slotkeeper resume ${scope}\`, or ${anyhow}` : null;
+  const anyhow = typed(shell`slotkeeper failover ${scope} --candidate ${name}`);
+  const fix = isPaused(view) ? `${typed(shell`slotkeeper resume ${scope}`)}, or ${anyhow}` : null;
   return [{ code: 'no_leader', subject: held.hold.why.code, severity: 'error', what, fix }];
 }
 
@@ -244,7 +246,7 @@ function streamProblems(view: View): readonly Problem[] {
   const sinceMs = Math.max(streamless?.sinceMs ?? -Infinity, followed?.atMs ?? -Infinity);
   if (why === null || view.nowMs - sinceMs < changeOverMs) return [];
   const { scope, name } = view.self;
-  const fix = `see the log of PostgreSQL; if the login fails, correct postgresql.authentication.replication.password and run \`slotkeeper reload\`; if the leader has removed the WAL that is needed: \`slotkeeper reinit ${scope} ${name}\``;
+  const fix = `see the log of PostgreSQL; if the login fails, correct postgresql.authentication.replication.password and run \`slotkeeper reload\`; if the leader has removed the WAL that is needed: ${typed(shell`slotkeeper reinit ${scope} ${name}`)}`;
   return [
     {
       code: 'no_stream',

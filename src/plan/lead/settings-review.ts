@@ -1,3 +1,4 @@
+import { shell, typed } from '../../base/command.ts';
 import type { ConfigureMode, ServerPlan } from '../../domain/managed.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -45,7 +46,7 @@ export function settingsProblems(view: View): readonly Problem[] {
     code: 'recovery_paused',
     severity: 'warning',
     what: 'WAL replay is paused on this standby',
-    fix: `unless it was paused on purpose: \`slotkeeper restart ${view.self.scope} ${view.self.name}\``,
+    fix: `unless it was paused on purpose: ${typed(shell`slotkeeper restart ${view.self.scope} ${view.self.name}`)}`,
   };
   return [...problems, paused];
 }

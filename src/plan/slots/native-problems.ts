@@ -1,3 +1,4 @@
+import { sql, typed } from '../../base/command.ts';
 import { keyOf } from '../../domain/action.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
@@ -58,7 +59,7 @@ function orphanProblems(view: View, look: ServerLook): readonly Problem[] {
         subject: slot.name,
         severity: 'error',
         what: `the slot ${slot.name} here was not made by PostgreSQL's slot synchronisation and stops it for all slots; ${sentenceOf(kept)}`,
-        fix: `stop its consumer, then on this standby: \`SELECT pg_drop_replication_slot('${slot.name}');\``,
+        fix: `stop its consumer, then on this standby: ${typed(sql`SELECT pg_drop_replication_slot(${slot.name});`)}`,
       },
     ];
   });

@@ -1,3 +1,4 @@
+import { identifiers, inProse, settingNames, shell, sql, typed } from '../../base/command.ts';
 import { onceForEach } from '../../base/once.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import { listOfNames, namesIn } from '../../domain/list-setting.ts';
@@ -21,7 +22,7 @@ export function pluginProblems(view: View, look: ServerLook): readonly Problem[]
   const templates = templateDatabase(view, look) !== null ? [templatePlugin] : [];
   const wanted = [...new Set([...declaredPlugins(view), ...here, ...followed, ...templates])].sort();
   const refused = wanted.filter((plugin) => pluginObstacle(look, plugin) === 'not_listed');
-  const list = listOfNames([...(look.settings.outputPlugins ?? []), ...refused]);
+  const list = [...(look.settings.outputPlugins ?? []), ...refused];
   return wanted.flatMap((plugin): readonly Problem[] => {
     const why = undecodableWith(look, plugin);
     if (why === null) return [];
@@ -34,16 +35,19 @@ export function pluginProblems(view: View, look: ServerLook): readonly Problem[]
         subject: plugin,
         severity: 'error',
         what: `${sentenceOf(why)}; no consumer can read from a slot with it here`,
-        fix: isRefused ? fixOf(view.self, list) : `install the package that has ${plugin} on this host`,
+        fix: isRefused ? fixOf(view.self, list) : `install the package that has ${inProse(plugin)} on this host`,
       },
     ];
   });
 }
 
-function fixOf(self: Self, list: string): string {
+function fixOf(self: Self, plugins: readonly string[]): string {
+  const list = listOfNames(plugins);
+  // The value of --set is YAML.
+  const assignment = `postgresql.parameters.${setting}=${list.includes('"') ? JSON.stringify(list) : list}`;
   return self.ha === 'manage'
-    ? `\`slotkeeper edit-config --set 'postgresql.parameters.${setting}=${list}'\``
-    : `\`ALTER SYSTEM SET ${setting} = ${list}; SELECT pg_reload_conf();\``;
+    ? typed(shell`slotkeeper edit-config --set ${assignment}`)
+    : typed(sql`ALTER SYSTEM SET ${settingNames([setting])} = ${identifiers(plugins)}; SELECT pg_reload_conf();`);
 }
 
 /**

@@ -1,3 +1,5 @@
+import { inProse, sql, typed } from '../../base/command.ts';
+import { sqlLiteral } from '../../base/quote.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { OpenTransaction, ServerLook } from '../../domain/server.ts';
 import { configOf, logicalSlots, membersWaiting } from '../../view/select.ts';
@@ -36,11 +38,14 @@ function inWords(transaction: OpenTransaction): { readonly who: string; readonly
   const { database } = transaction;
   if ('pid' in transaction) {
     const { pid } = transaction;
-    return { who: `of pid ${pid} in database ${database}`, end: `\`SELECT pg_terminate_backend(${pid});\`` };
+    return {
+      who: `of pid ${pid} in database ${inProse(database)}`,
+      end: typed(sql`SELECT pg_terminate_backend(${pid});`),
+    };
   }
-  const gid = `'${transaction.gid.replaceAll("'", "''")}'`;
+  const { gid } = transaction;
   return {
-    who: `prepared as ${gid} in database ${database}`,
-    end: `in that database, \`COMMIT PREPARED ${gid};\` or \`ROLLBACK PREPARED ${gid};\``,
+    who: `prepared as ${sqlLiteral(gid)} in database ${inProse(database)}`,
+    end: `in that database, ${typed(sql`COMMIT PREPARED ${gid};`)} or ${typed(sql`ROLLBACK PREPARED ${gid};`)}`,
   };
 }

@@ -1,3 +1,4 @@
+import { serverIdentifier, settingNames, shell, sql, typed } from '../../base/command.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf, versionText } from '../../domain/version.ts';
@@ -48,8 +49,10 @@ function settingProblems(view: View, look: ServerLook): Problem[] {
 /** The right to change a setting does not include the right to reload the server. */
 function permissionFor({ versionNum, privileges: { role } }: ServerLook, names: readonly string[]): string {
   return majorOf(versionNum) < 15
-    ? `only superusers may do that before PostgreSQL 15: \`ALTER ROLE ${role} SUPERUSER;\``
-    : `\`GRANT ALTER SYSTEM ON PARAMETER ${names.join(', ')} TO ${role}; GRANT EXECUTE ON FUNCTION pg_reload_conf() TO ${role};\``;
+    ? `only superusers may do that before PostgreSQL 15: ${typed(sql`ALTER ROLE ${serverIdentifier(role)} SUPERUSER;`)}`
+    : typed(
+        sql`GRANT ALTER SYSTEM ON PARAMETER ${settingNames(names)} TO ${serverIdentifier(role)}; GRANT EXECUTE ON FUNCTION pg_reload_conf() TO ${serverIdentifier(role)};`,
+      );
 }
 
 function settingProblem(what: string, fix: string): Problem {
@@ -132,8 +135,8 @@ function wayOn(view: View, asked: number, inService: number): string {
   // In strict synchronous mode, commits wait for the same standbys.
   const isStrict = configOf(view)?.lead.synchronousModeStrict === true && listedAsSynchronous(view).size > 0;
   if (isStrict) return '`slotkeeper edit-config --set synchronous_mode_strict=false`';
-  const change = asked === -1 ? 'standby_slots_grace=10' : `standby_slots_min_confirmed=${inService}`;
-  return `\`slotkeeper edit-config --set failover_slots.${change}\``;
+  if (asked === -1) return '`slotkeeper edit-config --set failover_slots.standby_slots_grace=10`';
+  return typed(shell`slotkeeper edit-config --set failover_slots.standby_slots_min_confirmed=${inService}`);
 }
 
 /** A name that belongs to no member and no slot is a mistake, or a standby that never existed. */

@@ -1,3 +1,4 @@
+import { sql } from '../../base/command.ts';
 import { listed } from '../../base/listed.ts';
 import { sizeText } from '../../base/size.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -146,7 +147,7 @@ function contentFindings(question: UpgradeQuestion): readonly Finding[] {
 function slotFindings(slot: ConsumerSlot, { end }: UpgradeQuestion): readonly Finding[] {
   const { name, isLost, isActive, confirmed } = slot;
   if (isTemplateName(name)) return [];
-  const drop = `drop it: SELECT pg_drop_replication_slot('${name}')`;
+  const drop = `drop it: ${sql`SELECT pg_drop_replication_slot(${name})`.text}`;
   if (isLost || confirmed === null) return [error(`slot ${name} is lost`, `${drop}, and let its consumer begin anew`)];
   const behind = Number(end - confirmed);
   if (!isActive)

@@ -1,5 +1,6 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { shell } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Connection } from '../connection/client.ts';
@@ -155,7 +156,7 @@ export async function upgradeData(
   const end = await endOfStopped(old, signal);
   tell('run pg_upgrade');
   const script = await runPgUpgrade(old, target, { server, binDir, mode, does: 'upgrade', jobs }, signal);
-  if (script !== null) tell(`(extensions want to be brought up to date later: psql -f ${script})`);
+  if (script !== null) tell(`(extensions want to be brought up to date later: ${shell`psql -f ${script}`.text})`);
   tell('make the slots in the new cluster');
   await makeSuccessors(target, slots, end, signal);
   await carryOrigins(target, origins, signal);

@@ -1,4 +1,6 @@
+import { inProse } from '../../base/command.ts';
 import { listed } from '../../base/listed.ts';
+import { shellWord } from '../../base/quote.ts';
 import { sizeText } from '../../base/size.ts';
 import { isHarmless, type Outlook, type SlotOutlook } from '../../cluster/outlook.ts';
 import type { ClusterKeys, Member } from '../../domain/cluster.ts';
@@ -49,7 +51,7 @@ export function tasksIn(seen: Seen, outlook: Outlook, gone: readonly Gone[] = []
 
 function consulTask({ consul: { contact }, self }: Seen): Task {
   const why = contact.kind === 'broken' ? contact.why : 'it has not answered yet';
-  const fix = `see whether Consul's agent runs on the host of ${self.name}, and whether the servers have a leader: \`consul operator raft list-peers\``;
+  const fix = `see whether Consul's agent runs on the host of ${inProse(self.name)}, and whether the servers have a leader: \`consul operator raft list-peers\``;
   return { isUrgent: true, subject: 'Consul', what: `does not answer: ${why}`, fix, code: 'consul_silent' };
 }
 
@@ -66,7 +68,7 @@ function leaderTasks({ leader, split, isWritable, successor, reason }: Outlook):
       fix:
         successor === null
           ? (entryOf('no_leader')?.toDo ?? null)
-          : `wait for some seconds: ${successor} is about to take over`,
+          : `wait for some seconds: ${inProse(successor)} is about to take over`,
     },
     code: 'no_leader',
   };
@@ -91,7 +93,7 @@ function successionTasks({ leader, successor, reason, lacks, slotsUnknown }: Out
         isUrgent,
         subject: successor,
         what,
-        fix: `see in PostgreSQL's log on ${successor} why it is behind`,
+        fix: `see in PostgreSQL's log on ${inProse(successor)} why it is behind`,
         code: null,
       },
     ];
@@ -107,7 +109,10 @@ function successionTasks({ leader, successor, reason, lacks, slotsUnknown }: Out
 function lostTasks({ status }: ClusterKeys): readonly Task[] {
   return [...(status?.value?.extras?.lost ?? [])].map(([slot, { from, why }]) => ({
     ...{ isUrgent: true, subject: slot, what: `has lost changes from ${formatLsn(from)} on: ${why}` },
-    ...{ fix: entryOf('changes_lost')?.toDo ?? null, code: 'changes_lost' },
+    ...{
+      fix: entryOf('changes_lost')?.toDo?.replaceAll('<slot>', () => shellWord(slot)) ?? null,
+      code: 'changes_lost',
+    },
   }));
 }
 
@@ -115,7 +120,8 @@ function memberTasks(keys: ClusterKeys): readonly Task[] {
   return [...keys.members].flatMap(([name, key]) => {
     const trouble = troubleOf(keys, name, key);
     if (trouble?.isGrave !== true || key.value?.role === 'primary') return [];
-    const fix = key.session === null ? 'on its host: `systemctl start slotkeeper`' : `see PostgreSQL's log on ${name}`;
+    const fix =
+      key.session === null ? 'on its host: `systemctl start slotkeeper`' : `see PostgreSQL's log on ${inProse(name)}`;
     return [{ isUrgent: false, subject: name, what: trouble.text, fix, code: null }];
   });
 }

@@ -1,3 +1,4 @@
+import { shell, typed } from '../../base/command.ts';
 import type { SaidVerdict } from '../../domain/check.ts';
 import type { ReasonCode } from '../../domain/reason.ts';
 import { formatLsn } from '../../domain/lsn.ts';
@@ -54,7 +55,8 @@ function reasonOf({ code, reason = '' }: SaidVerdict): string {
 
 export function lossText({ slot, from, to, why }: Gap): string {
   const range = `from ${formatLsn(from)} ${to === null ? 'on' : `to ${formatLsn(to)}`}`;
-  const first = to === null ? `if the slot is lost, run \`slotkeeper recreate-slot ${slot}\` first; then ` : '';
+  const first =
+    to === null ? `if the slot is lost, run ${typed(shell`slotkeeper recreate-slot ${slot}`)} first; then ` : '';
   return `The consumer of the slot ${slot} has lost changes, ${range}: ${why}; ${first}copy its tables anew, or bring it what was written in that range`;
 }
 

@@ -1,3 +1,4 @@
+import { shell } from '../../base/command.ts';
 import { onceForEachPair } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
@@ -64,7 +65,7 @@ export const slotsOverLimit = onceForEachPair(({ config, memory }: View, look: S
 /** The command that declares the slot, so that standbys follow it. */
 export function protectingCommand({ name, database, plugin }: LogicalSlot): string {
   const json = JSON.stringify({ type: 'logical', database, plugin });
-  // In Markdown a backtick would end the command.
-  const value = json.replaceAll('`', String.raw`\u0060`).replaceAll("'", String.raw`'\''`);
-  return `slotkeeper edit-config --set 'slots.${name}=${value}'`;
+  // JSON's escape for a backtick is easier to read than the shell's.
+  const value = json.replaceAll('`', String.raw`\u0060`);
+  return shell`slotkeeper edit-config --set ${`slots.${name}=${value}`}`.text;
 }

@@ -1,3 +1,4 @@
+import { sql } from '../../base/command.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import type { Ledger } from '../../domain/local.ts';
 import type { LostSlot } from '../../domain/cluster.ts';
@@ -97,7 +98,7 @@ function onStandby(view: View, look: ServerLook): SlotVerdict[] {
           local?.type === 'physical'
             ? notReady({
                 code: 'name_taken_by_physical',
-                command: `SELECT pg_drop_replication_slot('${slot.name}')`,
+                command: sql`SELECT pg_drop_replication_slot(${slot.name})`.text,
               })
             : verdictOnStandby(view, look, slot, local),
         position: local?.type === 'logical' ? local.confirmedFlushLsn : null,
