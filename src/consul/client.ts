@@ -129,10 +129,12 @@ export function createConsulClient(
     async transact(operations, signal): Promise<TxnResult> {
       try {
         const body = operations.map(wire.txnOperation);
-        const answer = await send('write to Consul', timeoutMs, signal, (common) =>
-          client.transaction.create(body, { ...common, operations: body }),
-        );
         const written = operations.find(({ verb }) => !verb.startsWith('check-'));
+        // A transaction without a write bypasses Raft, so a deposed Consul leader could answer it from outdated state.
+        const mode = written === undefined ? { consistent: true } : {};
+        const answer = await send('write to Consul', timeoutMs, signal, (common) =>
+          client.transaction.create(body, { ...common, ...mode, operations: body }),
+        );
         if (written !== undefined) secrets.require('write keys', written.key);
         return wire.txnDone(answer as unknown as wire.Answer);
       } catch (error) {

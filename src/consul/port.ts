@@ -9,7 +9,10 @@ export interface ConsulPort {
    * an empty list. Throws ConsulError.
    */
   readPrefix(prefix: string, options: ReadOptions): Promise<PrefixRead>;
-  /** All operations or none (`/v1/txn`, at most 64). A refusal is a result, not an error. Throws ConsulError. */
+  /**
+   * All operations or none (`/v1/txn`, at most 64). A quorum confirms the result, also if the operations only check. A refusal is
+   * a result, not an error. Throws ConsulError.
+   */
   transact(operations: readonly TxnOperation[], signal: AbortSignal): Promise<TxnResult>;
   /** Puts a node into the catalogue, or leaves it there. `denied` = our token may not. Throws ConsulError. */
   registerNode(node: CatalogNode, signal: AbortSignal): Promise<'registered' | 'denied'>;
