@@ -50,6 +50,7 @@ import { reportsPromptly } from './view/select.ts';
 import type { Self, View } from './view/view.ts';
 import { watchLocal } from './watch/local.ts';
 import { watchPrefix } from './watch/prefix.ts';
+import { watchRecovery } from './watch/recovery.ts';
 import { sessionSpec, type SessionTies } from './watch/session-spec.ts';
 import { keepSession } from './watch/session.ts';
 import { watchWatchdog } from './watch/watchdog.ts';
@@ -97,7 +98,8 @@ export interface LearntTurn extends Turn {
  */
 export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observable<Leaving>): Observable<LearntTurn> {
   return defer(() => {
-    const { consul, server, managed, peers, clock, random } = ports;
+    const { server, managed, peers, clock, random } = ports;
+    const { consul, recovered$ } = watchRecovery(ports.consul, clock);
     const { self, keys } = settings;
     let leaving: Leaving = 'in_order';
     const stop$ = asked$.pipe(
@@ -138,10 +140,12 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
     const watched$ = merge(
       watchPrefix({
         ...{ consul, keys, decodeConfig: settings.decodeConfig, clock, random },
+        // A Consul server can also die without any other request noticing it.
+        ...{ recovered$, waitMs: 10_000, overdueMs: 1_000 },
         doubt$: merge(
           // The refusal shows a change that the running blocking query should have returned.
           outcomes$.pipe(filter(({ outcome }) => outcome.kind === 'failed' && outcome.failure.refused)),
-          // What ended the session may also have broken the blocking query. It would then wait for a minute in vain.
+          // What ended the session may also have broken the blocking query.
           running$.pipe(
             map(({ view }) => (view.session.kind === 'held' ? view.session.id : null)),
             distinctUntilChanged(),

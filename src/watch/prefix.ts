@@ -19,6 +19,10 @@ export interface PrefixWatch {
   readonly doubt$: Observable<unknown>;
   /** How long Consul may hold a read while nothing is new; by default just below the time after which proxies cut it. */
   readonly waitMs?: number;
+  /** Emits when Consul answers again after trouble. The read may be held by a server that is gone, so it is sent again. */
+  readonly recovered$?: Observable<unknown>;
+  /** A blocking read that is this late is sent again, and only a failure of that one is trouble. */
+  readonly overdueMs?: number;
 }
 
 const usualWaitMs = 55_000;
@@ -48,6 +52,7 @@ export function watchPrefix(watch: PrefixWatch): Observable<Observation> {
       subscriber.error(bug),
     );
     const doubts = watch.doubt$.subscribe({ next: () => held.renew(), error: (bug: unknown) => subscriber.error(bug) });
+    doubts.add(watch.recovered$?.subscribe({ next: () => held.restart(), error: (bug: unknown) => subscriber.error(bug) }));
     return () => {
       doubts.unsubscribe();
       stop.abort();
@@ -60,14 +65,21 @@ interface HeldRead {
   /** For a new read. The signal is aborted when the read must be sent again, or is no longer needed. */
   begin(): AbortSignal;
   renew(): void;
+  /** Like `renew`, for a read of any age. A replacement may finish, or a slow Consul would never be read. */
+  restart(): void;
+  /** Aborted by the next `restart`, which thus also ends a back-off. */
+  recovery(): AbortSignal;
 }
 
 function heldRead({ clock }: PrefixWatch, stop: AbortSignal): HeldRead {
   let renewal = new AbortController();
   let sinceMs = -Infinity;
+  let isReplacement = false;
+  let recovery = new AbortController();
   stop.addEventListener('abort', () => renewal.abort(), { once: true });
   return {
     begin: () => {
+      isReplacement = renewal.signal.aborted;
       renewal = new AbortController();
       sinceMs = clock.monotonicMs();
       // Nothing is sent after the subscriber has left.
@@ -77,11 +89,16 @@ function heldRead({ clock }: PrefixWatch, stop: AbortSignal): HeldRead {
     renew: () => {
       if (clock.monotonicMs() - sinceMs >= doubtfulAfterMs) renewal.abort();
     },
+    restart: () => {
+      recovery.abort();
+      if (!isReplacement) renewal.abort();
+    },
+    recovery: () => (recovery = new AbortController()).signal,
   };
 }
 
 async function follow(watch: PrefixWatch, held: HeldRead, emit: Emit, stop: AbortSignal): Promise<void> {
-  const { clock, random, waitMs = usualWaitMs } = watch;
+  const { clock, random, overdueMs, waitMs = usualWaitMs } = watch;
   let index = 0;
   let failures = 0;
   /** Wake-ups in a row that brought nothing. */
@@ -90,7 +107,12 @@ async function follow(watch: PrefixWatch, held: HeldRead, emit: Emit, stop: Abor
   for (;;) {
     const renewal = held.begin();
     const askedAtMs = clock.monotonicMs();
+    const overdue =
+      index === 0 || overdueMs === undefined
+        ? null
+        : clock.scheduler.schedule(() => held.renew(), waitMs + waitMs / 16 + overdueMs);
     const answer = await ask(watch, index, renewal);
+    overdue?.unsubscribe();
     if (stop.aborted) return;
     if (answer.kind === 'trouble' && renewal.aborted) {
       // If Consul has lost its data, it would hold a read with the old index again.
@@ -103,7 +125,7 @@ async function follow(watch: PrefixWatch, held: HeldRead, emit: Emit, stop: Abor
       // Consul may come back without its data, and an index higher than its own would block for the whole wait.
       index = 0;
       emit({ ...learnt, kind: 'consul_trouble', why: answer.why });
-      await pause(clock, backoffMs(backoff, failures, random()), stop);
+      await pause(clock, backoffMs(backoff, failures, random()), stop, held.recovery());
       continue;
     }
     failures = 0;
