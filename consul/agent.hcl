@@ -24,6 +24,11 @@ acl {
 # asks for half of `ttl`: with Consul's default of 10 s a `ttl` below 20 is clamped to that, with one warning.
 # session_ttl_min = "5s"
 
+# On the servers only. With Consul's default of 5, an election takes up to 20 s, and no failover is possible meanwhile.
+# performance {
+#   raft_multiplier = 1
+# }
+
 limits {
   # Each slotkeeper agent holds one blocking read; Consul's default of 200 connections a client is ample.
   http_max_conns_per_client = 200

@@ -42,6 +42,8 @@ export interface AgentSetup {
   readonly address: string | null;
   /** Whether it leaves its cluster when it is stopped, and its node's sessions end. */
   readonly leavesOnTerminate: boolean;
+  /** Null = unknown. A client agent does not know the setting of the servers. */
+  readonly raftMultiplier: number | null;
   /** The time for which clients may cache the DNS answers for that service. */
   readonly serviceTtlSeconds: (service: string) => number;
 }
@@ -50,6 +52,8 @@ interface AgentSelf {
   readonly Member?: { readonly Addr?: string } | null;
   readonly DebugConfig?: {
     readonly LeaveOnTerm?: boolean;
+    readonly ServerMode?: boolean;
+    readonly ConsulRaftElectionTimeout?: string;
     readonly DNSServiceTTL?: Readonly<Record<string, string>> | null;
   } | null;
 }
@@ -58,7 +62,10 @@ interface AgentSelf {
 export function agentSetup([, data]: Answer): AgentSetup {
   const { Member, DebugConfig } = (data ?? {}) as AgentSelf;
   const ttls = DebugConfig?.DNSServiceTTL ?? {};
+  // Consul reports only the product of the multiplier and a base of one second, which is shorter in development mode.
+  const electionTimeout = DebugConfig?.ServerMode === true ? DebugConfig.ConsulRaftElectionTimeout : undefined;
   return {
+    raftMultiplier: electionTimeout === undefined ? null : Math.ceil(secondsOf(electionTimeout)),
     address: Member?.Addr ?? null,
     leavesOnTerminate: DebugConfig?.LeaveOnTerm ?? false,
     serviceTtlSeconds: (service) => secondsOf(ttls[service] ?? ttls['*'] ?? '0s'),

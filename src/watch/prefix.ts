@@ -52,7 +52,9 @@ export function watchPrefix(watch: PrefixWatch): Observable<Observation> {
       subscriber.error(bug),
     );
     const doubts = watch.doubt$.subscribe({ next: () => held.renew(), error: (bug: unknown) => subscriber.error(bug) });
-    doubts.add(watch.recovered$?.subscribe({ next: () => held.restart(), error: (bug: unknown) => subscriber.error(bug) }));
+    doubts.add(
+      watch.recovered$?.subscribe({ next: () => held.restart(), error: (bug: unknown) => subscriber.error(bug) }),
+    );
     return () => {
       doubts.unsubscribe();
       stop.abort();

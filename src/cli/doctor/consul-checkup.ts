@@ -78,6 +78,13 @@ async function serviceFindings(
   return [{ member, subject: 'Consul service', state: 'warning', found, fix }];
 }
 
+function raftFindings(member: string, multiplier: number | null): readonly Finding[] {
+  if (multiplier === null || multiplier <= 1) return [];
+  const found = `is ${multiplier}: Consul can take about ${4 * multiplier} s to replace its own leader, and no failover is possible meanwhile`;
+  const fix = 'set `performance { raft_multiplier = 1 }` on every Consul server, and restart them one at a time';
+  return [{ member, subject: 'raft_multiplier', state: 'warning', found, fix }];
+}
+
 /** With a longer TTL, clients keep the address of a former primary for too long. */
 const longestTtlSeconds = 5;
 
@@ -91,6 +98,7 @@ async function setupFindings(
   if (setup === null) return [];
   const ttlSeconds = setup.serviceTtlSeconds(scope);
   return [
+    ...raftFindings(member, setup.raftMultiplier),
     ...(setup.leavesOnTerminate && checks.length > 0
       ? [
           {

@@ -28,7 +28,9 @@ beforeEach(async () => {
   const { consul, recovered$ } = watchRecovery(port as ConsulPort, run.clock);
   renew = async (ms, result) => {
     const endMs = run.time.nowMs() + ms;
-    answer = run.at(endMs).then(() => (result === 'fails' ? Promise.reject(new ConsulError('no leader', 500)) : result));
+    answer = run
+      .at(endMs)
+      .then(() => (result === 'fails' ? Promise.reject(new ConsulError('no leader', 500)) : result));
     consul.renewSession('id', new AbortController().signal).catch(() => undefined);
     await run.until(endMs + 50);
   };
