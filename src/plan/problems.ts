@@ -1,3 +1,4 @@
+import { serverIdentifier, shell, sql, typed } from '../base/command.ts';
 import { memberSlotIn } from '../cluster/names.ts';
 import { newerKeysIn } from '../cluster/newer-keys.ts';
 import { provenPrimaries, whichToStop } from '../cluster/split.ts';
@@ -184,7 +185,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
       code: 'privilege_replication',
       severity: 'error',
       what: "the agent's database role may not use replication slots",
-      fix: `on the primary: \`ALTER ROLE ${privileges.role} REPLICATION;\``,
+      fix: `on the primary: ${typed(sql`ALTER ROLE ${serverIdentifier(privileges.role)} REPLICATION;`)}`,
     });
   }
   if (!privileges.readBinaryFile && mayRestartFor(view, look)) {
@@ -192,7 +193,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
       code: 'privilege_read_file',
       severity: 'warning',
       what: "the agent's database role may not read slot files: no standby can copy a slot from this server while it is the primary",
-      fix: `${where}: \`GRANT EXECUTE ON FUNCTION pg_read_binary_file(text) TO ${privileges.role};\``,
+      fix: `${where}: ${typed(sql`GRANT EXECUTE ON FUNCTION pg_read_binary_file(text) TO ${serverIdentifier(privileges.role)};`)}`,
     });
   }
   const usesTemplates =
@@ -202,7 +203,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
       code: 'privilege_log_snapshot',
       severity: 'warning',
       what: "the agent's database role may not log the running transactions: while this server is an idle primary, no standby can make a template slot",
-      fix: `${where}: \`GRANT EXECUTE ON FUNCTION pg_log_standby_snapshot() TO ${privileges.role};\``,
+      fix: `${where}: ${typed(sql`GRANT EXECUTE ON FUNCTION pg_log_standby_snapshot() TO ${serverIdentifier(privileges.role)};`)}`,
     });
   }
   if (!privileges.switchWal) {
@@ -210,7 +211,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
       code: 'privilege_switch_wal',
       severity: 'warning',
       what: "the agent's database role may not switch WAL files: when this server is promoted, consumers that were ahead of it skip changes",
-      fix: `${where}: \`GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO ${privileges.role};\``,
+      fix: `${where}: ${typed(sql`GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO ${serverIdentifier(privileges.role)};`)}`,
     });
   }
   if (!privileges.monitor) {
@@ -218,7 +219,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
       code: 'privilege_monitor',
       severity: 'warning',
       what: "the agent's database role may not see other roles' replication connections",
-      fix: `on the primary: \`GRANT pg_monitor TO ${privileges.role};\``,
+      fix: `on the primary: ${typed(sql`GRANT pg_monitor TO ${serverIdentifier(privileges.role)};`)}`,
     });
   }
   return problems;
@@ -232,7 +233,7 @@ function standbyProblems(view: View, look: ServerLook): Problem[] {
   const isOurs = hasMemberSlots(view);
   if (look.settings.primarySlotName === '' && needsFeedback(view) && !isOurs) {
     const name = memberSlotIn(view.consul.keys, view.self.name);
-    const byHand = `\`slotkeeper edit-config --set slots.${name}.type=physical\`, then on this standby: \`ALTER SYSTEM SET primary_slot_name = '${name}'; SELECT pg_reload_conf();\``;
+    const byHand = `${typed(shell`slotkeeper edit-config --set slots.${name}.type=physical`)}, then on this standby: ${typed(sql`ALTER SYSTEM SET primary_slot_name = ${name}; SELECT pg_reload_conf();`)}`;
     problems.push({
       code: 'primary_slot_name',
       severity: 'error',
@@ -314,7 +315,7 @@ function ownSlotProblems(view: View, look: ServerLook): Problem[] {
       subject: name,
       severity: 'warning',
       what: `the slot ${name} was made on this standby, not by slotkeeper, and nobody reads from it now: it holds WAL here and dead rows on the primary, and no other member has it`,
-      fix: `when its consumer does not come back, on this standby: \`SELECT pg_drop_replication_slot('${name}');\``,
+      fix: `when its consumer does not come back, on this standby: ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`,
     }));
 }
 
@@ -336,6 +337,6 @@ function idleSlotProblems(view: View, look: ServerLook): Problem[] {
       subject: slot.name,
       severity: 'warning',
       what: `nobody streams through the physical slot ${slot.name}, but it holds xid ${slot.catalogXmin ?? slot.xmin ?? '?'}: vacuum on the primary removes nothing newer`,
-      fix: `\`SELECT pg_drop_replication_slot('${slot.name}');\` (slotkeeper makes a declared slot anew)`,
+      fix: `${typed(sql`SELECT pg_drop_replication_slot(${slot.name});`)} (slotkeeper makes a declared slot anew)`,
     }));
 }

@@ -1,3 +1,4 @@
+import { serverIdentifier, sql, typed } from '../../base/command.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
@@ -149,7 +150,7 @@ function fileCheckFinding(member: string, role: string): Finding {
     state: 'warning',
     found:
       "the agent's database role may not check the configuration files: a standby that is restarted to copy a slot stays down if they contain an error",
-    fix: `on the primary, in the database that the agent connects to: \`GRANT SELECT ON pg_file_settings, pg_hba_file_rules TO ${role}; GRANT EXECUTE ON FUNCTION pg_show_all_file_settings(), pg_hba_file_rules() TO ${role};\``,
+    fix: `on the primary, in the database that the agent connects to: ${typed(sql`GRANT SELECT ON pg_file_settings, pg_hba_file_rules TO ${serverIdentifier(role)}; GRANT EXECUTE ON FUNCTION pg_show_all_file_settings(), pg_hba_file_rules() TO ${serverIdentifier(role)};`)}`,
   };
 }
 

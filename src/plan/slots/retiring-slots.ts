@@ -1,3 +1,4 @@
+import { shell, typed } from '../../base/command.ts';
 import { onceForEach } from '../../base/once.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { StatusExtras } from '../../domain/cluster.ts';
@@ -125,7 +126,7 @@ export function retirementProblems(view: View): readonly Problem[] {
         subject: name,
         severity: 'warning',
         what: `the ${type} slot ${name} is no longer in the cluster configuration; its grace period lasts until ${deadline}; ${fate}`,
-        fix: `to keep it, declare it with \`slotkeeper edit-config\`; to remove it now: \`slotkeeper edit-config --set slots.${name}=null\``,
+        fix: `to keep it, declare it with \`slotkeeper edit-config\`; to remove it now: ${typed(shell`slotkeeper edit-config --set slots.${name}=null`)}`,
       },
     ];
   });

@@ -1,0 +1,33 @@
+/** Legal names that mean something to a shell, to SQL, or to the code that displays advice. */
+export const awkwardNames: readonly string[] = [
+  ...[
+    'plain',
+    'Upper',
+    'select',
+    'two  spaces',
+    "it's",
+    'a"b',
+    'back\\slash',
+    "\\'",
+    'a;b',
+    '$HOME',
+    '$(echo x)',
+    '`echo x`',
+  ],
+  ...[
+    '*',
+    '~',
+    '#a',
+    '!a',
+    '{a,b}',
+    'a&b',
+    'größe',
+    'a\u00a0b',
+    'a\u200bb',
+    'a\tb',
+    'line\n',
+    'token=1',
+    'a://b@c',
+    '\\`',
+  ],
+];
