@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { besidePatroni } from '../config/beside-patroni.ts';
 import { besideWhoLeads } from './doctor/beside-patroni.ts';
 import { loadAgentConfig, type AgentConfig, type LoadedConfig } from '../config/agent.ts';
@@ -15,12 +16,14 @@ export interface AgentFileOptions {
 
 /** `slotkeeper agent`: runs until it is told to stop. */
 export async function agent(options: AgentFileOptions, terminal: Terminal): Promise<ExitCode> {
+  const hadFile = existsSync(options.configFile);
   // Loaded late, so that a wrong configuration is reported at once.
   let config = await agentConfig(options, terminal);
   const { runAgent } = await import('../run.ts');
   const { env, stop, onHangup } = terminal;
   const read = async (): Promise<LoadedConfig> => {
-    const loaded = await load(options, terminal);
+    // The environment must not stand in for a file that has disappeared.
+    const loaded = await load(options, hadFile && !existsSync(options.configFile) ? { env: {} } : terminal);
     // The file does not mention the Patroni that was found. REST may have moved to the port after Patroni's, and stays there.
     if (config.ha !== 'beside' || !('config' in loaded) || loaded.config.ha === 'manage') return loaded;
     return { config: besidePatroni(loaded.config, config.restapi.listen.port - 1) };

@@ -27,14 +27,29 @@ export interface ListenAddress {
 }
 
 export function parseListen(text: string, defaultPort: number): ListenAddress | undefined {
+  // Without a host, `listen_addresses` is empty: the server accepts no TCP connections.
+  const port = portAlone(text);
+  if (port !== undefined) return { hosts: [''], port };
   const parts = text.split(',').map((part) => part.trim());
   const last = parseAddress(parts.at(-1) ?? '', defaultPort);
   if (last === undefined) return undefined;
-  const others = parts.slice(0, -1).map((part) => parseAddress(part.includes(':') ? `[${part}]` : part, last.port));
+  const others = parts
+    .slice(0, -1)
+    .map((part) => parseAddress(/^(?!\[).*:/.test(part) ? `[${part}]` : part, last.port));
   const addresses = [...others, last];
   return addresses.every((it) => it !== undefined)
     ? { hosts: addresses.map(({ host }) => host), port: last.port }
     : undefined;
+}
+
+/** Where an HTTP server listens. Without a host, that is on all addresses. */
+export function parseBindAddress(text: string, defaultPort: number): HostPort | undefined {
+  const port = portAlone(text);
+  return port === undefined ? parseAddress(text, defaultPort) : { host: '*', port };
+}
+
+function portAlone(text: string): number | undefined {
+  return /^:[0-9]+$/.test(text.trim()) ? parseAddress(`*${text.trim()}`, 0)?.port : undefined;
 }
 
 /** `host:port`, with brackets where the host is an IPv6 address. */

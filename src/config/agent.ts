@@ -1,6 +1,6 @@
 import type { Ha, Tags } from '../domain/config.ts';
 import type { Problem } from '../domain/problem.ts';
-import { overlay, overlayEnvironment, type Environment, type GivenSetting } from './environment.ts';
+import type { Environment, GivenSetting } from './environment.ts';
 import {
   anything,
   child,
@@ -21,9 +21,8 @@ import {
   type Field,
 } from './field.ts';
 import { besidePatroni } from './beside-patroni.ts';
-import { readDocument, readSource } from './document.ts';
-import { namespace, segment } from './names.ts';
-import { pathText } from './problems.ts';
+import { namesCluster, readDocument } from './document.ts';
+import { namespace, scopeName, segment } from './names.ts';
 import { bootstrapSection, type BootstrapConfig } from './sections/bootstrap.ts';
 import { consulSection, type ConsulConfig } from './sections/consul.ts';
 import { ctlSection, peerAccess, type RestAccess } from './sections/ctl.ts';
@@ -34,6 +33,8 @@ import { remoteMethodNames, replicaMethodNames, replicaMethodSetting } from './s
 import { restSection, type RestConfig } from './sections/restapi.ts';
 import { tagsSection } from './sections/tags.ts';
 import { watchdogSection, type WatchdogConfig } from './sections/watchdog.ts';
+import { readSources, type Source } from './source.ts';
+import { withBootstrapSocket } from './socket-directory.ts';
 
 /** Everything that an agent is started with: its YAML file under Patroni's names, with the environment over it. */
 export interface AgentConfig {
@@ -71,7 +72,7 @@ export type LoadedConfig =
   { readonly config: AgentConfig } | { readonly problems: readonly Problem[]; readonly isEmpty?: boolean };
 
 /**
- * Reads the agent's configuration file. Every mistake in it is listed; a file that cannot be read is one. `given`: the
+ * Reads the agent's configuration file or directory. Every mistake in it is listed; a file that cannot be read is one. `given`: the
  * settings of the command line. They override the environment, which overrides the file.
  */
 export async function loadAgentConfig(
@@ -79,18 +80,25 @@ export async function loadAgentConfig(
   env: Environment,
   given: readonly GivenSetting[] = [],
 ): Promise<LoadedConfig> {
-  const source = await readSource(path);
-  return typeof source === 'string' ? decodeAgentConfig(source, env, given) : source;
+  const sources = await readSources(path);
+  if (!('problems' in sources)) return decodeSources(sources, env, given);
+  if (!sources.isMissing || !namesCluster(env)) return { problems: sources.problems };
+  const loaded = decodeSources([], env, given);
+  if ('problems' in loaded) return { problems: [...sources.problems, ...loaded.problems] };
+  const note = `${path} does not exist, so the configuration comes from the environment`;
+  return { config: { ...loaded.config, notes: [note, ...loaded.config.notes] } };
 }
 
 /** Reads the text of an agent's configuration file. */
-export function decodeAgentConfig(source: string, env: Environment, given: readonly GivenSetting[] = []): LoadedConfig {
-  const document = readDocument(source, (file) => overlay(overlayEnvironment(file, env), given));
+export function decodeAgentConfig(text: string, env: Environment, given: readonly GivenSetting[] = []): LoadedConfig {
+  return decodeSources([{ name: null, text }], env, given);
+}
+
+function decodeSources(sources: readonly Source[], env: Environment, given: readonly GivenSetting[]): LoadedConfig {
+  const document = readDocument(sources, env, given);
   if ('problems' in document) return document;
-  const { read, findings, problems, notes } = document.decode(agentFile);
-  if (read === wrong) return { problems, isEmpty: document.isEmpty };
-  const unused = findings.filter(({ kind }) => kind === 'unused').map(({ path }) => pathText(path));
-  return { config: { ...read, unused, notes } };
+  const { read, problems, notes, unused } = document.decode(agentFile);
+  return read === wrong ? { problems, isEmpty: document.isEmpty } : { config: { ...read, unused, notes } };
 }
 
 type AgentFile = Omit<AgentConfig, 'unused' | 'notes'>;
@@ -105,7 +113,8 @@ const agentFile: Field<AgentFile> = (file, place) => {
   const mode = ha(asked, child(place, 'ha'));
   const read = asked === 'manage' ? managedFile(file, place) : observedFile(file, place);
   if (mode === wrong || read === wrong) return wrong;
-  return mode === 'beside' ? besidePatroni(read) : read;
+  const config = { ...read, postgresql: withBootstrapSocket(read.postgresql, file) };
+  return mode === 'beside' ? besidePatroni(config) : config;
 };
 
 const ha: Field<Ha> = optional(choice('observe', 'manage', 'beside'), 'observe');
@@ -119,7 +128,10 @@ const anotherStore = unsupported('slotkeeper keeps its keys in Consul only');
 const name: About = { allowed: '1 to 128 characters, without slashes', fallback: required };
 
 const common = {
-  scope: setting('the name of the cluster', segment('the name of the cluster'), name),
+  scope: setting('the name of the cluster', scopeName('the name of the cluster'), {
+    ...name,
+    allowed: '1 to 128 characters',
+  }),
   namespace: setting('the keys are below `<namespace>/<scope>/`', optional(namespace, 'service'), {
     allowed: 'names separated by slashes',
   }),

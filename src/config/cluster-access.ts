@@ -1,13 +1,14 @@
 import { existsSync } from 'node:fs';
 import { parseAddress } from './address.ts';
 import type { Problem } from '../domain/problem.ts';
-import { readDocument, readSource } from './document.ts';
-import { overlay, overlayEnvironment, type Environment, type Overlaid, type GivenSetting } from './environment.ts';
+import { configurationVariable, namesCluster, readDocument } from './document.ts';
+import type { Environment, GivenSetting } from './environment.ts';
 import { child, isAbsent, isMap, optional, ownValue, wrong, type Field } from './field.ts';
-import { namespace, segment } from './names.ts';
+import { namespace, scopeName } from './names.ts';
 import { consulSection, type ConsulConfig } from './sections/consul.ts';
 import { restAccess, type RestAccess } from './sections/ctl.ts';
 import { apiUrlOf, defaultPort } from './sections/restapi.ts';
+import { readSources } from './source.ts';
 
 /** What a command needs to look at a cluster: where Consul is, and which keys. */
 export interface ClusterAccess {
@@ -44,9 +45,12 @@ export async function loadClusterAccess(
   { readonly access: ClusterAccess } | { readonly problems: readonly Problem[]; readonly file: string | null }
 > {
   const file = accessFile(options, env, defaultFile);
-  const source = file === null ? '' : await readSource(file);
-  if (typeof source !== 'string') return { ...source, file };
-  const document = readDocument(source, (given) => overlayOptions(overlayEnvironment(given, env), options));
+  const isReplaced = file === defaultFile && !existsSync(file) && namesCluster(env);
+  const sources = file === null || isReplaced ? [] : await readSources(file);
+  if ('problems' in sources) return { problems: sources.problems, file };
+  // Like this host's file, its configuration in the environment is not for another Consul.
+  const variables = options.consul === null ? env : { ...env, [configurationVariable]: '' };
+  const document = readDocument(sources, variables, settingsOf(options));
   if ('problems' in document) return { ...document, file };
   const { read, problems } = document.decode(declaration);
   return read === wrong ? { problems, file } : { access: read };
@@ -63,7 +67,7 @@ function fileOfThisHost({ consul }: AccessOptions, defaultFile: string): string 
   return consul === null && existsSync(defaultFile) ? defaultFile : '';
 }
 
-function overlayOptions(below: Overlaid, options: AccessOptions): Overlaid {
+function settingsOf(options: AccessOptions): readonly GivenSetting[] {
   const given: GivenSetting[] = [
     ['--scope', ['scope'], options.scope],
     ['--namespace', ['namespace'], options.namespace],
@@ -81,15 +85,14 @@ function overlayOptions(below: Overlaid, options: AccessOptions): Overlaid {
   }
   if (options.insecure === true) given.push(['--insecure', ['ctl', 'insecure'], true]);
   // A null deletes the setting below; an option that was not given does not change it.
-  const counts = given.filter(([name, , value]) => value !== null || name === '--consul' || name === '--token-file');
-  return overlay(below, counts);
+  return given.filter(([name, , value]) => value !== null || name === '--consul' || name === '--token-file');
 }
 
 /** Commands do not need the rest of the file, so it is not checked. */
 const declaration: Field<ClusterAccess> = (value, place) => {
   const at = <T>(key: string, field: Field<T>): T | typeof wrong =>
     field(isMap(value) ? ownValue(value, key) : undefined, child(place, key));
-  const scope = at('scope', segment('the name of the cluster (--scope)'));
+  const scope = at('scope', scopeName('the name of the cluster (--scope)'));
   const space = at('namespace', optional(namespace, 'service'));
   const consul = at('consul', (section, there) => consulSection(isAbsent(section) ? {} : section, there));
   const rest = restAccess(value, place);

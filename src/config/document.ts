@@ -1,18 +1,23 @@
-import { readFile } from 'node:fs/promises';
-import { describeError, hasCode } from '../base/errors.ts';
-import type { Problem, ProblemCode } from '../domain/problem.ts';
-import type { Overlaid } from './environment.ts';
-import { isMap, wrong, type Field, type Finding } from './field.ts';
-import { isMistake, pathText, problemsOf } from './problems.ts';
-import { readYaml } from './yaml-document.ts';
+import { printable } from '../base/printable.ts';
+import { patchConfigDocument } from '../domain/config-document.ts';
+import { excessOf } from '../domain/config-limits.ts';
+import type { Problem } from '../domain/problem.ts';
+import { overlay, overlayEnvironment, unusedVariables, type Environment, type GivenSetting } from './environment.ts';
+import { isMap, valueAt, wrong, type Field, type Finding, type Place } from './field.ts';
+import { inCurrentForm } from './older-forms.ts';
+import { cappedNames, isMistake, pathText, problemsOf } from './problems.ts';
+import type { Source } from './source.ts';
+import { readYaml, type YamlDocument } from './yaml-document.ts';
+import { fileTyping } from './yaml/typing.ts';
 
 export interface Decoded<T> {
   readonly read: T | typeof wrong;
-  readonly findings: readonly Finding[];
-  /** The mistakes among the findings, each with its line or the variable that it came from. */
+  /** The errors, each with its line or the variable that it came from. */
   readonly problems: readonly Problem[];
-  /** Values that were corrected while reading, in words. */
+  /** Warnings, such as values that were corrected while reading. */
   readonly notes: readonly string[];
+  /** The settings and environment variables that have no effect. */
+  readonly unused: readonly string[];
 }
 
 /** A configuration that could be read as YAML. */
@@ -26,49 +31,106 @@ interface Refused {
   readonly problems: readonly Problem[];
 }
 
-/** The text of a configuration file. */
-export async function readSource(path: string): Promise<string | Refused> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    const fix = hasCode(error, 'ENOENT') ? 'slotkeeper init writes one' : null;
-    return refused('config_file', `the file cannot be read: ${describeError(error)}`, fix);
-  }
+type Part = YamlDocument & Pick<Source, 'name'>;
+
+interface Merged {
+  readonly value: Readonly<Record<string, unknown>>;
+  readonly parts: readonly Part[];
 }
 
-/** Reads YAML, and applies the settings that override it (environment, command line). */
-export function readDocument(
-  source: string,
-  overlay: (file: Readonly<Record<string, unknown>>) => Overlaid,
-): ConfigDocument | Refused {
-  const document = readYaml(source);
-  if ('problems' in document) return document;
-  const file = document.value ?? {};
-  if (!isMap(file)) return refused('config_type', 'the file does not hold settings (name: value)');
-  const { value, sources } = overlay(file);
+/** Holds a whole configuration as YAML. */
+export const configurationVariable = 'PATRONI_CONFIGURATION';
 
+/** Whether the environment can stand in for a file that does not exist. */
+export function namesCluster(env: Environment): boolean {
+  return [configurationVariable, 'PATRONI_SCOPE'].some((name) => (env[name] ?? '') !== '');
+}
+
+/**
+ * Merges the sources, and applies the environment and the command line (`given`). If the sources set nothing,
+ * PATRONI_CONFIGURATION replaces them and, as in Patroni, all other PATRONI_* variables.
+ */
+export function readDocument(
+  sources: readonly Source[],
+  env: Environment,
+  given: readonly GivenSetting[],
+): ConfigDocument | Refused {
+  const files = merge(sources);
+  if ('problems' in files) return files;
+  const text = env[configurationVariable] ?? '';
+  if (text.trim() === '' || Object.keys(files.value).length > 0)
+    return documentOf(files, env, given, unusedVariables(env));
+  const inline = merge([{ name: configurationVariable, text }]);
+  if ('problems' in inline) return inline;
+  const replaced = Object.keys(env).filter((name) => name.startsWith('PATRONI_') && name !== configurationVariable);
+  const others = Object.entries(env).filter(([name]) => !replaced.includes(name));
+  return documentOf(inline, Object.fromEntries(others), given, replaced);
+}
+
+function merge(sources: readonly Source[]): Merged | Refused {
+  const parts: Part[] = [];
+  let value: Merged['value'] = {};
+  for (const { name, text } of sources) {
+    const named = (problems: readonly Problem[]): readonly Problem[] =>
+      problems.map((problem) =>
+        name === null ? problem : { ...problem, what: `${printable(name)}: ${problem.what}` },
+      );
+    const document = readYaml(text, fileTyping);
+    if ('problems' in document) return { problems: named(document.problems) };
+    const settings = document.value ?? {};
+    if (!isMap(settings)) return { problems: named([typeError('the file does not hold settings (name: value)')]) };
+    // In the first file, an empty `consul:` still selects the local Consul agent.
+    value = parts.length === 0 ? settings : patchConfigDocument(value, settings);
+    parts.push({ ...document, name, warnings: named(document.warnings) });
+  }
+  const excess = excessOf(value);
+  return excess === null ? { value, parts } : { problems: [typeError(`the configuration ${excess}`)] };
+}
+
+function documentOf(
+  { value: file, parts }: Merged,
+  env: Environment,
+  given: readonly GivenSetting[],
+  ignored: readonly string[],
+): ConfigDocument {
+  const { value, sources } = overlay(overlayEnvironment(file, env), given);
   const place = (path: readonly string[]): string => {
-    const line = document.lineOf(path);
-    const origin = sources.get(path.join('.')) ?? (line === null ? null : `line ${line}`);
+    const origin = sources.get(path.join('.')) ?? originOf(parts, path);
     return origin === null ? pathText(path) : `${pathText(path)} (${origin})`;
   };
   return {
     isEmpty: Object.keys(value).length === 0,
     decode: (declaration) => {
       const findings: Finding[] = [];
-      const read = declaration(value, { path: [], secret: false, report: (finding) => findings.push(finding) });
-      const told = (some: readonly Finding[]): readonly Problem[] => problemsOf(some, { place, fix: () => null });
-      const adjusted = findings.filter(({ kind }) => kind === 'adjusted');
+      const root: Place = { path: [], secret: false, report: (finding) => findings.push(finding) };
+      const current = inCurrentForm(value, root);
+      const read = current === wrong ? wrong : declaration(current, root);
+      const listed = (some: readonly Finding[]): readonly Problem[] => problemsOf(some, { place, fix: () => null });
+      // An error that leaves the rest usable, such as an invalid slot, is a warning here.
+      const warnings = listed(findings.filter(({ kind }) => kind !== 'unused'));
       return {
         read,
-        findings,
-        problems: told(findings.filter(isMistake)),
-        notes: told(adjusted).map(({ what }) => what),
+        problems: listed(findings.filter(isMistake)),
+        notes: [...parts.flatMap((part) => part.warnings), ...warnings].map(({ what }) => what),
+        unused: cappedNames([
+          ...findings.filter(({ kind }) => kind === 'unused').map(({ path }) => pathText(path)),
+          ...ignored,
+        ]),
       };
     },
   };
 }
 
-function refused(code: ProblemCode, what: string, fix: string | null = null): Refused {
-  return { problems: [{ code, severity: 'error', what, fix }] };
+/** The line, in the last file that sets the value or else the section around it. */
+function originOf(parts: readonly Part[], path: readonly string[]): string | null {
+  if (path.length === 0) return null;
+  const part = parts.findLast(({ value }) => valueAt(value, path) !== undefined);
+  const holder = part ?? parts.findLast(({ lineOf }) => lineOf(path) !== null);
+  const line = holder?.lineOf(path) ?? null;
+  if (holder === undefined || line === null) return null;
+  return holder.name === null ? `line ${line}` : `${printable(holder.name)}, line ${line}`;
+}
+
+function typeError(what: string): Problem {
+  return { code: 'config_type', severity: 'error', what, fix: null };
 }

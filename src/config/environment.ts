@@ -1,5 +1,5 @@
-import { parseDocument } from 'yaml';
-import { isAbsent, isMap, ownValue } from './field.ts';
+import { isAbsent, isMap, valueAt } from './field.ts';
+import { readYaml } from './yaml-document.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -90,6 +90,12 @@ export function variableOf(path: readonly string[]): string | null {
   return names.at(-1)?.name ?? null;
 }
 
+/** The PATRONI_* variables that are set, but that `overlayEnvironment` does not read. */
+export function unusedVariables(env: Environment): readonly string[] {
+  const used = new Set([...patroniVariables.map(({ name }) => name), ...rolesFrom(env).map(([name]) => name)]);
+  return Object.keys(env).filter((name) => name.startsWith('PATRONI_') && (env[name] ?? '') !== '' && !used.has(name));
+}
+
 /** Overrides the file's values with those of the environment. Empty variables are ignored, as in Patroni. */
 export function overlayEnvironment(file: Readonly<Record<string, unknown>>, env: Environment): Overlaid {
   const named = [...settingsFrom([...patroniVariables, ...ownVariables], env), ...rolesFrom(env)];
@@ -172,14 +178,11 @@ function fallback(name: string, key: string, unless: readonly string[]): Variabl
   return { name, path: ['consul', key], form: 'text', unless: unless.map((it) => ['consul', it]) };
 }
 
-function valueAt(root: unknown, path: readonly string[]): unknown {
-  return path.reduce<unknown>((at, key) => (isMap(at) ? ownValue(at, key) : undefined), root);
-}
-
 /** Sets a value, and creates the sections on the way; false if the file has something other than a section there. */
 function setAt(root: Record<string, unknown>, path: readonly string[], value: unknown): boolean {
   let at = root;
   for (const key of path.slice(0, -1)) {
+    if (at[key] === '') at[key] = null;
     const next = (at[key] ??= {});
     if (!isMap(next)) return false;
     at = next;
@@ -193,6 +196,6 @@ function valueFrom(raw: string, form: Variable['form']): unknown {
   if (form === 'text') return raw;
   const isWritten = form === 'list' ? raw.trim().startsWith('-') || raw.includes('[') : raw.trim().startsWith('{');
   const source = isWritten ? raw : form === 'list' ? `[${raw}]` : `{${raw}}`;
-  const document = parseDocument(source, { prettyErrors: false });
-  return document.errors.length === 0 ? document.toJS() : raw;
+  const document = readYaml(source, () => false);
+  return 'problems' in document ? raw : document.value;
 }

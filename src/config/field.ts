@@ -121,9 +121,20 @@ export function ownValue(map: Readonly<Record<string, unknown>>, key: string): u
   return Object.hasOwn(map, key) ? map[key] : undefined;
 }
 
-/** Absent becomes `fallback`. */
+/** The value at a path of keys; undefined = there is none. */
+export function valueAt(root: unknown, path: readonly string[]): unknown {
+  return path.reduce((at, key) => (isMap(at) ? ownValue(at, key) : undefined), root);
+}
+
+/**
+ * Absent becomes `fallback`. So does an empty string that the field has no meaning for, which is how templates leave a setting
+ * out. A setting that defaults to true is the exception, because Patroni reads an empty string as false.
+ */
 export function optional<T, const F>(field: Field<T>, fallback: F): Field<T | F> {
-  return described<T | F>((value, place) => (isAbsent(value) ? fallback : field(value, place)), {
+  const isUnset = (value: unknown, place: Place): boolean =>
+    isAbsent(value) ||
+    (value === '' && fallback !== true && field(value, { ...place, report: () => undefined }) === wrong);
+  return described<T | F>((value, place) => (isUnset(value, place) ? fallback : field(value, place)), {
     ...field.about,
     fallback,
   });
@@ -215,8 +226,12 @@ export function integer(min: number, max: number): Field<number> {
 /** Undefined = not a whole number. A fraction is cut off, as Python's `int` does. */
 export function readInteger(value: unknown): number | undefined {
   if (typeof value === 'number') return Number.isFinite(value) ? Math.trunc(value) : undefined;
-  if (typeof value !== 'string' || !/^\s*(?:[+-]?[0-9]+|0[xX][0-9a-fA-F]+)\s*$/.test(value)) return undefined;
-  return Number(value);
+  if (typeof value !== 'string') return undefined;
+  // In a string, Patroni accepts the notations of PostgreSQL's integer settings.
+  const digits = value.trim();
+  if (/^[+-]?0[0-7]+$/.test(digits)) return Number.parseInt(digits, 8);
+  const isNumber = /^(?:[+-]?[0-9]+(?:\.[0-9]*)?(?:e[+-]?[0-9]+)?|0x[0-9a-f]+)$/i.test(digits);
+  return isNumber && Number.isInteger(Number(digits)) ? Number(digits) : undefined;
 }
 
 export function list<T>(item: Field<T>, allowed: string): Field<readonly T[]> {

@@ -1,5 +1,5 @@
 import { patchConfigDocument, type ConfigDocument } from '../domain/config-document.ts';
-import { isAbsent, isMap, ownValue, type Finding } from './field.ts';
+import { isAbsent, isMap, type Finding, valueAt } from './field.ts';
 
 type Path = readonly string[];
 
@@ -45,8 +45,4 @@ export function withMisplacedValues(
     const patch = meant.reduceRight<unknown>((inner, key) => ({ [key]: inner }), value);
     return isAbsent(value) || !isMap(patch) ? result : patchConfigDocument(result, patch);
   }, document);
-}
-
-function valueAt(document: unknown, path: Path): unknown {
-  return path.reduce((section, key) => (isMap(section) ? ownValue(section, key) : undefined), document);
 }

@@ -5,7 +5,17 @@ import { parsed, text, wrong, type Field } from './field.ts';
 /** A segment of a Consul key; it also stands in URLs and on terminals. */
 export function segment(what: string): Field<string> {
   const allowed = `${what}: 1 to 128 characters without slashes, control characters and spaces at the ends`;
-  return text(allowed, (raw) => /^(?!\s)[^/\p{Cc}]{1,128}(?<!\s)$/u.test(raw) && raw !== '.' && raw !== '..');
+  return text(allowed, isSegment);
+}
+
+/** A scope may have several segments, as in `15/main`. */
+export function scopeName(what: string): Field<string> {
+  const allowed = `${what}: 1 to 128 characters without control characters, and without slashes or spaces at the ends`;
+  return text(allowed, (raw) => /^.{1,128}$/su.test(raw) && raw.split('/').every(isSegment));
+}
+
+function isSegment(raw: string): boolean {
+  return /^(?!\s)[^/\p{Cc}]{1,128}(?<!\s)$/u.test(raw) && raw !== '.' && raw !== '..';
 }
 
 /** Names separated by slashes; leading and trailing slashes are ignored, as in Patroni's `/service/`. */

@@ -15,11 +15,24 @@ export interface Wording {
 /** Errors first, in the order of the document; all of them, or the first hundred and how many there are more. */
 export function problemsOf(findings: readonly Finding[], wording: Wording): readonly Problem[] {
   const sorted = [...findings].sort((a, b) => Number(isMistake(b)) - Number(isMistake(a)));
-  const problems = sorted.slice(0, mostListed).map((finding) => problemOf(finding, wording));
-  const more = findings.length - problems.length;
-  const severity = findings.some(isMistake) ? 'error' : 'warning';
+  return capped(sorted, findings.some(isMistake) ? 'error' : 'warning', (finding) => problemOf(finding, wording));
+}
+
+/** A problem for each of the first hundred items, and one that counts the rest. */
+export function capped<T>(
+  items: readonly T[],
+  severity: Problem['severity'],
+  describe: (item: T) => Problem,
+): readonly Problem[] {
+  const problems = items.slice(0, mostListed).map(describe);
+  const more = items.length - problems.length;
   if (more > 0) problems.push({ code: 'config_more', severity, what: `and ${more} more mistakes`, fix: null });
   return problems;
+}
+
+/** The first hundred names, and a count of the rest. */
+export function cappedNames(names: readonly string[]): readonly string[] {
+  return names.length <= mostListed ? names : [...names.slice(0, mostListed), `and ${names.length - mostListed} more`];
 }
 
 export function isMistake(finding: Finding): boolean {

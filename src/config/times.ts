@@ -17,7 +17,8 @@ function time(least: number, fallback: number): Field<number> {
   const allowed = `a whole number of seconds, ${least} to ${most}`;
   const read = (value: unknown, place: Place): number | typeof wrong => {
     if (isAbsent(value)) return fallback;
-    const seconds = readInteger(value);
+    // Unlike other integers, Patroni reads these as decimal even with a leading zero.
+    const seconds = readInteger(typeof value === 'string' ? value.replace(/^\s*0+(?=\d)/, '') : value);
     if (seconds === undefined) return refuse(place, 'type', value, allowed);
     if (seconds > most) return refuse(place, 'value', value, allowed);
     const raised = Math.max(least, seconds);
@@ -59,7 +60,7 @@ export function readTimes(document: Readonly<Record<string, unknown>>, place: Pl
     retryTimeout: Math.min(retryTimeout, Math.floor((ttl - leastLoopWait) / 2)),
     loopWait,
   };
-  fitting.loopWait = Math.max(leastLoopWait, Math.min(loopWait, ttl - 2 * fitting.retryTimeout));
+  fitting.loopWait = Math.max(leastLoopWait, Math.min(loopWait, ttl - 2 * retryTimeout));
   const rule = `loop_wait + 2 * retry_timeout must not exceed ttl (${ttl})`;
   adjusted(child(place, 'retry_timeout'), retryTimeout, fitting.retryTimeout, rule);
   adjusted(child(place, 'loop_wait'), loopWait, fitting.loopWait, rule);

@@ -9,7 +9,7 @@ const allowed = 'options without their dashes: a list of names and {name: value}
  */
 export function toolOptions(tool: string, taken: readonly string[]): Field<readonly ProgramOption[]> {
   return (value, place) => {
-    if (isAbsent(value)) return [];
+    if (isAbsent(value) || value === '') return [];
     if (!Array.isArray(value) && !isMap(value)) return refuse(place, 'type', value, allowed);
     const read: ProgramOption[] = [];
     let flawed = false;
@@ -44,7 +44,7 @@ function listed(entries: readonly unknown[], place: Place): readonly Given[] {
 /** An empty value takes an option away, as in Patroni. */
 function named(map: Readonly<Record<string, unknown>>, place: Place): readonly Given[] {
   return Object.entries(map)
-    .filter(([, given]) => !isAbsent(given) && given !== '')
+    .filter(([, given]) => !isAbsent(given) && given !== '' && given !== false)
     .map(([name, given]) => ({ name, given, at: child(place, name) }));
 }
 
@@ -55,7 +55,7 @@ function readOption(
   given: unknown,
   place: Place,
 ): ProgramOption | typeof wrong {
-  if (!/^[a-z][a-z0-9-]*$/.test(name)) return refuse(place, 'value', name, allowed);
+  if (!/^[a-z][a-z0-9_-]*$/.test(name)) return refuse(place, 'value', name, allowed);
   if (taken.includes(name)) return refuse(place, 'unsupported', name, `slotkeeper gives ${tool} its --${name} itself`);
   if (isAbsent(given)) return { name, value: null };
   if (typeof given === 'string') return { name, value: unquoted(given) };

@@ -1,56 +1,50 @@
-import { LineCounter, isScalar, parseDocument, visit, type Document, type Node } from 'yaml';
+import { isMap, isNode, isScalar, isSeq } from 'yaml';
+import { excesses, isLargerThan, maxConfigBytes } from '../domain/config-limits.ts';
 import type { Problem } from '../domain/problem.ts';
+import { capped } from './problems.ts';
+import { parseYaml, type Remark, type Syntax } from './yaml/syntax.ts';
+import { clusterTyping, type Typing } from './yaml/typing.ts';
+import { valuesOf, YamlValueError } from './yaml/values.ts';
 
 /** A YAML text as plain values, which still knows where each of them stood. */
 export interface YamlDocument {
   readonly value: unknown;
+  readonly warnings: readonly Problem[];
   /** The line (from 1) of the value at `path`, or of the nearest thing around it; null = there is none. */
   readonly lineOf: (path: readonly string[]) => number | null;
 }
 
-/**
- * Reads one YAML document. Mistakes of the language are all listed, with line and column and without the text they
- * stand in. Numbers in an unusual notation (`0123`, `1e3`) stay texts, because a password may look like that; so do
- * `yes`, `off` and the like, which the fields read.
- */
-export function readYaml(source: string): YamlDocument | { readonly problems: readonly Problem[] } {
-  const lines = new LineCounter();
-  const document = parseDocument(source, { lineCounter: lines, prettyErrors: false, merge: true });
-  if (document.errors.length > 0) {
-    return { problems: document.errors.map((error) => mistake(error.message, lines.linePos(error.pos[0]))) };
-  }
-  visit(document, {
-    Scalar: (_, node) => {
-      if (typeof node.value === 'number' && node.source !== undefined && String(node.value) !== node.source) {
-        node.value = node.source;
-      }
-    },
-  });
+/** Reads one YAML document as Patroni does. Errors have a line and a column, and do not quote the text. */
+export function readYaml(
+  source: string,
+  typing: Typing = clusterTyping,
+): YamlDocument | { readonly problems: readonly Problem[] } {
+  if (isLargerThan(source, maxConfigBytes))
+    return { problems: [{ code: 'config_yaml', severity: 'error', what: `the document ${excesses.size}`, fix: null }] };
+  const syntax = parseYaml(source);
+  const listed = (remarks: readonly Remark[], severity: Problem['severity']): readonly Problem[] =>
+    capped(remarks, severity, ({ offset, message }) => {
+      const { line, col } = syntax.lines.linePos(offset);
+      return { code: 'config_yaml', severity, what: `line ${line}, column ${col}: ${message}`, fix: null };
+    });
+  if (syntax.errors.length > 0) return { problems: listed(syntax.errors, 'error') };
   try {
-    const value: unknown = document.toJS();
-    return { value, lineOf: (path) => lineOf(document, lines, path) };
-  } catch {
-    // Aliases without an anchor, or so many of them that the document would grow without bounds.
-    return { problems: [mistake('an alias (*name) cannot be resolved', null)] };
+    const { value, warnings } = valuesOf(syntax.root, typing);
+    return { value, warnings: listed(warnings, 'warning'), lineOf: (path) => lineOf(syntax, path) };
+  } catch (error) {
+    if (error instanceof YamlValueError) return { problems: listed([error], 'error') };
+    throw error;
   }
 }
 
-function mistake(message: string, position: { readonly line: number; readonly col: number } | null): Problem {
-  // In the parser's messages, a colon is followed by a piece of the text, which may be a secret.
-  const words = message.split(':')[0] ?? message;
-  const place = position === null ? '' : `line ${position.line}, column ${position.col}: `;
-  return { code: 'config_yaml', severity: 'error', what: `${place}${words}`, fix: null };
-}
-
-function lineOf(document: Document, lines: LineCounter, path: readonly string[]): number | null {
-  for (let length = path.length; length > 0; length -= 1) {
-    const node = document.getIn(path.slice(0, length).map(indexOrName), true) as Node | undefined | null;
-    // The position of a section is that of its first entry; an empty value has no position of its own.
-    if (node?.range && !(isScalar(node) && node.value === null)) return lines.linePos(node.range[0]).line;
+function lineOf({ root, lines }: Syntax, path: readonly string[]): number | null {
+  let line: number | null = null;
+  let node: unknown = root;
+  for (const part of path) {
+    if (isMap(node)) node = node.items.findLast(({ key }) => isScalar(key) && key.source === part)?.value;
+    else node = isSeq(node) ? node.items[Number(part)] : undefined;
+    // The position of a section is that of its first entry.
+    if (isNode(node) && node.range) line = lines.linePos(node.range[0]).line;
   }
-  return null;
-}
-
-function indexOrName(part: string): string | number {
-  return /^[0-9]{1,6}$/.test(part) ? Number(part) : part;
+  return line;
 }

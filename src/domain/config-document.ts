@@ -1,18 +1,36 @@
+import { jsonErrorIn } from '../base/json-error.ts';
+import { excessOf, excesses, isLargerThan, maxConfigBytes, maxWrittenConfigBytes } from './config-limits.ts';
+
 /** The JSON object in the key `config`, including everything that slotkeeper does not use. */
 export type ConfigDocument = Readonly<Record<string, unknown>>;
 
-/** No configuration is nested this deeply, and recursion over a deeper document could exhaust the stack. */
-export const deepest = 64;
-
-/** Null = not a JSON object, or one that is too deep to be a configuration. */
-export function parseConfigDocument(text: string | null): ConfigDocument | null {
-  if (text === null) return null;
+/** The document, or why the text is none, as the rest of a sentence about it. */
+export function readConfigDocument(
+  text: string,
+): { readonly document: ConfigDocument } | { readonly code: 'config_json' | 'config_type'; readonly error: string } {
+  if (isLargerThan(text, maxConfigBytes)) return { code: 'config_type', error: excesses.size };
+  let value: unknown;
   try {
-    const value: unknown = JSON.parse(text);
-    return isObject(value) && isShallow(value, deepest) ? value : null;
+    value = JSON.parse(text);
   } catch {
-    return null;
+    return { code: 'config_json', error: `is not JSON: ${jsonErrorIn(text) ?? 'it cannot be parsed'}` };
   }
+  if (!isObject(value)) return { code: 'config_type', error: 'is not a JSON object' };
+  const excess = excessOf(value);
+  return excess === null ? { document: value } : { code: 'config_type', error: excess };
+}
+
+/** Null = not a JSON object, or one that exceeds the limits. */
+export function parseConfigDocument(text: string | null): ConfigDocument | null {
+  const read = text === null ? null : readConfigDocument(text);
+  return read !== null && 'document' in read ? read.document : null;
+}
+
+/** Which limit keeps the document from being written to Consul; null = none. */
+export function writeObstacle(document: ConfigDocument): string | null {
+  return (
+    excessOf(document) ?? (isLargerThan(JSON.stringify(document), maxWrittenConfigBytes) ? excesses.written : null)
+  );
 }
 
 /**
@@ -39,3 +57,4 @@ export function isShallow(value: unknown, levels: number): boolean {
   if (typeof value !== 'object' || value === null) return true;
   return levels > 0 && Object.values(value).every((item) => isShallow(item, levels - 1));
 }
+export const deepest = 64;

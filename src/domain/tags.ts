@@ -24,9 +24,11 @@ export function tagsFrom(raw: Readonly<Record<string, unknown>>): Tags {
 
 /** `excluded`: the older tag with the same meaning, which takes precedence. */
 function priorityOf(excluded: unknown, priority: unknown): number {
-  if (excluded !== null) return Boolean(excluded) ? 0 : 1;
+  if (Boolean(excluded)) return 0;
   const given = typeof priority === 'string' ? Number.parseInt(priority, 10) : priority;
-  return typeof given === 'number' && Number.isFinite(given) ? Math.max(0, Math.trunc(given)) : 1;
+  return typeof given === 'number' && Number.isFinite(given)
+    ? Math.max(excluded === null ? 0 : 1, Math.trunc(given))
+    : 1;
 }
 
 function isAtMostZero(priority: unknown): boolean {

@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
 import { isMap } from '../../config/field.ts';
@@ -10,10 +9,13 @@ import {
   slotsRemovedBy,
   withoutNullDeclarations,
 } from '../../config/slot-removal.ts';
+import { readBounded } from '../../config/source.ts';
 import { readYaml } from '../../config/yaml-document.ts';
+import { clusterTyping } from '../../config/yaml/typing.ts';
 import type { TxnOperation } from '../../consul/port.ts';
 import { removalOperations } from '../../consul/removals.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
+import { excesses, maxConfigBytes, maxConfigDepth } from '../../domain/config-limits.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { withCluster, type ClusterReading } from '../cluster.ts';
 import { confirmed } from '../terminal/confirmation.ts';
@@ -25,7 +27,7 @@ import { removalNotices } from './removal-notice.ts';
 import { configText } from './show-config.ts';
 import { paint } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
-import { patchConfigDocument } from '../../domain/config-document.ts';
+import { parseConfigDocument, patchConfigDocument, writeObstacle } from '../../domain/config-document.ts';
 
 export interface EditOptions extends AccessOptions {
   /** `path=value`, the value in YAML; null takes a setting away. */
@@ -57,7 +59,7 @@ export function editConfig(options: EditOptions, terminal: Terminal): Promise<Ex
   return withCluster(options, terminal, async (reading) => {
     if (options.replace === null) refuseLost(reading);
     const raw = reading.config?.value ?? null;
-    const before = raw === null ? {} : parsedOrNull(raw);
+    const before = raw === null ? {} : parseConfigDocument(raw);
     const isScripted = options.replace !== null || options.apply !== null || options.set.length + options.pg.length > 0;
     // A configuration that is not even JSON can be edited as a text, or replaced, but not changed in parts.
     if (before === null && isScripted && options.replace === null) {
@@ -66,7 +68,7 @@ export function editConfig(options: EditOptions, terminal: Terminal): Promise<Ex
     const put = (edit: Edit) => changeConfig(reading, { before, ...edit }, options, terminal);
     if (isScripted) return put(await scripted(before ?? {}, reading.keys, options, terminal));
     const ended = await editText(textOf(before, reading), terminal, (text) =>
-      put({ after: replacement(fromYaml(text, 'the edited text'), 'the edited text'), nulled: [] }),
+      put({ after: replacement(fromYaml(text, 'the edited text', terminal), 'the edited text'), nulled: [] }),
     );
     if (ended === null && !options.quiet) terminal.out('Not changed');
     return ended ?? exitCodes.ok;
@@ -85,6 +87,8 @@ async function changeConfig(
   { quiet, force }: EditOptions,
   terminal: Terminal,
 ): Promise<ExitCode> {
+  const excess = writeObstacle(after);
+  if (excess !== null) throw new ConfigurationError(`the new configuration ${excess}; nothing was written`, []);
   const changed = JSON.stringify(after);
   const { config, problems } = decodeDynamicConfig(changed, reading.reader);
   const removed = [...removalsWith(reading.keys, config, nulled).keys()].filter((name) => nulled.includes(name));
@@ -116,8 +120,9 @@ async function scripted(before: Config, keys: ClusterKeys, options: EditOptions,
   if (options.replace === '-' && options.apply === '-') throw new UsageError('standard input can be read only once');
   const fileOf = async (path: string): Promise<Config> =>
     fromYaml(
-      path === '-' ? await terminal.readInput() : await readFile(path, 'utf8'),
+      path === '-' ? await terminal.readInput(maxConfigBytes) : await readBounded(path),
       path === '-' ? 'the input' : path,
+      terminal,
     );
   let config =
     options.replace === null
@@ -133,7 +138,7 @@ async function scripted(before: Config, keys: ClusterKeys, options: EditOptions,
     config = withoutNullDeclarations(patchConfigDocument(config, patch), nulled, keys);
   }
   for (const pair of [...options.set, ...options.pg.map((it) => `postgresql.parameters.${it.trimStart()}`)]) {
-    const { path, value } = settingOf(pair);
+    const { path, value } = settingOf(pair, terminal);
     if (value === null) nulled.push(...slotsRemovedAt(config, path));
     config = setInConfig(config, path, value);
   }
@@ -149,31 +154,27 @@ function replacement(config: Config, what: string): Config {
   );
 }
 
-function settingOf(pair: string): { readonly path: string; readonly value: unknown } {
+function settingOf(pair: string, terminal: Terminal): { readonly path: string; readonly value: unknown } {
   const equals = pair.indexOf('=');
   const path = pair.slice(0, Math.max(0, equals)).trim();
-  if (path.split('.').some((key) => key === '')) throw new UsageError(`--set takes path=value, not "${pair}"`);
-  const document = readYaml(pair.slice(equals + 1));
-  if ('problems' in document) throw new UsageError(`the value for ${path} is not YAML`);
+  const keys = path.split('.');
+  if (keys.length > maxConfigDepth) throw new UsageError(`the path of --set ${excesses.depth}`);
+  if (keys.some((key) => key === '')) throw new UsageError(`--set takes path=value, not "${pair}"`);
+  const document = readYaml(pair.slice(equals + 1), (inner) => clusterTyping([...keys, ...inner]));
+  if ('problems' in document)
+    throw new UsageError(`the value for ${path} is not YAML: ${document.problems[0]?.what ?? ''}`);
+  for (const line of problemLines(document.warnings)) terminal.err(line);
   return { path, value: document.value ?? null };
 }
 
-function fromYaml(source: string, what: string): Config {
+function fromYaml(source: string, what: string, terminal: Terminal): Config {
   const document = readYaml(source);
   if ('problems' in document)
     throw new ConfigurationError(`${what} is not YAML; nothing was written`, document.problems);
+  for (const line of problemLines(document.warnings)) terminal.err(line);
   const value = document.value ?? {};
   if (!isMap(value)) throw new ConfigurationError(`${what} is not an object; nothing was written`, []);
   return value;
-}
-
-function parsedOrNull(raw: string): Config | null {
-  try {
-    const value: unknown = JSON.parse(raw);
-    return isMap(value) ? value : null;
-  } catch {
-    return null;
-  }
 }
 
 function refuseMistakes(problems: readonly Problem[]): void {
@@ -197,7 +198,7 @@ function refuseLost({ isConfigLost, access }: Pick<ClusterReading, 'isConfigLost
 /** The configuration in Consul, of which parts are to change. Throws if it is lost or not an object. */
 export function presentConfig(reading: Pick<ClusterReading, 'config' | 'isConfigLost' | 'access'>): Config {
   refuseLost(reading);
-  const value = parsedOrNull(reading.config?.value ?? '{}');
+  const value = parseConfigDocument(reading.config?.value ?? '{}');
   if (value !== null) return value;
   throw new ConfigurationError('the cluster configuration is not a JSON object; slotkeeper edit-config mends it', []);
 }

@@ -1,5 +1,6 @@
-import { stringify } from 'yaml';
 import type { AccessOptions } from '../../config/cluster-access.ts';
+import { yamlText } from '../../config/yaml/output.ts';
+import { parseConfigDocument } from '../../domain/config-document.ts';
 import { withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { mistakes, problemLines } from '../failure.ts';
@@ -28,14 +29,11 @@ export function showConfig(options: AccessOptions & { readonly json: boolean }, 
 
 /** Invalid JSON is shown unchanged. */
 function asYaml(raw: string): string {
-  try {
-    return configText(JSON.parse(raw));
-  } catch {
-    return raw;
-  }
+  const document = parseConfigDocument(raw);
+  return document === null ? raw : configText(document);
 }
 
 /** A configuration in the form in which it is shown and edited. */
 export function configText(config: unknown): string {
-  return stringify(config, { lineWidth: 0, aliasDuplicateObjects: false }).trimEnd();
+  return yamlText(config);
 }

@@ -1,5 +1,5 @@
-import { stringify } from 'yaml';
 import { formatAddress } from '../../config/address.ts';
+import { yamlText } from '../../config/yaml/output.ts';
 import type { Ha } from '../../domain/config.ts';
 import type { ConsulConfig } from '../../config/sections/consul.ts';
 import { settingsOfFile } from '../../config/settings.ts';
@@ -102,7 +102,7 @@ export function configFileText(settings: readonly Line[]): string {
     return path.slice(shared).map((key, index, rest) => {
       const isLast = index === rest.length - 1;
       const text = `${'  '.repeat(shared + index)}${key}:`;
-      return isLast ? [`${text} ${stringify(value, { lineWidth: 0 }).trimEnd()}`, commentOn(name)] : [text, ''];
+      return isLast ? [`${text} ${yamlText(value)}`, commentOn(name)] : [text, ''];
     });
   });
   const column = Math.max(...lines.map(([text]) => (text.length <= width / 2 ? text.length : 0)));

@@ -1,5 +1,5 @@
-import { stringify } from 'yaml';
 import { printable } from '../../base/printable.ts';
+import { yamlText } from '../../config/yaml/output.ts';
 import type { Format } from '../arguments/display-options.ts';
 import { tableLines, textOf, type Cell, type Fitting, type Table } from './table.ts';
 
@@ -15,7 +15,7 @@ export function formatted(table: Table, format: Format, fitting: Fitting, delimi
   const records = table.rows.map((row) =>
     Object.fromEntries(names.flatMap((name, at) => (row[at] === '' ? [] : [[name, valueOf(row[at] ?? '')]]))),
   );
-  return [format === 'json' ? JSON.stringify(records, null, 2) : stringify(records, { lineWidth: 0 }).trimEnd()];
+  return [format === 'json' ? JSON.stringify(records, null, 2) : yamlText(records)];
 }
 
 function valueOf(cell: Cell): unknown {

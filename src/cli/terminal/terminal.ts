@@ -17,7 +17,7 @@ export interface Terminal {
   /** Aborted when the process is asked to end. */
   readonly stop: AbortSignal;
   /** Everything on standard input. */
-  readonly readInput: () => Promise<string>;
+  readonly readInput: (maxBytes?: number) => Promise<string>;
   /** Asks a question that is answered with yes or no; null = there is no terminal to ask on. */
   readonly confirm: ((question: string) => Promise<boolean>) | null;
   /** Asks for a line; a secret one is not shown while it is typed. Absent = there is no terminal to ask on. */
@@ -44,9 +44,15 @@ export function processTerminal(process: NodeJS.Process, stop: AbortSignal): Ter
     env,
     onHangup: (act) => void process.on('SIGHUP', act),
     stop,
-    readInput: async () => {
+    readInput: async (maxBytes = Infinity) => {
       const chunks: Buffer[] = [];
-      for await (const chunk of stdin) chunks.push(Buffer.from(chunk as Uint8Array));
+      let bytes = 0;
+      for await (const chunk of stdin as AsyncIterable<Uint8Array>) {
+        chunks.push(Buffer.from(chunk));
+        bytes += chunk.length;
+        // The caller sees from the length that the input was too long.
+        if (bytes > maxBytes) break;
+      }
       return Buffer.concat(chunks).toString('utf8');
     },
     confirm: null,

@@ -1,3 +1,4 @@
+import { writeObstacle } from '../../domain/config-document.ts';
 import {
   reservedOptions,
   type BootstrapMethod,
@@ -45,6 +46,8 @@ export const plainBootstrap: BootstrapSettings = {
 const dcs: Field<string | null> = (value, place) => {
   if (isAbsent(value)) return null;
   if (!isMap(value)) return refuseSection(place, value, 'an object: the cluster configuration');
+  const excess = writeObstacle(value);
+  if (excess !== null) return refuse(place, 'unsupported', value, `it ${excess}`);
   const read = clusterConfig(value, place);
   return read === wrong ? wrong : JSON.stringify(value);
 };

@@ -164,7 +164,7 @@ interface ReadSection {
 }
 
 function postgresConfig(section: unknown, read: ReadSection, place: Place): PostgresConfig | typeof wrong {
-  const connectHost = read.connect_address?.host ?? read.listen.hosts.find((host) => !isWildcard(host));
+  const connectHost = read.connect_address?.host ?? read.listen.hosts.find((host) => host !== '' && !isWildcard(host));
   if (connectHost === undefined) {
     const why = 'host:port, how others reach this server: postgresql.listen names no host';
     return refuse(child(place, 'connect_address'), 'missing', null, why);
@@ -196,11 +196,12 @@ const nobody: Omit<Credentials, 'passfile'> = {
  * Where the agent connects: to the socket if that is wanted and its folder is known. Otherwise to a local address;
  * `localhost` if the server listens on all addresses.
  */
-function localHost(section: unknown, read: Pick<ReadSection, 'use_unix_socket' | 'listen'>): string {
-  const socket = read.use_unix_socket ? socketFolder(section) : null;
+export function localHost(section: unknown, read: Pick<ReadSection, 'use_unix_socket' | 'listen'>): string {
+  // With `listen: ":5432"` the server has only its socket.
+  const socket = read.use_unix_socket || read.listen.hosts[0] === '' ? socketFolder(section) : null;
   if (socket !== null) return socket;
   const { hosts } = read.listen;
-  if (hosts.some(isWildcard)) return 'localhost';
+  if (hosts[0] === '' || hosts.some(isWildcard)) return 'localhost';
   return hosts.find((host) => ['localhost', '127.0.0.1', '::1'].includes(host)) ?? hosts[0] ?? 'localhost';
 }
 

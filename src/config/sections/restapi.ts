@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { formatAddress, isWildcard, parseAddress, type HostPort } from '../address.ts';
+import { formatAddress, isWildcard, parseAddress, parseBindAddress, type HostPort } from '../address.ts';
 import {
   bool,
   child,
@@ -54,6 +54,7 @@ export interface RestConfig {
 
 export const defaultPort = 8008;
 const address: Field<HostPort> = parsed('host:port', (raw) => parseAddress(raw, defaultPort));
+const listen: Field<HostPort> = parsed('host:port', (raw) => parseBindAddress(raw, defaultPort));
 const file = optional(text('a file name'), null);
 
 const sources = parsed('an address, a network such as 10.0.0.0/8, or a host name', (raw) => {
@@ -65,7 +66,7 @@ const sources = parsed('an address, a network such as 10.0.0.0/8, or a host name
 
 /** Header → value. What would make an answer invalid is refused here, not at the first request. */
 const headers: Field<Readonly<Record<string, string>>> = (value, place) => {
-  if (isAbsent(value)) return {};
+  if (isAbsent(value) || value === '') return {};
   if (!isMap(value)) return refuse(place, 'type', value, 'an object: header → value');
   const read: [string, string][] = [];
   for (const [name, given] of Object.entries(value)) {
@@ -81,7 +82,7 @@ const aboutHeaders = { allowed: 'an object: header → value', fallback: null };
 
 const declaration = object(
   {
-    listen: setting('where REST answers', optional(address, { host: '127.0.0.1', port: defaultPort }), {
+    listen: setting('where REST answers', optional(listen, { host: '127.0.0.1', port: defaultPort }), {
       fallback: `127.0.0.1:${defaultPort}`,
     }),
     connect_address: setting('where others reach it', optional(address, null), { fallback: 'as `restapi.listen`' }),

@@ -15,10 +15,11 @@ const modes = {
   require: 'required',
 } as const;
 
-/** An unquoted `off` in YAML may have been read as a truth value. */
+/** Patroni ignores the case, and has several words for `off`. */
 const mode: Field<WatchdogConfig['mode']> = (value, place) => {
-  if (value === false) return 'off';
-  const read = choice('off', 'automatic', 'required', 'auto', 'require')(value, place);
+  const word = typeof value === 'string' ? value.toLowerCase() : value;
+  if (word === false || word === 'no' || word === 'disable' || word === 'disabled') return 'off';
+  const read = choice('off', 'automatic', 'required', 'auto', 'require')(word, place);
   return read === wrong ? wrong : modes[read];
 };
 

@@ -1,7 +1,7 @@
 import type { ConsulPort } from '../../consul/port.ts';
+import { readConfigDocument } from '../../domain/config-document.ts';
 import type { Upstream } from '../../domain/lead.ts';
 import type { AgentRequest } from '../../domain/request.ts';
-import { isMap } from '../../config/field.ts';
 import { refusal, type Answer } from './answer.ts';
 import type { Following } from './following.ts';
 
@@ -33,13 +33,10 @@ export type Command =
 /** The body of a command: an object. `isOptional`: an empty body counts as an empty object; otherwise the object must have a field. */
 export function readCommand(body: string, isOptional: boolean): Command {
   if (body.trim() === '' && isOptional) return { kind: 'command', fields: {} };
-  try {
-    const fields: unknown = JSON.parse(body);
-    if (isMap(fields) && (isOptional || Object.keys(fields).length > 0)) return { kind: 'command', fields };
-  } catch {
-    // Invalid JSON is refused like a value that is not an object.
-  }
-  return { kind: 'refused', answer: refusal(400, 'the body is not a JSON object with something in it') };
+  const read = readConfigDocument(body);
+  if ('document' in read && (isOptional || Object.keys(read.document).length > 0))
+    return { kind: 'command', fields: read.document };
+  return { kind: 'refused', answer: refusal(400, `the body ${'error' in read ? read.error : 'is an empty object'}`) };
 }
 
 /** True and false in every form that Patroni takes; anything else is false. */

@@ -8,7 +8,13 @@ import { removalOperations } from '../../consul/removals.ts';
 import { redact } from '../redact.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
 import { nothingRead } from './cluster.ts';
-import { parseConfigDocument, patchConfigDocument, type ConfigDocument } from '../../domain/config-document.ts';
+import {
+  parseConfigDocument,
+  patchConfigDocument,
+  readConfigDocument,
+  type ConfigDocument,
+  writeObstacle,
+} from '../../domain/config-document.ts';
 
 /** Where the configuration is written. */
 export interface ConfigStore {
@@ -35,8 +41,9 @@ export function answerConfig({ turn: { view } }: AnswerContext): Answer {
 
 /** `PATCH /config`: merges the body into the configuration. 503 if there is none, although there should be. */
 export async function patchConfig(store: ConfigStore, moment: AnswerContext, body: string): Promise<Answer> {
-  const patch = parseConfigDocument(body);
-  if (patch === null) return notAnObject();
+  const read = readConfigDocument(body);
+  if ('error' in read) return invalidBody(read.error);
+  const patch = read.document;
   const { keys } = moment.turn.view.consul;
   if (keys === null) return nothingRead();
   const apply = (present: ConfigDocument | null): Promise<Answer> => {
@@ -60,8 +67,9 @@ export async function patchConfig(store: ConfigStore, moment: AnswerContext, bod
 
 /** `PUT /config`: the body is the whole new configuration. */
 export async function putConfig(store: ConfigStore, moment: AnswerContext, body: string): Promise<Answer> {
-  const document = parseConfigDocument(body);
-  if (document === null) return notAnObject();
+  const read = readConfigDocument(body);
+  if ('error' in read) return invalidBody(read.error);
+  const { document } = read;
   if (isEmptyConfig(document))
     return refusal(400, 'the body is empty, and a replacement needs at least one setting; nothing was written');
   const { keys } = moment.turn.view.consul;
@@ -80,6 +88,8 @@ async function write(
   wanted: ConfigDocument,
   nulled: readonly string[],
 ): Promise<Answer> {
+  const excess = writeObstacle(wanted);
+  if (excess !== null) return refusal(413, `the new configuration ${excess}; nothing was written`);
   const value = JSON.stringify(wanted);
   const { config, problems } = decodeDynamicConfig(value, view.self.ha);
   if (config === null) {
@@ -113,6 +123,6 @@ async function write(
   }
 }
 
-function notAnObject(): Answer {
-  return refusal(400, 'the body is not a JSON object; nothing was written');
+function invalidBody(error: string): Answer {
+  return refusal(400, `the body ${error}; nothing was written`);
 }

@@ -70,7 +70,9 @@ export function openFront(port: MessagePort, { thread, listen, tls }: FrontSetti
       });
     connectionOf(request).inTurn(request, ask);
   });
-  server.listen(listen, () => tell({ kind: 'listening', port: (server.address() as AddressInfo).port }));
+  server.listen(listen.host === '*' ? { port: listen.port } : listen, () =>
+    tell({ kind: 'listening', port: (server.address() as AddressInfo).port }),
+  );
 
   port.on('message', (message: ToFront) => {
     switch (message.kind) {

@@ -236,7 +236,7 @@ postgresql:
 
 it('an answer is held against the rules of its setting', () => {
   expect(mistakeIn('scope', 'shop')).toBeNull();
-  expect(mistakeIn('scope', 'a/b')).toContain('without slashes');
+  expect(mistakeIn('scope', 'a/')).toContain('without slashes');
   expect(mistakeIn('postgresql.connect_address', '10.0.0.1')).toBeNull();
   expect(mistakeIn('postgresql.connect_address', '10.0.0.1:x')).toBe('host:port');
 });

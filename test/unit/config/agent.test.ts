@@ -160,7 +160,7 @@ describe("an agent's configuration", () => {
   });
 
   it('lists every mistake with its line, what was found and what is allowed', () => {
-    const problems = problemsOf(`scope: a/b
+    const problems = problemsOf(`scope: a//b
 nmae: pg1
 ha: lead
 consul:
@@ -214,7 +214,6 @@ restapi: {keyfile: x.pem}
     ['restapi: {listen: "0.0.0.0:8008"}', 'restapi.connect_address (line 6) is missing'],
     ['restapi: {allowlist: [10.0.0.0/33]}', 'restapi.allowlist.0 (line 6) is "10.0.0.0/33"'],
     ['restapi: {keyfile: a}', 'restapi.certfile (line 6) is missing'],
-    ['name: again', 'line 6, column 1: Map keys must be unique'],
   ])('refuses %s', (line, message) => {
     expect(problemsOf(`${smallest}${line}\n`).join()).toContain(message);
   });
@@ -366,7 +365,7 @@ describe('a file that is not a configuration', () => {
 
   it('may be hostile', () => {
     const bomb = `a: &a [x,x,x,x,x,x,x,x,x]\n${'bcdefghi'.replaceAll(/./g, (c) => `${c}: &${c} [${`*${String.fromCharCode(c.charCodeAt(0) - 1)},`.repeat(9)}]\n`)}`;
-    expect(problemsOf(bomb)).toEqual(['an alias (*name) cannot be resolved']);
+    expect(problemsOf(bomb)).toEqual([expect.stringContaining('with each alias expanded')]);
     expect(problemsOf(`${smallest}__proto__: {ha: manage}\n`)).toEqual([]);
     expect(problemsOf(`${smallest}"\\e[31mred": 1\n`)).toEqual([]);
     expect(configOf(`${smallest}"\\e[31mred": 1\n`).unused).toEqual(['\\u001b[31mred']);

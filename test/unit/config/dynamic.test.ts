@@ -205,11 +205,11 @@ describe('the cluster configuration', () => {
 
 describe('times that Patroni would put right', () => {
   it.each([
-    [{ ttl: 5 }, { ttl: 20, loopWait: 2, retryTimeout: 9 }, ['ttl', 'retry_timeout', 'loop_wait']],
+    [{ ttl: 5 }, { ttl: 20, loopWait: 1, retryTimeout: 9 }, ['ttl', 'retry_timeout', 'loop_wait']],
     [{ loop_wait: 0 }, { ttl: 30, loopWait: 1, retryTimeout: 10 }, ['loop_wait']],
     [{ retry_timeout: 1 }, { ttl: 30, loopWait: 10, retryTimeout: 3 }, ['retry_timeout']],
     [{ loop_wait: 20 }, { ttl: 30, loopWait: 10, retryTimeout: 10 }, ['loop_wait']],
-    [{ ttl: 30, retry_timeout: 20 }, { ttl: 30, loopWait: 2, retryTimeout: 14 }, ['retry_timeout', 'loop_wait']],
+    [{ ttl: 30, retry_timeout: 20 }, { ttl: 30, loopWait: 1, retryTimeout: 14 }, ['retry_timeout', 'loop_wait']],
     [{ ttl: '60' }, { ttl: 60, loopWait: 10, retryTimeout: 10 }, []],
     [{ ttl: 45.9 }, { ttl: 45, loopWait: 10, retryTimeout: 10 }, []],
   ])('%j', (config, times, adjusted) => {
