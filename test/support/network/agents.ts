@@ -9,7 +9,11 @@ import type { Network } from './network.ts';
 const bin = fileURLToPath(new URL('../../../dist/bin.js', import.meta.url));
 
 export function slotkeeper(...args: readonly string[]): Program {
-  return { command: process.execPath, args: [bin, ...args], reads: [bin] };
+  return node(bin, ...args);
+}
+
+function node(file: string, ...args: readonly string[]): Program {
+  return { command: process.execPath, args: [file, ...args], reads: [file] };
 }
 
 function python({ python: command, modules }: Patroni, ...args: readonly string[]): Program {
@@ -20,10 +24,12 @@ function python({ python: command, modules }: Patroni, ...args: readonly string[
 export class Agents {
   readonly #network: Network;
   readonly #patroni: Patroni | null;
+  readonly #bin: string;
   readonly #onCrash: (text: string) => void;
   readonly #running = new Map<Member, SandboxProcess>();
 
-  constructor(network: Network, patroni: Patroni | null, onCrash: (text: string) => void) {
+  constructor(network: Network, patroni: Patroni | null, onCrash: (text: string) => void, agentBin: string = bin) {
+    this.#bin = agentBin;
     this.#network = network;
     this.#patroni = patroni;
     this.#onCrash = onCrash;
@@ -33,7 +39,9 @@ export class Agents {
   async start(member: Member): Promise<void> {
     if (this.#running.get(member)?.running === true) return this.signal(member, 'SIGCONT');
     const program =
-      this.#patroni === null ? slotkeeper('agent', 'agent.yml') : python(this.#patroni, '-m', 'patroni', 'agent.yml');
+      this.#patroni === null
+        ? node(this.#bin, 'agent', 'agent.yml')
+        : python(this.#patroni, '-m', 'patroni', 'agent.yml');
     const started = await this.#network.spawn(member, 'agent', program);
     this.#running.set(member, started);
     void started.exited.then(({ code, signal }) => {

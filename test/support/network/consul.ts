@@ -59,6 +59,30 @@ export class LabConsul {
     );
   }
 
+  /** Waits until a server names a leader whose host is on. Servers answer this themselves, also during an election. */
+  async untilElected(): Promise<void> {
+    const running = this.servers.filter((server) => this.#network.isOn(server));
+    await eventually(
+      async () => {
+        const address = await this.#get('status/leader');
+        return running.some((server) => address === `${addressOf(server)}:8300`);
+      },
+      { what: "Consul's election", timeoutMs: 150_000, intervalMs: 200 },
+    );
+  }
+
+  /** The index of the last Raft entry. Consul also writes entries of its own. */
+  async raftIndex(): Promise<number> {
+    const { Stats } = (await this.#get('agent/self')) as { Stats: { raft: { last_log_index: string } } };
+    return Number(Stats.raft.last_log_index);
+  }
+
+  /** The index of the last write to each of the cluster's keys. */
+  async keyIndexes(): Promise<number[]> {
+    const entries = await this.#ask(this.servers[0]!, 'GET', `kv/service/${scope}/?recurse&stale`);
+    return (entries as readonly { ModifyIndex: number }[]).map(({ ModifyIndex }) => ModifyIndex);
+  }
+
   /** A JSON value below the cluster's prefix; null if the key is absent. */
   read(key: string): Promise<unknown> {
     return this.#get(`kv/service/${scope}/${key}?raw`);

@@ -52,17 +52,20 @@ async function healthyRoles(lab: Lab): Promise<Roles> {
   if (leader === undefined) throw new Error('no server accepts writes');
   const [first, second] = await lab.sql<{ name: Member; sync: boolean }>(
     leader,
-    `SELECT application_name AS name, bool_or(sync_state = 'sync') AS sync FROM pg_stat_replication
+    `SELECT application_name AS name, bool_or(sync_state IN ('sync', 'quorum')) AS sync FROM pg_stat_replication
      WHERE application_name ~ '^n[123]$' AND state = 'streaming' AND reply_time > now() - interval '3 s'
      GROUP BY name ORDER BY sync DESC, name`,
   );
   if (first === undefined || second === undefined)
     throw new Error(`streaming from ${leader}: ${first?.name ?? 'no standby'}`);
-  const config = (await lab.consul.read('config')) as { readonly synchronous_mode: boolean };
-  if (config.synchronous_mode !== first.sync) throw new Error('replication does not match synchronous_mode');
+  const config = (await lab.consul.read('config')) as { readonly synchronous_mode: boolean | 'quorum' };
+  if ((config.synchronous_mode !== false) !== first.sync || (config.synchronous_mode === 'quorum') !== second.sync)
+    throw new Error('replication does not match synchronous_mode');
   if (first.sync) {
     const sync = (await lab.consul.read('sync')) as { readonly sync_standby: string | null } | null;
-    if (sync?.sync_standby !== first.name) throw new Error(`the key sync does not name ${first.name}`);
+    const names = second.sync ? `${first.name},${second.name}` : first.name;
+    if (sync?.sync_standby?.split(',').sort().join(',') !== names)
+      throw new Error(`the key sync does not name ${names}`);
   }
   const wanted = await liveSlots(lab);
   for (const { name } of [first, second]) {

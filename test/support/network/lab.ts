@@ -71,7 +71,7 @@ export class Lab {
     this.binDir = binDir;
     this.slots = new Set(options.consumers);
     this.consul = new LabConsul(network, options, consulBinary);
-    this.agents = new Agents(network, patroni, (text) => this.fail(text));
+    this.agents = new Agents(network, patroni, (text) => this.fail(text), options.agentBin);
     this.#sandbox = sandbox;
     this.#authority = options.secure ? makeAuthority(sandbox.folder, 'lab') : null;
     sandbox.atClose(async () => {

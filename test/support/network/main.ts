@@ -1,13 +1,18 @@
 // The lab's command line. Exit status: 0 without findings, 1 with findings, 2 if the lab could not run.
 
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import process from 'node:process';
 import yargs from 'yargs';
 import { z } from 'zod';
 import { Lab } from './lab.ts';
 import { requireNamespaces } from './machine.ts';
 import { defaultOptions, type LabOptions } from './options.ts';
+import { modeNames } from './random-plan.ts';
 import { runRandom } from './random-run.ts';
 import { scenarioOf, scenarios } from './scenarios.ts';
+import { tableRows } from './table-rows.ts';
+import { runTable } from './table-run.ts';
 import { runTrial } from './trial.ts';
 
 function print(line: string): void {
@@ -33,6 +38,12 @@ function settingsOf(text: string): Record<string, unknown> {
   } catch (cause) {
     throw new Error('--dcs must be a JSON object', { cause });
   }
+}
+
+function binOf(folder: string): string {
+  const bin = resolve(folder, 'dist/bin.js');
+  if (!existsSync(bin)) throw new Error(`--released must name a built checkout, but ${bin} does not exist`);
+  return bin;
 }
 
 async function play(names: readonly string[], options: LabOptions, slackSeconds: number): Promise<void> {
@@ -78,6 +89,7 @@ const commandLine = yargs(process.argv.slice(2))
           major: { ...integer('major', "PostgreSQL's major version", 13), default: defaultOptions.major },
           secure: { type: 'boolean', default: false, describe: 'ACLs, TLS and Consul DNS' },
           synchronous: { type: 'boolean', default: false, describe: 'synchronous_mode' },
+          quorum: { type: 'boolean', default: false, describe: 'synchronous_mode: quorum' },
           failsafe: { type: 'boolean', default: false, describe: 'failsafe_mode' },
           archiving: { type: 'boolean', default: false, describe: 'Archive and restore WAL' },
           recipe: {
@@ -109,15 +121,49 @@ const commandLine = yargs(process.argv.slice(2))
       command.options({
         seed: { ...integer('seed', 'The first seed', 0), default: 1 },
         minutes: integer('minutes', 'Continue with further seeds for this long'),
+        mode: { choices: modeNames, describe: 'The replication mode of every seed' },
         rounds: { ...integer('rounds', 'Rounds for each seed'), default: 5 },
       }),
-    async ({ seed, minutes = null, rounds, slack }) => {
+    async ({ seed, minutes = null, mode, rounds, slack }) => {
       await requireNamespaces();
-      const result = await runRandom({ firstSeed: seed, minutes, roundsPerSeed: rounds, slackSeconds: slack, print });
+      const result = await runRandom({
+        firstSeed: seed,
+        minutes,
+        mode,
+        roundsPerSeed: rounds,
+        slackSeconds: slack,
+        print,
+      });
       if (result.findings.length > 0) process.exitCode = result.rounds === 0 ? 2 : 1;
     },
   )
-  .demandCommand(1, 'Name a command: play or random')
+  .command(
+    'table <folder>',
+    'Compare slotkeeper with Patroni',
+    (command) =>
+      command
+        .positional('folder', {
+          type: 'string',
+          demandOption: true,
+          describe: 'For the results; an earlier run there is continued',
+        })
+        .options({
+          runs: { ...integer('runs', 'Runs of each row for each agent', 0), default: 5 },
+          labs: { ...integer('labs', 'Labs that run at once'), default: 4 },
+          rows: { array: true, choices: tableRows.map(({ name }) => name), describe: 'Only these rows' },
+          agents: { array: true, choices: ['slotkeeper', 'patroni'] as const, describe: 'Only these agents' },
+          idle: { ...integer('idle', 'Seconds for which an idle cluster is measured', 0), default: 60 },
+          released: { type: 'string', coerce: binOf, describe: 'A built checkout whose idle cost is measured too' },
+        }),
+    async ({ folder, runs, labs, rows, agents = ['patroni', 'slotkeeper'] as const, idle, released = null, slack }) => {
+      await requireNamespaces();
+      process.exitCode = await runTable({
+        ...{ folder, runs, labs, agents, print, idleSeconds: idle, releasedBin: released, slackSeconds: slack },
+        rows: tableRows.filter(({ name }) => rows?.includes(name) ?? true),
+      });
+    },
+  )
+  .demandCommand(1, 'Name a command: play, random or table')
   .strict()
   .version(false)
   .fail(false);

@@ -68,7 +68,7 @@ function clusterConfig({ options, archive }: Lab): Readonly<Record<string, unkno
     archive_command: `gzip -1 <%p >${archive}/%f.part && mv ${archive}/%f.part ${archive}/%f`,
   };
   return {
-    synchronous_mode: options.synchronous,
+    synchronous_mode: options.quorum ? 'quorum' : options.synchronous,
     failsafe_mode: options.failsafe,
     slots: Object.fromEntries(slots),
     postgresql: {

@@ -10,10 +10,14 @@ export interface LabOptions {
   /** Where the three Consul servers are: on the database hosts, or on their own with a client agent beside each database. */
   readonly layout: 'colocated' | 'apart';
   readonly agent: 'slotkeeper' | 'patroni';
+  /** The `dist/bin.js` of another build, for the agents. */
+  readonly agentBin?: string;
   readonly major: number;
   /** Consul's ACLs and DNS, and TLS for Consul, REST and PostgreSQL. */
   readonly secure: boolean;
   readonly synchronous: boolean;
+  /** `synchronous_mode: quorum`; overrides `synchronous`. */
+  readonly quorum: boolean;
   readonly failsafe: boolean;
   /** Members archive to a shared folder and restore from it. */
   readonly archiving: boolean;
@@ -33,6 +37,7 @@ export const defaultOptions: LabOptions = {
   major: 18,
   secure: false,
   synchronous: false,
+  quorum: false,
   failsafe: false,
   archiving: false,
   maxSlotWalKeepSize: '-1',

@@ -55,8 +55,11 @@ export interface RandomPlan {
   readonly rounds: readonly Round[];
 }
 
-/** A plan with fewer rounds is the beginning of a longer one. */
-export function planOf(seed: number, rounds: number): RandomPlan {
+export const modeNames = ['asynchronous', 'synchronous', 'quorum'] as const;
+export type Mode = (typeof modeNames)[number];
+
+/** A plan with fewer rounds is the beginning of a longer one. `mode` overrides the seed's choice, and no round changes it. */
+export function planOf(seed: number, rounds: number, mode?: Mode): RandomPlan {
   const random = new Random(seed);
   const options: Partial<LabOptions> = {
     layout: random.pick(['colocated', 'apart'] as const),
@@ -67,7 +70,13 @@ export function planOf(seed: number, rounds: number): RandomPlan {
     archiving: random.chance(0.5),
     maxSlotWalKeepSize: random.pick(['-1', '-1', '64MB', '256MB']),
   };
-  return { options, rounds: Array.from({ length: rounds }, () => roundOf(random.fork())) };
+  const planned = Array.from({ length: rounds }, () => roundOf(random.fork()));
+  if (mode === undefined)
+    return { options: { ...options, quorum: options.synchronous === true && seed % 2 === 0 }, rounds: planned };
+  return {
+    options: { ...options, synchronous: mode !== 'asynchronous', quorum: mode === 'quorum' },
+    rounds: planned.map((round) => (round.action === 'toggle-synchronous' ? { ...round, action: 'none' } : round)),
+  };
 }
 
 function roundOf(random: Random): Round {

@@ -46,7 +46,13 @@ const actions: Readonly<Record<Round['action'], Step>> = {
   reload: ({ lab }, member) => lab.command('client', 'reload', member, '--force'),
   pause: ({ lab }) => lab.command('client', 'pause'),
   'toggle-synchronous': ({ lab, isSynchronous }) =>
-    lab.command('client', 'edit-config', '--force', '--set', `synchronous_mode=${!isSynchronous}`),
+    lab.command(
+      'client',
+      'edit-config',
+      '--force',
+      '--set',
+      `synchronous_mode=${!isSynchronous && (lab.options.quorum ? 'quorum' : true)}`,
+    ),
   'rewrite-catalog': ({ lab, leader }) =>
     lab
       .sql(leader, 'VACUUM FULL pg_class, pg_attribute')

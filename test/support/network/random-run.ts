@@ -1,5 +1,5 @@
 import { Lab } from './lab.ts';
-import { planOf } from './random-plan.ts';
+import { type Mode, planOf } from './random-plan.ts';
 import { scenarioOfRound } from './random-round.ts';
 import { runTrial } from './trial.ts';
 
@@ -7,6 +7,8 @@ export interface RandomRun {
   readonly firstSeed: number;
   /** No round starts after this time. Null runs the first seed alone, to its end. */
   readonly minutes: number | null;
+  /** By default each seed chooses. */
+  readonly mode?: Mode | undefined;
   readonly roundsPerSeed: number;
   readonly slackSeconds: number;
   readonly print: (line: string) => void;
@@ -45,10 +47,10 @@ export async function runRandom(run: RandomRun): Promise<RandomResult> {
 
 async function runSeed(
   seed: number,
-  { roundsPerSeed, slackSeconds, print }: RandomRun,
+  { mode, roundsPerSeed, slackSeconds, print }: RandomRun,
   hasTime: () => boolean,
 ): Promise<RandomResult> {
-  const plan = planOf(seed, roundsPerSeed);
+  const plan = planOf(seed, roundsPerSeed, mode);
   print(`seed ${seed}: ${JSON.stringify(plan.options)}`);
   let lab: Lab | undefined;
   let rounds = 0;

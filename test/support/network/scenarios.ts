@@ -11,6 +11,7 @@ import type { Scenario, Trial } from './trial.ts';
 const failoverSeconds = 35;
 /** An election takes up to two rounds of 10 s at Consul's default timing, and restarts every session's timer. */
 const electionSeconds = 20;
+export const electionFigure = "s for Consul's election";
 const switchoverSeconds = 6;
 
 /** Waits for a write, begun from now on, that one of the servers accepts. */
@@ -32,7 +33,11 @@ export async function loseLeader(trial: Trial, ...alsoOff: readonly Host[]): Pro
   const { lab, leader, first } = trial;
   const predicted = lab.options.agent === 'slotkeeper' ? await lab.outlook(first) : null;
   await lab.powerOff(leader, ...alsoOff);
+  const offAtMs = performance.now();
+  // The predicted time starts when Consul has a leader.
+  await lab.consul.untilElected();
   const fromMs = performance.now();
+  if (!lab.network.isOn(trial.consulLeader)) trial.figures[electionFigure] = (fromMs - offAtMs) / 1_000;
   const successor = await takeover(trial);
   if (predicted !== null)
     trial.failovers.push({ predicted, successor, took: { ms: performance.now() - fromMs, after: 'host' } });

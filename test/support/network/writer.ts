@@ -18,6 +18,7 @@ export class Writer {
   readonly writes: Write[] = [];
   readonly #onNewRun: (write: Write) => void;
   #lastId = 0;
+  #isStopped = false;
 
   constructor(onNewRun: (write: Write) => void) {
     this.#onNewRun = onNewRun;
@@ -29,15 +30,20 @@ export class Writer {
     return last !== undefined && performance.now() - last.answeredAtMs < 1_500 ? last.server : undefined;
   }
 
+  /** Ends the writing for good. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
   async keepWriting(server: Member, connectionString: string, stop: AbortSignal): Promise<void> {
     const write = async (client: pg.Client): Promise<void> => {
-      while (!stop.aborted) {
+      while (!stop.aborted && !this.#isStopped) {
         const { rowCount } = await client.query('SELECT WHERE NOT pg_is_in_recovery()');
         if (rowCount === 1) await this.#insert(server, client);
         await delay(100);
       }
     };
-    while (!stop.aborted) {
+    while (!stop.aborted && !this.#isStopped) {
       // A failed write is not acknowledged. The verdict measures the time without writes.
       await withClient({ connectionString, connectionTimeoutMillis: 3_000, query_timeout: 5_000 }, write).catch(() =>
         delay(250),
