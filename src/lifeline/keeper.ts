@@ -94,6 +94,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
   const stopServer = async (why: string): Promise<void> => {
     const held = leading;
     isFenced = true;
+    if (held !== null) watchdog.guardUntil(held.deadlineMs);
     const { pid, killed, trouble } = await fence(machine.root, machine.postmaster);
     const how = killed ? 'killed' : 'stopped at once';
     say('fence', `${why}: ${pid === null ? 'no server runs' : `the server, process ${pid}, was ${how}`}`, {
@@ -101,6 +102,8 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     });
     say('trouble', trouble === null ? null : `the server cannot be stopped: ${trouble}`);
     if (trouble === null && held !== null) keys.giveBack(held);
+    // A newer guard may have arrived meanwhile.
+    if (trouble === null && !isCalm()) watchdog.guardUntil(Infinity);
     // Tried again at the next look.
     if (trouble !== null) isFenced = false;
   };
@@ -113,7 +116,9 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     if (leading === null || lostMs === 0) return;
     const deadlineMs = deadlineAfterJump(leading.deadlineMs, { atMs: now.atMs, lostMs }, lifelineGraceMs);
     leading = { ...leading, deadlineMs };
+    if (!isFenced) watchdog.guardUntil(deadlineMs);
   };
+  const fenceAtMs = ({ deadlineMs }: Leading): number => Math.min(deadlineMs, watchdog.fenceByMs());
 
   const look = async (forStarters: boolean): Promise<void> => {
     machine = await readMachineState(order.dataDir, machine, forStarters);
@@ -125,7 +130,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     !isFromFormerLifeline &&
     !isFenced &&
     agentGoneAtMs === null &&
-    machineMs() < leading.deadlineMs;
+    machineMs() < fenceAtMs(leading);
 
   /** Looks at the situation, and does what is due. */
   const watch = async (): Promise<void> => {
@@ -136,7 +141,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     await look(agentGoneAtMs !== null && !isFenced);
     const step = nextStep({
       nowMs: machineMs(),
-      guard: leading,
+      guard: leading === null ? null : { term: leading.term, deadlineMs: fenceAtMs(leading) },
       isFromFormerLifeline,
       isFenced,
       agentGoneAtMs,
@@ -168,7 +173,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     clearTimeout(timer);
     if (isEnded || (leading === null && agentGoneAtMs === null)) return;
     const everyMs = isFenced || agentGoneAtMs !== null ? alertMs : calmMs;
-    const leftMs = leading === null || isFenced ? everyMs : Math.ceil(leading.deadlineMs - machineMs());
+    const leftMs = leading === null || isFenced ? everyMs : Math.ceil(fenceAtMs(leading) - machineMs());
     timer = setTimeout(watchWhenDue, Math.max(0, Math.min(everyMs, leftMs)));
   };
 
@@ -196,7 +201,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
         // Past jumps must not change the new deadline, because the agent has already taken them into account.
         mindClocks();
         const leftMs = guard.deadlineMs - machineMs();
-        const refusal = leading === null ? await watchdog.refusal(leftMs) : null;
+        const refusal = leading === null || isFromFormerLifeline ? await watchdog.refusal(leftMs) : null;
         if (refusal !== null) {
           refuse(refusal);
           return;
@@ -205,7 +210,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
         leading = guard;
         isFromFormerLifeline = false;
         if (leftMs > 0) isFenced = false;
-        watchdog.feed(leftMs);
+        watchdog.guardUntil(isFenced ? Infinity : guard.deadlineMs);
         watchSoon();
         const written = writeRecord(guard);
         // Only a new guard waits for the file: the next process must know that there is a deadline. A later deadline may be lost.

@@ -3,7 +3,7 @@ import { access, readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { describeError } from '../base/errors.ts';
 import { shellWord } from '../base/quote.ts';
-import type { WatchdogSettings } from './message.ts';
+import { machineMs, type WatchdogSettings } from './message.ts';
 
 /**
  * The machine's watchdog, which resets the machine when nothing has written to the device in time. It is the last
@@ -17,15 +17,21 @@ export interface Watchdog {
    */
   refusal(leaseMs: number): Promise<string | null>;
   /**
-   * Feeds the watchdog if its timeout is not longer than `leaseMs`. If it is not `required`, it is also fed with a
-   * longer timeout: a late reset is better than none.
+   * Keeps feeding the device so that the reset follows a fence at `deadlineMs`, and precedes any successor. Infinity = the server
+   * is fenced. If the timeout does not fit and the watchdog is not `required`, it is fed until the deadline and fires late.
    */
-  feed(leaseMs: number): void;
+  guardUntil(deadlineMs: number): void;
+  /** The latest time for a fence that precedes the reset. Earlier than the deadline only if the device could not be fed. */
+  fenceByMs(): number;
   /** Disarms and closes it. */
   close(): void;
 }
 
 const usualSysfs = '/sys/class/watchdog';
+/** The latest reset after the lifeline's deadline. A successor can come 1,000 ms after that deadline. */
+const resetAfterMs = 800;
+const fenceNeedsMs = 600;
+const feedEveryMs = 100;
 const feedByte = '\0';
 /** Without it, the driver takes the close for a crash, and its timeout goes on. */
 const magicClose = 'V';
@@ -35,11 +41,16 @@ export function watchdogOf(
   { mode, device }: WatchdogSettings,
   onTrouble: (text: string) => void,
   sysfs = usualSysfs,
+  nowMs: () => number = machineMs,
 ): Watchdog {
+  let fedAtMs = -Infinity;
+  let feedUntilMs = -Infinity;
+  let timer: NodeJS.Timeout | undefined;
   let opened: { readonly fd: number; readonly timeoutMs: number } | null = null;
   const open = async (): Promise<{ readonly fd: number; readonly timeoutMs: number }> => {
     // The timeout is read first: once the device is open, the machine is reset unless somebody feeds it.
     const timeoutMs = await timeoutOf(device, sysfs);
+    fedAtMs = nowMs();
     return { fd: openSync(device, constants.O_WRONLY), timeoutMs };
   };
   const write = (text: string): void => {
@@ -48,6 +59,12 @@ export function watchdogOf(
     } catch (error) {
       onTrouble(`the watchdog ${device} cannot be fed: ${describeError(error)}`);
     }
+  };
+  const feed = (): void => {
+    const atMs = nowMs();
+    if (atMs > feedUntilMs) return;
+    write(feedByte);
+    fedAtMs = atMs;
   };
   return {
     async refusal(leaseMs) {
@@ -70,10 +87,17 @@ export function watchdogOf(
       this.close();
       return why;
     },
-    feed(leaseMs) {
-      if (opened !== null && (mode !== 'required' || opened.timeoutMs <= leaseMs)) write(feedByte);
+    guardUntil(deadlineMs) {
+      if (opened === null) return;
+      const lastFeedMs = deadlineMs + resetAfterMs - opened.timeoutMs;
+      feedUntilMs = mode !== 'required' && lastFeedMs < nowMs() ? deadlineMs : lastFeedMs;
+      feed();
+      timer ??= setInterval(feed, feedEveryMs).unref();
     },
+    fenceByMs: () => (opened === null ? Infinity : fedAtMs + opened.timeoutMs - fenceNeedsMs),
     close() {
+      clearInterval(timer);
+      timer = undefined;
       if (opened === null) return;
       write(magicClose);
       closeSync(opened.fd);

@@ -1,7 +1,8 @@
+import { statSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { watchdogOf, watchdogObstacle } from '../../../src/lifeline/watchdog.ts';
 
 describe('the watchdog, a plain file in its place', () => {
@@ -9,32 +10,65 @@ describe('the watchdog, a plain file in its place', () => {
   let said: string[];
   beforeEach(async () => {
     said = [];
+    vi.useFakeTimers({ now: 0, toFake: ['setInterval', 'clearInterval', 'Date'] });
     folder = await mkdtemp(join(tmpdir(), 'slotkeeper-watchdog-'));
     await mkdir(join(folder, 'watchdog0'));
     await writeFile(join(folder, 'watchdog'), '');
     await withTimeout('5\n');
   });
-  afterEach(() => rm(folder, { recursive: true, force: true }));
+  afterEach(async () => {
+vi.useRealTimers();
+await rm(folder, { recursive: true, force: true });
+});
 
   const withTimeout = (text: string) => writeFile(join(folder, 'watchdog0', 'timeout'), text);
   const written = () => readFile(join(folder, 'watchdog'), 'utf8');
   const open = (mode: 'off' | 'automatic' | 'required', name = 'watchdog') =>
-    watchdogOf({ mode, device: join(folder, name) }, (text) => said.push(text), folder);
+    watchdogOf({ mode, device: join(folder, name) }, (text) => said.push(text), folder, () => Date.now());
 
-  test('is fed while the lease is longer than its timeout, and disarmed when it is closed', async () => {
+  /** Lets time pass, and returns when a device with this timeout would reset the machine. */
+  function resetAtMs(timeoutMs: number, forMs: number): number {
+    let fedAtMs = Date.now();
+    for (const endMs = Date.now() + forMs; Date.now() < endMs; ) {
+      const { size } = statSync(join(folder, 'watchdog'));
+      vi.advanceTimersByTime(50);
+      if (statSync(join(folder, 'watchdog')).size > size) fedAtMs = Date.now();
+    }
+    return fedAtMs + timeoutMs;
+  }
+
+  test.each([1, 5, 8, 9])('fires after the fence and before a successor, with a timeout of %i s', async (seconds) => {
+    await withTimeout(`${seconds}\n`);
     const watchdog = open('required');
-    watchdog.feed(9_000);
-    expect(await written()).toBe('');
     expect(await watchdog.refusal(9_000)).toBeNull();
-    watchdog.feed(9_000);
-    watchdog.feed(5_000);
-    watchdog.feed(4_999);
-    expect(await written()).toBe('\0\0');
+    watchdog.guardUntil(9_000);
+    const atMs = resetAtMs(seconds * 1_000, 20_000);
+    expect(atMs).toBeGreaterThan(9_500);
+    expect(atMs).toBeLessThan(10_000);
+    expect(watchdog.fenceByMs()).toBeGreaterThanOrEqual(9_000);
+  });
+
+  test('brings the fence forward if a renewal comes too late to feed it', async () => {
+    const watchdog = open('required');
+    await watchdog.refusal(9_000);
+    watchdog.guardUntil(9_000);
+    const atMs = resetAtMs(5_000, 8_000);
+    const before = await written();
+    watchdog.guardUntil(11_000);
+    expect(await written()).toBe(before);
+    expect(watchdog.fenceByMs()).toBeLessThan(atMs - 500);
+  });
+
+  test('is fed after a fence, and disarmed when it is closed', async () => {
+    const watchdog = open('required');
+    await watchdog.refusal(9_000);
+    watchdog.guardUntil(Infinity);
+    expect(resetAtMs(5_000, 20_000)).toBe(25_000);
     watchdog.close();
-    expect(await written()).toBe('\0\0V');
-    watchdog.feed(9_000);
+    watchdog.guardUntil(Infinity);
+    vi.advanceTimersByTime(1_000);
     watchdog.close();
-    expect(await written()).toBe('\0\0V');
+    expect((await written()).slice(-2)).toBe('\0V');
   });
 
   test('can be checked without arming it', async () => {
@@ -59,7 +93,7 @@ describe('the watchdog, a plain file in its place', () => {
     await withTimeout('60\n');
     const watchdog = open('automatic');
     expect(await watchdog.refusal(9_000)).toBeNull();
-    watchdog.feed(9_000);
+    watchdog.guardUntil(9_000);
     expect(await written()).toBe('\0');
     expect(said).toEqual([expect.stringContaining('longer than the lease allows')]);
     await withTimeout('junk');
@@ -75,7 +109,7 @@ describe('the watchdog, a plain file in its place', () => {
   test('off: is left alone', async () => {
     const watchdog = open('off');
     expect(await watchdog.refusal(9_000)).toBeNull();
-    watchdog.feed(9_000);
+    watchdog.guardUntil(9_000);
     watchdog.close();
     expect(await written()).toBe('');
   });
