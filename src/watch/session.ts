@@ -26,6 +26,9 @@ export interface SessionKeeping {
 const creationLimitMs = 10_000;
 /** Suspicions come in bursts, one for each refused write: one renewal answers them all. */
 const shortestRenewalPauseMs = 250;
+/** For a session that guards writes: the time after an unanswered renewal, and after a refused one, until the next is sent. */
+const overlapMs = 1_000;
+const retryMs = 250;
 const backoff: BackoffPolicy = { firstMs: 250, factor: 2, maxMs: 5_000 };
 
 /**
@@ -100,7 +103,7 @@ class Keeper {
     this.#wake.abort();
   }
 
-  /** Does one thing at a time, always the one that is due first. */
+  /** Does what is due first. Only renewals of a session that guards writes overlap. */
   async run(): Promise<void> {
     for (;;) {
       await this.#step();
@@ -119,7 +122,9 @@ class Keeper {
     if (nowMs >= leaseEndMs) {
       this.#show({ kind: 'none', why: 'the lease ran out: Consul has not renewed the session in time' });
     } else if (held !== null && nowMs >= renewAtMs) {
-      await this.#renew(held);
+      this.#renewAtMs = nowMs + Math.min(overlapMs, this.#renewEveryMs(held));
+      if (guardsWrites(held)) void this.#renew(held).then(() => this.#wake.abort());
+      else await this.#renew(held);
     } else if (spec !== null && nowMs >= createAtMs) {
       await this.#create(spec);
     } else {
@@ -159,7 +164,9 @@ class Keeper {
     const answer = await answerWithin(clock, this.#renewalLimitMs(held, sentAtMs), this.#stop, (signal) =>
       consul.renewSession(held.id, signal),
     ).catch((error: unknown) => ({ why: describeError(error) }));
-    if (this.#stop.aborted) return;
+    if (this.#stop.aborted || this.#held?.id !== held.id) return;
+    // A later renewal has already succeeded.
+    if (answer !== 'gone' && sentAtMs < this.#held.renewedAtMs) return;
     if (answer === 'renewed') {
       if (this.#renewFailures > 0) this.#report(renewalProblem(''), false);
       this.#renewed({ ...held, renewedAtMs: sentAtMs });
@@ -170,8 +177,9 @@ class Keeper {
       this.#show({ kind: 'none', why: 'Consul does not know the session any more' });
     } else {
       this.#renewFailures += 1;
-      const pauseMs = this.#backoffMs(this.#renewFailures);
-      this.#renewAtMs = this.#nowMs() + Math.min(pauseMs, this.#renewEveryMs(held));
+      if (!guardsWrites(held))
+        this.#renewAtMs = this.#nowMs() + Math.min(this.#backoffMs(this.#renewFailures), this.#renewEveryMs(held));
+      else if (this.#shownHeld) this.#renewAtMs = Math.min(this.#renewAtMs, this.#nowMs() + retryMs);
       this.#report(renewalProblem(answer.why), true);
     }
   }
@@ -180,7 +188,7 @@ class Keeper {
   #renewalLimitMs(held: HeldSession, nowMs: number): number {
     const thirdMs = (leaseSeconds(held.ttlSeconds) * 1000) / 3;
     const leftMs = held.renewedAtMs + leaseSeconds(held.ttlSeconds) * 1000 - nowMs;
-    return leftMs > 0 ? Math.min(thirdMs, leftMs) : thirdMs;
+    return leftMs > 0 && !guardsWrites(held) ? Math.min(thirdMs, leftMs) : thirdMs;
   }
 
   /** By the lease, which is shorter than a long TTL. */
@@ -216,6 +224,10 @@ class Keeper {
   #backoffMs(failures: number): number {
     return backoffMs(backoff, failures, this.#keeping.random());
   }
+}
+
+function guardsWrites({ spec }: HeldSession): boolean {
+  return spec.lockDelaySeconds > 0;
 }
 
 function isSame(a: SessionSpec, b: SessionSpec | null): boolean {

@@ -17,19 +17,24 @@ describe('the watchdog, a plain file in its place', () => {
     await withTimeout('5\n');
   });
   afterEach(async () => {
-vi.useRealTimers();
-await rm(folder, { recursive: true, force: true });
-});
+    vi.useRealTimers();
+    await rm(folder, { recursive: true, force: true });
+  });
 
   const withTimeout = (text: string) => writeFile(join(folder, 'watchdog0', 'timeout'), text);
   const written = () => readFile(join(folder, 'watchdog'), 'utf8');
   const open = (mode: 'off' | 'automatic' | 'required', name = 'watchdog') =>
-    watchdogOf({ mode, device: join(folder, name) }, (text) => said.push(text), folder, () => Date.now());
+    watchdogOf(
+      { mode, device: join(folder, name) },
+      (text) => said.push(text),
+      folder,
+      () => Date.now(),
+    );
 
   /** Lets time pass, and returns when a device with this timeout would reset the machine. */
   function resetAtMs(timeoutMs: number, forMs: number): number {
     let fedAtMs = Date.now();
-    for (const endMs = Date.now() + forMs; Date.now() < endMs; ) {
+    for (const endMs = Date.now() + forMs; Date.now() < endMs;) {
       const { size } = statSync(join(folder, 'watchdog'));
       vi.advanceTimersByTime(50);
       if (statSync(join(folder, 'watchdog')).size > size) fedAtMs = Date.now();

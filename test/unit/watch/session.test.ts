@@ -175,6 +175,35 @@ describe('renewal', () => {
   });
 });
 
+describe('a session that guards writes', () => {
+  beforeEach(() => spec$.next({ ...spec, lockDelaySeconds: 15 }));
+
+  test('is renewed again while an earlier renewal is unanswered', async () => {
+    renewals = [{ afterMs: 3_000, answer: 'renewed' }, 'hang'];
+    keep();
+    await run.until(11_500);
+    expect(sessions()).toEqual([
+      [0, held('s1', 0)],
+      [7_000, held('s1', 7_000)],
+    ]);
+    expect(problems()).toEqual([]);
+  });
+
+  test('is renewed without back-off after refusals', async () => {
+    renewals = Array.from({ length: 20 }, () => down);
+    keep();
+    await run.until(10_000);
+    expect(sessions().at(-1)).toEqual([10_000, held('s1', 10_000)]);
+  });
+
+  test('does not come back by a late answer once it is gone', async () => {
+    renewals = [{ afterMs: 3_000, answer: 'renewed' }, 'gone'];
+    keep();
+    await run.until(9_000);
+    expect(sessions().at(-1)).toEqual([6_000, held('s2', 6_000)]);
+  });
+});
+
 describe('a TTL that Consul does not take', () => {
   const refused = new TtlRefusedError('Invalid Session TTL', 20, 86_400);
 
