@@ -17,7 +17,7 @@ export interface Mappings {
 }
 
 /** `XLOG_HEAP2_REWRITE`. */
-const rewriteRecord: RecordKind = { resource: 9, info: 0x00 };
+const rewriteRecord: RecordKind = (resource, info) => resource === 9 && info === 0x00;
 /** The lengths of the headers that can precede a record's data, by their first byte: top-level transaction and origin. */
 const optionalHeaders: ReadonlyMap<number | undefined, number> = new Map([
   [252, 5],

@@ -11,13 +11,10 @@ export class UnreadableWal extends Error {
   }
 }
 
-/** A resource manager, and the upper four bits of `xl_info`. */
-export interface RecordKind {
-  readonly resource: number;
-  readonly info: number;
-}
+/** Selects records by their resource manager and the upper four bits of `xl_info`. */
+export type RecordKind = (resource: number, info: number) => boolean;
 
-const segmentSwitch: RecordKind = { resource: 0, info: 0x40 };
+const segmentSwitch: RecordKind = (resource, info) => resource === 0 && info === 0x40;
 const continuesRecord = 0x0001;
 /** `XLP_FIRST_IS_OVERWRITE_CONTRECORD`: the rest of the previous record was lost in a crash. */
 const abandonsRecord = 0x0008;
@@ -25,8 +22,8 @@ const abandonsRecord = 0x0008;
 const pieceBytes = 256 * 1024;
 
 /**
- * The records of one kind that begin at or after `from` and before `until`, with their headers. Both positions are record
- * boundaries. Throws UnreadableWal unless every record in between was seen. Only the framing of pages and records is read, which
+ * The records of one kind that begin at or after `from` and before `until`, with their headers. `from` is a record
+ * boundary. Throws UnreadableWal unless every record in between was seen. Only the framing of pages and records is read, which
  * is the same in all supported versions.
  */
 export async function* recordsBetween(
@@ -104,6 +101,6 @@ export async function* recordsBetween(
   }
 }
 
-function isKind(bytes: Buffer, offset: number, { resource, info }: RecordKind): boolean {
-  return bytes[offset + 17] === resource && (bytes.readUInt8(offset + 16) & 0xf0) === info;
+function isKind(bytes: Buffer, offset: number, kind: RecordKind): boolean {
+  return kind(bytes.readUInt8(offset + 17), bytes.readUInt8(offset + 16) & 0xf0);
 }

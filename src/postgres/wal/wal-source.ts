@@ -1,11 +1,10 @@
-import { open } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { type FetchedWal, timelineOfFile } from '../copy/copy-wal.ts';
-import { type DataDirectory, walFileName, walFileSuffix, walFilesIn } from '../files/data-directory.ts';
+import { type DataDirectory, walFileSuffix, walFilesIn } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import { historyOf } from '../managed/inspect.ts';
+import { readWal } from './wal-pages.ts';
 
 /** The WAL of one server, by position. */
 export interface WalSource {
@@ -23,7 +22,7 @@ export async function walSource(
   const names = await walFilesIn(directory.wal);
   const timeline = Number.parseInt(names.at(-1)?.slice(0, 8) ?? '1', 16);
   const line = { timeline, switches: await historyOf(directory, timeline) };
-  const newest = new Map(names.map((name) => [name.slice(8), name]));
+  const newest = new Map(names.map((name) => [name.slice(8), Number.parseInt(name.slice(0, 8), 16)]));
   return {
     segmentBytes,
     read: async (lsn, length) => {
@@ -32,18 +31,10 @@ export async function walSource(
       const inMemory = fetched.find(({ name }) => name.endsWith(suffix));
       if (inMemory !== undefined) return inMemory.contents.subarray(offset, offset + length);
       // A backup without WAL has no history file until its first start.
-      const name =
-        line.switches.length === 0
-          ? newest.get(suffix)
-          : walFileName(timelineOfFile(lsn - BigInt(offset), segmentBytes, line), lsn, segmentBytes);
-      const file = name === undefined ? null : await open(join(directory.wal, name)).catch(nullWhenMissing);
-      if (file === null) return Buffer.alloc(0);
-      try {
-        const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, offset);
-        return buffer.subarray(0, bytesRead);
-      } finally {
-        await file.close();
-      }
+      const ofFile =
+        line.switches.length === 0 ? newest.get(suffix) : timelineOfFile(lsn - BigInt(offset), segmentBytes, line);
+      const files = { folder: directory.wal, timeline: ofFile ?? timeline, segmentBytes };
+      return (await readWal(files, lsn, length).catch(nullWhenMissing)) ?? Buffer.alloc(0);
     },
   };
 }
