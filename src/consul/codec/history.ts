@@ -25,7 +25,7 @@ import { lsnToJson, optionalLsnToJson } from './writing.ts';
 
 const maxEntries = 100;
 const maxBytes = 256 * 1024;
-/** A larger entry is compressed, so that one promotion with many slots does not displace all older records. */
+/** A larger entry may be compressed, so that one promotion with many slots does not displace all older records. */
 const maxPlainEntryBytes = 64 * 1024;
 /** Every agent decodes the whole key, so a compressed entry counts at least this much for each slot in it. */
 const leastBytesPerItem = 16;
@@ -55,9 +55,19 @@ export function decodeSlotHistory(raw: string, complain: Complain): readonly Slo
   );
 }
 
-/** Writes what `boundSlotHistory` leaves of the entries. */
+/**
+ * Writes what `boundSlotHistory` leaves of the entries. Older agents cannot read compressed fields, and drop them when they
+ * rewrite the key. So the newest entries stay uncompressed as long as there is room.
+ */
 export function encodeSlotHistory(slotHistory: readonly SlotHistoryEntry[]): string {
-  return `[${boundSlotHistory(slotHistory).map(promotionText).join(',')}]`;
+  const entries = boundSlotHistory(slotHistory).map((entry) => ({ entry, text: promotionText(entry) }));
+  let spareBytes = entries.reduce((left, { text }) => left - Buffer.byteLength(text) - 1, maxBytes - 1);
+  const texts = entries.toReversed().map(({ entry, text }) => {
+    const plain = promotionText(entry, Infinity);
+    spareBytes -= Buffer.byteLength(plain) - Buffer.byteLength(text);
+    return spareBytes >= 0 ? plain : text;
+  });
+  return `[${texts.reverse().join(',')}]`;
 }
 
 /**
@@ -207,7 +217,7 @@ function readUndone(value: Json, place: string, complain: Complain): Undone | nu
   return null;
 }
 
-function promotionText(entry: SlotHistoryEntry): string {
+function promotionText(entry: SlotHistoryEntry, plainBytes: number = maxPlainEntryBytes): string {
   const { timeline, leader, timestamp } = entry;
   const slots = entry.slots.map((verdict): JsonObject => ({ slot: verdict.slot, ...slotVerdictToJson(verdict) }));
   const gaps = entry.gaps.map(({ slot, from, to, why }) => ({
@@ -230,5 +240,5 @@ function promotionText(entry: SlotHistoryEntry): string {
           former_site: { reached: optionalLsnToJson(site.reached), end: lsnToJson(site.end), heard_at: site.heardAt },
         }),
   };
-  return packedText(document, ['slots', 'gaps', 'undone', 'drops'], maxPlainEntryBytes);
+  return packedText(document, ['slots', 'gaps', 'undone', 'drops', 'unverified', 'resumed'], plainBytes);
 }

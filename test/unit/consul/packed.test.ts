@@ -5,6 +5,7 @@ import { decodeMember, encodeMember } from '../../../src/consul/codec/member.ts'
 import { mostValueBytes } from '../../../src/consul/codec/packed.ts';
 import { type Complain, readWith } from '../../../src/consul/codec/reading.ts';
 import { decodeStatus, encodeStatus } from '../../../src/consul/codec/status.ts';
+import type { SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import { mostSlots } from '../../../src/domain/slot-limit.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { slotNames } from '../../support/many-slots.ts';
@@ -61,6 +62,14 @@ describe('the most slots, with the longest names and all in trouble, fit into', 
 
 test('a value that fits is not compressed', () => {
   expect(JSON.parse(encodeStatus(aStatus()))).toHaveProperty('slotkeeper.logical.orders');
+});
+
+test('the newest history entries stay readable for agents that know no compression', () => {
+  const gaps = names.slice(0, 200).map((slot) => ({ slot, from: lsnOf(slot), to: null, why }));
+  const entries = [2, 3, 4, 5].map((timeline) => ({ timeline, leader: 'beta', timestamp: 'then', slots: [], gaps }));
+  const stored = JSON.parse(encodeSlotHistory(entries)) as { gaps?: unknown[] }[];
+  expect(stored.map((entry) => entry.gaps?.length)).toEqual([undefined, undefined, 200, 200]);
+  expectToFit<readonly SlotHistoryEntry[]>(entries, encodeSlotHistory, decodeSlotHistory);
 });
 
 test('a damaged compressed field makes the value unreadable, not empty', () => {
