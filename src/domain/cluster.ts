@@ -238,6 +238,8 @@ export interface SlotHistoryEntry {
   readonly unverified?: Unverified;
   /** No client committed on this timeline below this position, so a consumer may resume anywhere up to it. Absent = unknown. */
   readonly writableFrom?: Lsn;
+  /** The slots whose consumers were seen to resume after this promotion, so that their gaps, if any, are recorded. */
+  readonly resumed?: readonly string[];
   /** Where a standby cluster was promoted: what is known of the remote primary. */
   readonly formerSite?: FormerSite;
   /** Slots that were dropped on the primary. An entry with drops records nothing else. */

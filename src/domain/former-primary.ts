@@ -18,6 +18,8 @@ export interface FormerPrimaryReport {
   readonly read: ReadonlyMap<string, Lsn>;
   /** The slots that had no consumer when the server stopped, so that `read` is final. */
   readonly idle: readonly string[];
+  /** In a standby cluster: where the other site's history leaves this timeline. */
+  readonly branch?: Lsn;
 }
 
 /** What the data directory of a stopped server shows about its consumers. */

@@ -8,6 +8,8 @@ export interface SkipWindow {
   readonly slots: readonly string[];
   /** `unknown`: the WAL could not be read. */
   readonly commits: 'none' | 'some' | 'unknown';
+  /** `restore-slots` made the skip. */
+  readonly isRestore?: true;
 }
 
 /** Skipped WAL that must not count against `max_slot_wal_keep_size`: `bytes` more are kept until every slot is past `until`. */

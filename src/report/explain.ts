@@ -2,7 +2,7 @@ import { currentStatus } from '../cluster/members.ts';
 import { leaderName, type ClusterKeys, type SlotHistoryEntry } from '../domain/cluster.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { Method, SlotVerdict, Verdict } from '../domain/slot.ts';
-import { unknownSlots } from './unverified.ts';
+import { possibleGaps, unknownSlots } from './unverified.ts';
 
 /** One slot on one member. Lags in bytes. */
 export interface SlotRow {
@@ -129,12 +129,14 @@ export function slotsUnknownBecause(keys: ClusterKeys | null): string | null {
 }
 
 /** What a promotion did to the slots, in one sentence. */
-export function describePromotion({ slots, gaps, undone = [], unverified }: SlotHistoryEntry): string {
+export function describePromotion(entry: SlotHistoryEntry): string {
+  const { slots, gaps, undone = [], unverified } = entry;
   const logical = slots.filter(({ type }) => type === 'logical');
   const ready = logical.filter(({ verdict }) => verdict.kind === 'ready').length;
   const unknown = unknownSlots({ undone, unverified }).size;
   const doubt = unknown === 0 ? '' : `, unknown for ${unknown} whether consumers hold changes that the cluster lost`;
-  const none = unknown + undone.length === 0 ? 'nothing lost' : 'no gap';
+  const noGap = unknown + possibleGaps(entry).length === 0 ? 'no gap' : 'no known gap';
+  const none = unknown + undone.length === 0 ? 'nothing lost' : noGap;
   const lost = gaps.length === 0 ? none : `lost: ${gaps.map(({ slot }) => slot).join(', ')}`;
   const vain = undone.length === 0 ? '' : `, read in vain: ${undone.map(({ slot }) => slot).join(', ')}`;
   return `${ready} of ${logical.length} slots were ready, ${lost}${vain}${doubt}`;

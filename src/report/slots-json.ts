@@ -95,6 +95,7 @@ export function historyToJson(entries: readonly SlotHistoryEntry[]): readonly Js
     ...(entry.undone === undefined ? {} : { undone: entry.undone.map(undoneToJson) }),
     ...(entry.unverified === undefined ? {} : { unverified: unverifiedToJson(entry.unverified) }),
     ...(entry.writableFrom === undefined ? {} : { writable_from: formatLsn(entry.writableFrom) }),
+    ...(entry.resumed === undefined ? {} : { resumed: entry.resumed }),
     ...(entry.formerSite === undefined ? {} : { former_site: formerSiteToJson(entry.formerSite) }),
   }));
 }

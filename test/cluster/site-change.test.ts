@@ -108,6 +108,7 @@ describe('two sites', { timeout: 4 * timeoutMs }, () => {
       },
       { what: 'the records of the consumers', timeoutMs },
     );
+    expect(entries[0]?.resumed?.toSorted()).toEqual(names.toSorted());
     const gaps = entries.flatMap((entry) => entry.gaps).toSorted((a, b) => a.slot.localeCompare(b.slot));
     expect(gaps).toMatchObject([
       { slot: 'ahead', to: ahead },

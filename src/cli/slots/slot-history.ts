@@ -1,10 +1,10 @@
 import { type SaidVerdict, saidVerdict, verdictWords } from '../../domain/check.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import { formatLsn } from '../../domain/lsn.ts';
-import type { Gap } from '../../domain/slot.ts';
+import type { Gap, Undone } from '../../domain/slot.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
 import { mayHaveDiscarded } from '../../report/slot-drops.ts';
-import { unverifiedText } from '../../report/unverified.ts';
+import { possibleGaps, unverifiedText } from '../../report/unverified.ts';
 import { formerSiteText } from '../../report/words/slots.ts';
 import { verdictColours } from './slot-rows.ts';
 import { type Cell, type Fitting, left, right, type Table, tableLines } from '../terminal/table.ts';
@@ -32,11 +32,13 @@ export function slotHistoryTable(entries: readonly SlotHistoryEntry[]): Table {
       left('Lost'),
       left('Reason'),
     ],
-    rows: entries.flatMap((entry) => [
-      ...slotNames(entry).map((slot) => rowOf(entry, slot)),
-      ...(entry.drops ?? []).map((drop) => dropRow(entry, drop)),
-    ]),
+    rows: entries.flatMap((entry) => [...slotRows(entry), ...(entry.drops ?? []).map((drop) => dropRow(entry, drop))]),
   };
+}
+
+function slotRows(entry: SlotHistoryEntry): readonly (readonly Cell[])[] {
+  const possible = new Map(possibleGaps(entry).map((range) => [range.slot, range]));
+  return slotNames(entry).map((slot) => rowOf(entry, slot, possible.get(slot)));
 }
 
 function dropRow({ timeline, timestamp, leader }: SlotHistoryEntry, drop: SlotDrop): readonly Cell[] {
@@ -65,6 +67,7 @@ const notThere: SaidVerdict = { kind: 'lost', reason: 'it was not there' };
 function rowOf(
   { timeline, timestamp, leader, slots, gaps, undone = [], unverified }: SlotHistoryEntry,
   name: string,
+  possibleGap: Undone | undefined,
 ): readonly Cell[] {
   const found = slots.find(({ slot }) => slot === name);
   const own = gaps.filter(({ slot }) => slot === name);
@@ -76,7 +79,10 @@ function rowOf(
     .map((range) => `its consumer has read ${describeRange(range)} of the former primary, which this one never had`);
   const doubt = vain.length === 0 && unverified?.slots.includes(name) === true ? [unverifiedText(unverified)] : [];
   const unread: Cell = doubt.length === 0 ? 'nothing' : { text: 'unknown', colour: 'yellow' };
-  const withoutGap: Cell = vain.length === 0 ? unread : { text: 'changes already read', colour: 'red' };
+  if (possibleGap !== undefined)
+    doubt.push(`it was not seen to resume; if it does so from there, it also misses ${describeRange(possibleGap)}`);
+  const text = possibleGap === undefined ? 'changes already read' : 'changes already read, unknown';
+  const withoutGap: Cell = vain.length === 0 ? unread : { text, colour: 'red' };
   const reasons = new Set([
     ...(verdict?.reason === undefined ? [] : [verdict.reason]),
     ...own.map(({ why }) => why),

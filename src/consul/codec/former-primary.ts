@@ -29,8 +29,10 @@ export function readFormerPrimary(object: JsonObject | null, complain: Complain)
   const place = 'slotkeeper.former_primary';
   const timeline = object === null ? null : requiredTimeline(object, complain, place);
   if (object === null || timeline === null) return null;
+  const branch = lsnField(object, 'branch', complain, place);
   return {
     timeline,
+    ...(branch === null ? {} : { branch }),
     end: lsnField(object, 'end', complain, place),
     read: readMap(objectField(object, 'read', complain, place), `${place}.read`, (lsn, _name, at) =>
       readLsn(lsn, complain, at),
@@ -39,8 +41,14 @@ export function readFormerPrimary(object: JsonObject | null, complain: Complain)
   };
 }
 
-export function formerPrimaryToJson({ timeline, end, read, idle }: FormerPrimaryReport): JsonObject {
-  return withoutNulls({ timeline, end: optionalLsnToJson(end), read: mapToJson(read, lsnToJson), idle });
+export function formerPrimaryToJson({ timeline, end, read, idle, branch }: FormerPrimaryReport): JsonObject {
+  return withoutNulls({
+    timeline,
+    end: optionalLsnToJson(end),
+    read: mapToJson(read, lsnToJson),
+    idle,
+    branch: optionalLsnToJson(branch ?? null),
+  });
 }
 
 function requiredTimeline(object: JsonObject, complain: Complain, place: string): number | null {
@@ -49,7 +57,8 @@ function requiredTimeline(object: JsonObject, complain: Complain, place: string)
   return timeline;
 }
 
-function slotNames(object: JsonObject, field: string, complain: Complain, place: string): readonly string[] {
+/** The valid slot names in an array field. */
+export function slotNames(object: JsonObject, field: string, complain: Complain, place: string): readonly string[] {
   return (arrayField(object, field, complain, place) ?? [])
     .map((name) => (typeof name === 'string' ? name : ''))
     .filter((name) => isSlotName(name, complain, `${place}.${field}`));

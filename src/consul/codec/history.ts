@@ -1,7 +1,7 @@
 import type { HistoryEntry, SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Gap, SlotVerdict, Undone } from '../../domain/slot.ts';
 import { stamped } from '../../domain/stored-format.ts';
-import { readUnverified, unverifiedToJson } from './former-primary.ts';
+import { readUnverified, slotNames, unverifiedToJson } from './former-primary.ts';
 import { packedText, unpacked } from './packed.ts';
 import {
   arrayField,
@@ -154,6 +154,7 @@ function readPromotion(value: Json, place: string, complain: Complain): SlotHist
     `${place} unverified`,
   );
   const writableFrom = lsnField(object, 'writable_from', complain, place);
+  const resumed = slotNames(object, 'resumed', complain, place);
   const drops = readItems(arrayOf('drops'), `${place} drop `, (item, at) => readDrop(item, at, complain));
   return {
     timeline,
@@ -164,6 +165,7 @@ function readPromotion(value: Json, place: string, complain: Complain): SlotHist
     ...(undone.length === 0 ? {} : { undone }),
     ...(unverified === null ? {} : { unverified }),
     ...(writableFrom === null ? {} : { writableFrom }),
+    ...(resumed.length === 0 ? {} : { resumed }),
     ...(drops.length === 0 ? {} : { drops }),
     ...readFormerSite(objectField(object, 'former_site', complain, place), place, complain),
   };
@@ -233,6 +235,7 @@ function promotionText(entry: SlotHistoryEntry, plainBytes: number = maxPlainEnt
     ...(undone.length === 0 ? {} : { undone }),
     ...(entry.unverified === undefined ? {} : { unverified: unverifiedToJson(entry.unverified) }),
     ...(entry.writableFrom === undefined ? {} : { writable_from: lsnToJson(entry.writableFrom) }),
+    ...(entry.resumed === undefined ? {} : { resumed: entry.resumed }),
     ...(entry.drops === undefined ? {} : { drops: entry.drops.map(dropToJson) }),
     ...(site === undefined
       ? {}

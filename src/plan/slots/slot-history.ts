@@ -13,7 +13,8 @@ import type { Promotion, View, Memory } from '../../view/view.ts';
 import { arrivalGaps, withArrivals, writableAt } from './arrival-gaps.ts';
 import { gapsAfterDrops, historyWithDrops, vanishedSlots } from './drop-history.ts';
 import { wantedLost } from './status.ts';
-import { unverifiedAt, withReports } from './unverified.ts';
+import { unseenPromotion } from './unseen-promotion.ts';
+import { otherSitePromotion, unverifiedAt, withReports } from './unverified.ts';
 import { isInCheckedWindow, windowGaps } from './window-gaps.ts';
 
 /** How long the agent waits for the history file of a new timeline, which is read right after the first look. */
@@ -25,6 +26,9 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
   if (look === null) return null;
   const recorded = view.memory.lastSlotHistory;
   const { promotion } = view.memory;
+  const ofOtherSite = otherSitePromotion(view);
+  if (ofOtherSite !== null) return [...recorded, ofOtherSite];
+  const unseen = unseenPromotion(view, look);
   const amended = recorded.map((entry) => withReports(view, withArrivals(view, look, entry)));
   const undone = promotion === null ? [] : undoneBy(view, look, promotion);
   if (undone === null) return null;
@@ -39,7 +43,8 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
   ];
   const fresh = unique(gaps).filter((gap) => !isRecorded(view.memory, gap));
   const isStale = isOutdated(view, 'slotHistory') || amended.some((entry, index) => entry !== recorded[index]);
-  if (promotion === null && fresh.length === 0) return historyWithDrops(view, look) ?? (isStale ? amended : null);
+  if (promotion === null && unseen === null && fresh.length === 0)
+    return historyWithDrops(view, look) ?? (isStale ? amended : null);
   const entry: SlotHistoryEntry = {
     timeline: look.timeline,
     leader: view.self.name,
@@ -48,7 +53,9 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
     gaps: fresh,
     ...(undone.length === 0 ? {} : { undone }),
     ...(promotion === null ? {} : formerSiteOf(view, look, promotion)),
-    ...(promotion === null ? {} : { ...unverifiedAt(view, look, promotion), ...writableAt(view, look, promotion) }),
+    ...(promotion === null
+      ? unseen
+      : { ...unverifiedAt(view, look, promotion), ...writableAt(view, look, promotion.before.reached) }),
   };
   return [...recorded, entry];
 }

@@ -1,12 +1,14 @@
 import { equal } from '../../base/equal.ts';
-import type { SlotHistoryEntry } from '../../domain/cluster.ts';
+import type { SlotHistoryEntry, Status } from '../../domain/cluster.ts';
 import type { FormerPrimaryReport } from '../../domain/former-primary.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Undone } from '../../domain/slot.ts';
+import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { beginningOf } from '../../view/select.ts';
 import { furthestRead } from '../../view/slots/positions.ts';
 import type { Promotion, View } from '../../view/view.ts';
+import { remoteName } from '../lead/upstream.ts';
 
 // A primary that is cut off from Consul still serves its consumers. So its last `status` cannot show that they read nothing
 // beyond the branch point. Only that server can, when it returns (S9).
@@ -22,36 +24,71 @@ export function unverifiedAt(
   const status = arrivals?.formerStatus ?? (view.memory.asStandby === null ? lastStatus : null);
   const timeline = status?.extras?.timeline ?? before.timeline;
   if (status === null || timeline >= look.timeline || before.published.size === 0) return {};
-  const furthest = before.remote?.isDemoted === true ? before.remote.end : furthestRead(status);
+  const end = before.remote?.isDemoted === true ? before.remote.end : finalPosition(status);
   const branch = beginningOf(view.local, look) ?? before.reached;
-  if (furthest === null || (branch !== null && furthest <= branch)) return {};
+  if (end !== null && branch !== null && end <= branch) return {};
   return { unverified: { timeline, slots: [...before.published.keys()] } };
+}
+
+/** The position at which the leader shut down; null = it published none. Any other ceiling is only an estimate. */
+export function finalPosition(status: Status): Lsn | null {
+  const ceiling = status.extras?.ceiling ?? null;
+  return ceiling !== null && ceiling <= status.optime ? furthestRead(status) : null;
 }
 
 /** What this member should publish about its time as the primary; null = `slot_history` would learn nothing from it. */
 export function formerPrimaryReport(view: View): FormerPrimaryReport | null {
   const { asPrimary, lastSlotHistory } = view.memory;
-  if (asPrimary === null || lastSlotHistory.every((entry) => withReport(view, entry, asPrimary) === entry)) return null;
+  if (asPrimary === null) return null;
   const { timeline, end, read, idle } = asPrimary;
-  return { timeline, end, read, idle };
+  if (lastSlotHistory.some((entry) => withReport(view, entry, asPrimary) !== entry))
+    return { timeline, end, read, idle };
+  const branch = view.memory.lead.data.remoteLine?.line.switches.find((line) => line.timeline === timeline)?.lsn;
+  if (branch === undefined || !asPrimary.isFinal) return null;
+  const report = { timeline, end, read, idle, branch };
+  return entryOfOtherSite(view, report) === null ? null : report;
+}
+
+/**
+ * The missing record of the other site's promotion, in a site that has returned as its standby cluster. The promoted site has
+ * its own keys, which the former primary cannot reach.
+ */
+export function otherSitePromotion(view: View): SlotHistoryEntry | null {
+  return reportsIn(view).flatMap((report) => entryOfOtherSite(view, report) ?? [])[0] ?? null;
+}
+
+function entryOfOtherSite(view: View, report: FormerPrimaryReport): SlotHistoryEntry | null {
+  const { timeline, read, branch } = report;
+  if (branch === undefined || read.size === 0 || standbyClusterOf(view) === null) return null;
+  if (view.memory.lastSlotHistory.some((entry) => entry.timeline > timeline)) return null;
+  const timestamp = new Date(view.nowWallMs).toISOString();
+  const unverified = { timeline, slots: [...read.keys()] };
+  const entry = withReport(
+    view,
+    { timeline: timeline + 1, leader: remoteName, timestamp, slots: [], gaps: [], unverified },
+    report,
+  );
+  return entry.unverified === undefined && entry.undone === undefined ? null : entry;
+}
+
+function reportsIn({ consul }: View): readonly FormerPrimaryReport[] {
+  return [...(consul.keys?.members.values() ?? [])].flatMap(({ value }) => value?.extras?.formerPrimary ?? []);
 }
 
 /** The entry completed by the reports of former primaries; the same object if they add nothing. */
 export function withReports(view: View, entry: SlotHistoryEntry): SlotHistoryEntry {
   if (entry.unverified === undefined) return entry;
-  return [...(view.consul.keys?.members.values() ?? [])]
-    .flatMap(({ value }) => value?.extras?.formerPrimary ?? [])
-    .reduce((known, report) => withReport(view, known, report), entry);
+  return reportsIn(view).reduce((known, report) => withReport(view, known, report), entry);
 }
 
 function withReport(
   view: View,
   entry: SlotHistoryEntry,
-  { timeline, end, read, idle }: FormerPrimaryReport,
+  { timeline, end, read, idle, branch }: FormerPrimaryReport,
 ): SlotHistoryEntry {
   if (entry.unverified?.timeline !== timeline || entry.unverified.end !== undefined) return entry;
   const { unverified, ...rest } = entry;
-  const from = branchPoint(view, timeline);
+  const from = branch ?? branchPoint(view, timeline);
   if (from === null) return entry;
   const isIdle = new Set(idle);
   const recorded = new Set(entry.undone?.map(({ slot }) => slot));

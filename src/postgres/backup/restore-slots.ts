@@ -14,6 +14,8 @@ import { majorOf } from '../managed/own-server.ts';
 import { type PrivateServer, withPrivateServer } from '../managed/private-server.ts';
 import { hasBeenStandby, isStandbyOnDisk } from '../managed/recovery-signal.ts';
 import { forgetScope } from '../managed/term-file.ts';
+import { noteRestore } from '../promotion/skip-window.ts';
+import { currentTimeline } from '../sql/skip-segment.ts';
 import { passPositions } from '../wal/pass-positions.ts';
 import { onwardObstacle } from '../wal/wal-room.ts';
 import { archiveOf, steady } from './archive.ts';
@@ -122,6 +124,12 @@ export async function restoreSlots(
     const connection = await server.connect(signal);
     try {
       await passPositions(connection, consumersAt, signal);
+      const skip = {
+        from: end,
+        beyond: consumersAt,
+        slots: tried.filter(({ why }) => why === null).map(({ slot }) => slot),
+      };
+      await noteRestore(directory, await connection.run(currentTimeline(), signal), skip);
     } finally {
       await connection.close();
     }

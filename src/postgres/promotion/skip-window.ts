@@ -15,6 +15,7 @@ const position = z.string().regex(/^\d+$/).transform(BigInt);
 const noteSchema = z.object({
   beyond: position,
   slots: z.array(z.string()).readonly(),
+  restored: z.boolean().optional(),
   /** Kept, because the WAL is removed later. */
   checked: z.object({ timeline: z.number(), from: position, commits: z.enum(['none', 'some', 'unknown']) }).optional(),
 });
@@ -25,6 +26,15 @@ const pathOf = ({ root }: DataDirectory): string => join(root, 'slotkeeper.skip'
 /** Written before the promotion, so that the window is checked even if the process that promotes dies. */
 export function noteSkip(directory: DataDirectory, skip: Pick<Note, 'beyond' | 'slots'>): Promise<void> {
   return writeNote(directory, skip);
+}
+
+/** Records the skip of a restored server. No client could reach it, so the WAL needs no check. */
+export function noteRestore(
+  directory: DataDirectory,
+  timeline: number,
+  { from, beyond, slots }: Omit<SkipWindow, 'commits'>,
+): Promise<void> {
+  return writeNote(directory, { beyond, slots, restored: true, checked: { timeline, from, commits: 'none' } });
 }
 
 export function forgetSkip(directory: DataDirectory): Promise<void> {
@@ -47,7 +57,8 @@ export async function checkSkipWindow(
   const { timeline } = files;
   if (note.checked !== undefined) {
     const { from, commits } = note.checked;
-    return note.checked.timeline === timeline ? { from, beyond, slots, commits } : null;
+    if (note.checked.timeline !== timeline) return null;
+    return { from, beyond, slots, commits, ...(note.restored === true ? { isRestore: true } : {}) };
   }
   const from = switchesIn(await readFile(join(directory.wal, historyFileName(timeline)), 'utf8')).at(-1)?.lsn;
   if (from === undefined) return null;

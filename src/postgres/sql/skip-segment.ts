@@ -34,3 +34,13 @@ SELECT pg_catalog.pg_current_wal_insert_lsn() AS at FROM switched WHERE at IS NO
 export function withoutZeroedSegments(): Statement<null> {
   return { verb: 'make WAL segments without zeros', text: 'SET wal_init_zero = off', values: [], read: nothing };
 }
+
+/** On a primary: the timeline on which it writes. */
+export function currentTimeline(): Statement<number> {
+  return {
+    verb: 'read the current timeline',
+    text: 'SELECT pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()) AS file',
+    values: [],
+    read: (rows) => Number.parseInt(oneRow(z.object({ file: z.string() }))(rows).file.slice(0, 8), 16),
+  };
+}

@@ -167,6 +167,11 @@ describe.each(await completePostgres())(
       const logged = await Promise.all(agents.map((agent) => agent.log()));
       await east().startAgents();
       await untilCopied(east());
+      const entry = await eventually(
+        async () => (await east().read()).slotHistory?.value?.find(({ leader }) => leader === 'standby_cluster'),
+        { what: 'the report of the former primary', timeoutMs },
+      );
+      expect(entry.undone?.map(({ slot }) => slot) ?? entry.unverified?.slots).toEqual(['orders']);
       for (const [index, agent] of agents.entries())
         expect((await agent.log()).slice(logged[index]?.length)).not.toMatch(/is the primary now|runs as the primary/);
     });

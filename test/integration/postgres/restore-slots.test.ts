@@ -73,6 +73,9 @@ describe.each((await eachPostgresSince(13)).slice(-1))('a restored server, Postg
       1,
     );
     expect(slots).toEqual([expect.objectContaining({ slot: 'orders', waiting: 100, why: null })]);
+    const next = localServer(restored, { slotNotes: null });
+    sandbox.atClose(() => next.close());
+    expect((await next.look(never)).skipWindow).toMatchObject({ slots: ['orders'], commits: 'none', isRestore: true });
     const changes = await restored.query<{ data: string }>(
       `select data from pg_logical_slot_get_changes('orders', null, null) where data like '%INSERT%'`,
     );

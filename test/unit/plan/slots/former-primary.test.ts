@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { slotHistoryTable } from '../../../../src/cli/slots/slot-history.ts';
 import { decodeSlotHistory, encodeSlotHistory } from '../../../../src/consul/codec/history.ts';
 import { decodeMember, encodeMember } from '../../../../src/consul/codec/member.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../../../../src/domain/cluster.ts';
@@ -9,8 +10,8 @@ import { wantedSlotHistory } from '../../../../src/plan/slots/slot-history.ts';
 import { formerPrimaryReport, withReports } from '../../../../src/plan/slots/unverified.ts';
 import { slotEventsBetween } from '../../../../src/report/slot-events.ts';
 import type { View } from '../../../../src/view/view.ts';
-import { aDisk } from '../../../support/lead.ts';
-import { after, statusKey, type Undated, withKeys } from '../../../support/situations.ts';
+import { aDisk, leadConfig, managed, managedKeys } from '../../../support/lead.ts';
+import { after, aStatusWith, statusKey, type Undated, withKeys } from '../../../support/situations.ts';
 import { aKey, aLogicalSlot, aPrimaryLook, aStandbyLook, aView, nowMs, someKeys } from '../../../support/turns.ts';
 
 const branch = 0x5000n;
@@ -49,6 +50,54 @@ test('a promotion is unverified unless the former leader published its final pos
   };
   expect(unverified(0x8000n)).toEqual(entry.unverified);
   expect(unverified(branch)).toBeUndefined();
+});
+
+test('a promotion is unverified if the former primary wrote past its ceiling', () => {
+  const keys = someKeys({
+    status: aKey(aStatusWith({ ceiling: 0x4000n }, { optime: 0x3000n, slots: new Map([['orders', 0x3000n]]) })),
+  });
+  const view = after(aView('beta'), [{ kind: 'keys', keys }, seen(aPrimaryLook({ timeline: 2 })), history]);
+  expect(wantedSlotHistory(view)?.at(-1)?.unverified).toEqual(entry.unverified);
+});
+
+describe('a timeline whose beginning no agent saw is unverified', () => {
+  const skipWindow = { from: branch, beyond: 0x8000n, slots: ['orders'], commits: 'none' } as const;
+  test.each<[string, Partial<ClusterKeys>, Partial<ServerLook>]>([
+    ['after a promotion', {}, { skipWindow }],
+    ['after a restore', { status: null }, { skipWindow: { ...skipWindow, isRestore: true } }],
+  ])('%s', (_name, keys, over) => {
+    const usual = aView('alpha');
+    const started = { ...usual, memory: { ...usual.memory, lastStatus: null, asPrimary: null } };
+    const look = aPrimaryLook({ timeline: 2, currentLsn: 0x900_0000n, ...over });
+    const view = after(started, [{ kind: 'keys', keys: someKeys(keys) }, seen(look), history]);
+    const wanted = wantedSlotHistory(view);
+    expect(wanted).toMatchObject([{ timeline: 2, unverified: entry.unverified, writableFrom: 0x8000n }]);
+    expect(wantedSlotHistory(after(view, [recorded(...wanted!)]))).toBeNull();
+  });
+});
+
+test('a site that returns as a standby cluster records what its consumers had read', () => {
+  const standbyCluster = {
+    host: 'far.test',
+    port: 5432,
+    primarySlotName: null,
+    recovery: {},
+    createReplicaMethods: [],
+    followSlots: true,
+  };
+  const line = { timeline: 2, switches, isPrimary: true, beganHere: false };
+  const config = leadConfig({ standbyCluster });
+  const returned = (end: bigint, lastSlotHistory: readonly SlotHistoryEntry[] = []): View => {
+    const view = managed('beta', { config, lead: { data: { remoteLine: { line, atMs: nowMs } } } });
+    const asPrimary = { timeline: 1, end, read: new Map([['orders', end]]), idle: [], polled: null, isFinal: true };
+    return { ...view, memory: { ...view.memory, asPrimary, lastSlotHistory } };
+  };
+  const member = decodeMember(encodeMember(plan(returned(0x7000n)).member), complain);
+  const keys = managedKeys({ members: new Map([['beta', aKey(member)]]) });
+  const wanted = wantedSlotHistory(managed('gamma', { config, keys }));
+  expect(wanted).toMatchObject([{ timeline: 2, undone: [{ slot: 'orders', from: branch, to: 0x7000n }] }]);
+  expect(formerPrimaryReport(returned(0x7000n, wanted!))).toBeNull();
+  expect(formerPrimaryReport(returned(branch))).toBeNull();
 });
 
 describe('a former primary that returns', () => {
@@ -158,6 +207,36 @@ describe('a consumer that arrives at the new primary', () => {
     const view = leading([poll(0x6000n)]);
     expect(gapsOf(view)).toEqual([]);
     expect(withArrivals(view, view.local.look!, entry).undone).toEqual([{ slot: 'orders', from: branch, to: 0x6000n }]);
+  });
+
+  test('gets its gap after a second failover, unless it was seen to resume in between', () => {
+    const third = { timeline: 3, currentLsn: 0xf000n };
+    const both = [...switches, { ...switches[0]!, timeline: 2, lsn: 0xa000n }];
+    const gapsAfter = (first: SlotHistoryEntry, start: bigint) =>
+      gapsOf(
+        after(aView('alpha'), [
+          recorded(first, { ...settled, timeline: 3, writableFrom: 0xc000n }),
+          poll(null, 0x3000n, third),
+          { kind: 'timeline_history', timeline: 3, switches: both },
+          poll(start, 0x3000n, third),
+          later(poll(start, 0x3000n, third)),
+        ]),
+      );
+    for (const to of [0x9000n, 0xf800n]) expect(gapsAfter(entry, to)).toMatchObject([{ from: 0x8000n, to }]);
+    const between = leading([poll(0x3000n)]);
+    const stored = encodeSlotHistory([withArrivals(between, between.local.look!, entry)]);
+    expect(gapsAfter(decodeSlotHistory(stored, complain)![0]!, 0x9000n)).toEqual([]);
+  });
+
+  test('is unknown if it had read beyond the skip and its first connection was missed', () => {
+    const lostAfter = (steps: readonly Undated[], to: bigint) => {
+      const reported = { ...settled, undone: [{ slot: 'orders', from: branch, to }] };
+      const view = leading(steps, reported);
+      return slotHistoryTable([withArrivals(view, view.local.look!, reported)]).rows[0]?.[6];
+    };
+    expect(lostAfter([poll(null, 0x9800n)], 0x9000n)).toMatchObject({ text: 'changes already read, unknown' });
+    expect(lostAfter([poll(0x3000n)], 0x9000n)).toMatchObject({ text: 'changes already read' });
+    expect(lostAfter([poll(null, 0x9800n)], 0x7000n)).toMatchObject({ text: 'changes already read' });
   });
 
   test('gets no gap when it reconnects, or after a clean handover', () => {
