@@ -153,6 +153,8 @@ export interface ServerLook {
   readonly currentLsn: Lsn | null;
   /** Primary: a running total of the bytes that WAL switches have left unused; absent = none are known. */
   readonly paddingBytes?: bigint;
+  /** The free space in `pg_wal`; absent = unknown. */
+  readonly walFreeBytes?: bigint;
   /** Primary: the checked WAL skip with which slotkeeper began this timeline; absent = none, or not checked yet. */
   readonly skipWindow?: SkipWindow;
   /** Standby: the highest received (flushed) and replayed positions. Primary: null. */

@@ -5,12 +5,9 @@ import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import { dryTurn } from '../../dry-turn.ts';
-import { dataDirectory } from '../../postgres/files/data-directory.ts';
-import { freeBytesAt } from '../../postgres/files/free-space.ts';
-import { onwardObstacle } from '../../postgres/wal/wal-room.ts';
 import { freshLook, logicalSlots } from '../../view/select.ts';
 import { dueAtPromotion, mostAheadBytes } from '../../view/slots/positions.ts';
-import { slotsLostBySkip } from '../../view/slots/wal-limit.ts';
+import { skipLimitedBecause, withinFreeSpace } from '../../view/slots/wal-limit.ts';
 import { UsageError } from '../failure.ts';
 import { programVersion } from '../version.ts';
 
@@ -34,9 +31,19 @@ export async function skipTarget(
   });
   const beyond = maxLsn(published ?? 0n, given ?? 0n);
   if (beyond <= end) return null;
-  const obstacle = await obstacleTo(config, look, end, beyond);
-  if (obstacle === null) return beyond;
+  const why: Reason | null = look.privileges.switchWal
+    ? skipLimitedBecause(look, beyond)
+    : { code: 'no_privilege_to_pass' };
+  if (why === null) return beyond;
+  const obstacle = sentenceOf(why);
   if (beyond === given) throw new UsageError(`the server cannot skip to --beyond: ${obstacle}`);
+  const shortened = withinFreeSpace(look, beyond);
+  if (why.code === 'skip_exceeds_disk' && shortened > end) {
+    warn(
+      `only ${sizeText(shortened - end)} of WAL are skipped, so consumers that are further ahead will miss changes: ${obstacle}`,
+    );
+    return shortened;
+  }
   warn(`no WAL is skipped, so consumers that are ahead will miss changes: ${obstacle}`);
   return null;
 }
@@ -46,20 +53,4 @@ async function publishedTarget(config: AgentConfig, signal: AbortSignal): Promis
   if (view.memory.lastStatus === null) throw new Error('no primary has published a status');
   if (freshLook(view.local) === null) throw new Error('the server did not answer');
   return dueAtPromotion(view);
-}
-
-async function obstacleTo(
-  { postgresql }: AgentConfig,
-  look: ServerLook,
-  end: Lsn,
-  beyond: Lsn,
-): Promise<string | null> {
-  if (!look.privileges.switchWal) return sentenceOf({ code: 'no_privilege_to_pass' });
-  const [slot] = slotsLostBySkip(look, beyond);
-  if (slot !== undefined) {
-    const why: Reason = { code: 'skip_exceeds_limit', slot };
-    return sentenceOf(why);
-  }
-  const freeBytes = await freeBytesAt(dataDirectory(postgresql.dataDir).wal);
-  return onwardObstacle({ end, oldest: null, keepBytes: null }, beyond, freeBytes);
 }

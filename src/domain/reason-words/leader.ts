@@ -58,6 +58,7 @@ export const leaderReasons = {
   positions_out_of_reach: ({ bytes }: { readonly bytes: bigint }) => `it is ${bytes} bytes away`,
   skip_exceeds_limit: ({ slot }: { readonly slot: string }) =>
     `the WAL skip would invalidate slot ${slot} under max_slot_wal_keep_size, and the agent cannot use ALTER SYSTEM`,
+  skip_exceeds_disk: () => 'pg_wal has too little free space for the WAL skip',
   no_privilege_to_pass: () => 'the agent may not execute pg_switch_wal() and pg_create_restore_point(text)',
 
   // Failsafe mode: a leader goes on without Consul while all members agree.

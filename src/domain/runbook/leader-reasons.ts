@@ -88,6 +88,11 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     means: 'The WAL skip is omitted to keep a slot valid. Consumers that were ahead of this primary miss changes.',
     toDo: 'Raise `max_slot_wal_keep_size`, and check `slotkeeper slots --history` for gaps.',
   },
+  skip_exceeds_disk: {
+    means:
+      'The WAL skip is shortened or omitted so that the disk does not fill up. Consumers that were further ahead miss changes.',
+    toDo: 'Free disk space for `pg_wal`, and check `slotkeeper slots --history` for gaps.',
+  },
   no_privilege_to_pass: {
     means: 'Consumers that were ahead of this primary skip changes.',
     toDo: 'Run the `GRANT` that `slotkeeper doctor` names, and give consumers that have read since the failover a new snapshot.',

@@ -46,8 +46,8 @@ export const slotProblems = {
   },
   wal_skip_limited: {
     means:
-      'After a failover to this standby, the WAL skip would exceed `max_slot_wal_keep_size`, and the agent cannot make room with `ALTER SYSTEM`. The skip would be omitted, so a consumer that is ahead could miss changes.',
-    toDo: 'Raise `max_slot_wal_keep_size` or let the consumer catch up. An agent that is a superuser, with `allow_alter_system` on, makes room itself.',
+      'After a failover to this standby, the WAL skip would exceed the free space in `pg_wal`, or `max_slot_wal_keep_size` where the agent cannot make room with `ALTER SYSTEM`. The skip would be shortened or omitted, so a consumer that is ahead could miss changes.',
+    toDo: 'Free disk space, raise `max_slot_wal_keep_size` or let the consumer catch up. An agent that is a superuser, with `allow_alter_system` on, makes room itself.',
     over: 'The warning disappears from `slotkeeper status`.',
   },
   wal_retention: {

@@ -29,7 +29,9 @@ export function positionProblems(view: View): readonly Problem[] {
   const fix =
     passing.why.code === 'skip_exceeds_limit'
       ? 'raise max_slot_wal_keep_size'
-      : 'GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO <role>; where that is not the cause, ' +
-        'give the consumers new slots and a new snapshot';
+      : passing.why.code === 'skip_exceeds_disk'
+        ? 'free disk space for pg_wal'
+        : 'GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO <role>; where that is not the cause, ' +
+          'give the consumers new slots and a new snapshot';
   return [{ code: 'consumers_ahead', severity: 'error', what, fix }];
 }

@@ -11,6 +11,7 @@ import { furthestOf } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { invalidationOf, tableSyncSlotPattern } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
+import { remoteReserve } from '../../view/lead/remote-reserve.ts';
 import { toldOtherSite, toldRemoteSlots, withRemoteLink } from '../../view/lead/remote-slots.ts';
 import { followsRemoteSlots, standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { retainedSlots } from '../../view/lead/member-slots.ts';
@@ -76,7 +77,8 @@ export function wantedStatus(view: View): Status | null {
   const slots = new Map<string, Lsn>(remote?.positions);
   for (const slot of followed) if (slot.confirmedFlushLsn !== null) slots.set(slot.name, slot.confirmedFlushLsn);
   for (const [name, lsn] of physicalPositions(view, look, end)) slots.set(name, lsn);
-  const reserve = look.role === 'primary' ? look.settings.walReserve : undefined;
+  const ownReserve = look.role === 'primary' ? look.settings.walReserve : undefined;
+  const reserve = remote === null ? ownReserve : remoteReserve(view, look);
   const extras: StatusExtras = {
     term: leader.modifyIndex,
     timeline: look.timeline,

@@ -1,11 +1,11 @@
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
-import { type Reason, sentenceOf } from '../../domain/reason.ts';
+import { sentenceOf } from '../../domain/reason.ts';
 import { defaultWalSegmentBytes, furthestOf, type ServerLook } from '../../domain/server.ts';
 import { reserveWithSkip, type WalReserve } from '../../domain/wal-skip.ts';
 import { freshLook } from '../../view/select.ts';
 import { dueAtPromotion } from '../../view/slots/positions.ts';
-import { canReserveWal, slotsLostBySkip, slotsOverLimit } from '../../view/slots/wal-limit.ts';
+import { canReserveWal, skipLimitedBecause, slotsOverLimit } from '../../view/slots/wal-limit.ts';
 import type { View } from '../../view/view.ts';
 import { act, type Intent } from '../intent.ts';
 
@@ -44,19 +44,21 @@ function neededByStandby(view: View, look: ServerLook, end: Lsn): readonly WalRe
   return [...published, reserveWithSkip(walReserve, end, beyond, walSegmentBytes)];
 }
 
-/** Warns on a standby whose promotion would have to omit the WAL skip. */
+/** Warns on a standby whose promotion would have to omit or shorten the WAL skip. */
 export function walReserveProblems(view: View): readonly Problem[] {
   const look = freshLook(view.local);
   const beyond = look?.role === 'standby' ? dueAtPromotion(view) : null;
-  const [slot] = look === null || beyond === null ? [] : slotsLostBySkip(look, beyond);
-  if (slot === undefined) return [];
-  const why: Reason = { code: 'skip_exceeds_limit', slot };
+  const why = look === null || beyond === null ? null : skipLimitedBecause(look, beyond);
+  if (why === null) return [];
   return [
     {
       code: 'wal_skip_limited',
       severity: 'warning',
       what: `after a failover to this standby, consumers could miss changes: ${sentenceOf(why)}`,
-      fix: 'raise max_slot_wal_keep_size, let the consumer catch up, or let the agent use ALTER SYSTEM as a superuser',
+      fix:
+        why.code === 'skip_exceeds_disk'
+          ? 'free disk space for pg_wal'
+          : 'raise max_slot_wal_keep_size, let the consumer catch up, or let the agent use ALTER SYSTEM as a superuser',
     },
   ];
 }

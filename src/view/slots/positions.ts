@@ -13,7 +13,7 @@ import { freshLook, logicalSlots } from '../select.ts';
 import type { Promotion, View, Memory, Failure } from '../view.ts';
 import { claimedPositions } from './arrivals.ts';
 import { estimatedBeyond, requestedBeyond } from './site-bound.ts';
-import { slotsLostBySkip } from './wal-limit.ts';
+import { skipLimitedBecause, slotsLostBySkip, withinFreeSpace } from './wal-limit.ts';
 
 /**
  * A consumer may have read more from the old primary than the new one has. It reconnects with its old position, and PostgreSQL
@@ -70,11 +70,13 @@ export function dueAtPromotion(view: View): Lsn | null {
   return due > end ? due : null;
 }
 
-/** The position that a promotion skips to: `dueAtPromotion`, unless the skip would cost a slot. */
+/** The position that a promotion skips to: `dueAtPromotion` as far as the disk allows, unless the skip would cost a slot. */
 export function beyondAtPromotion(view: View): Lsn | null {
   const look = freshLook(view.local);
-  const beyond = dueAtPromotion(view);
-  return look === null || beyond === null || slotsLostBySkip(look, beyond).length === 0 ? beyond : null;
+  const due = dueAtPromotion(view);
+  if (look === null || due === null) return due;
+  const beyond = withinFreeSpace(look, due);
+  return beyond > (furthestOf(look) ?? 0n) && slotsLostBySkip(look, beyond).length === 0 ? beyond : null;
 }
 
 /** Whether this primary must still move its WAL past a position that a consumer may have. */
@@ -111,8 +113,8 @@ function readOfFormerLeader(memory: Memory, look: ServerLook): Lsn | null {
 
 function unpassableBecause(failures: ReadonlyMap<string, Failure>, look: ServerLook, bytes: bigint): Reason | null {
   if (!look.privileges.switchWal) return { code: 'no_privilege_to_pass' };
-  const [slot] = slotsLostBySkip(look, (look.currentLsn ?? 0n) + bytes);
-  if (slot !== undefined) return { code: 'skip_exceeds_limit', slot };
+  const limited = skipLimitedBecause(look, (look.currentLsn ?? 0n) + bytes);
+  if (limited !== null) return limited;
   const failure = failures.get('pass_positions');
   return failure !== undefined && failure.count >= mostAttempts
     ? { code: 'told', as: null, text: failure.message }

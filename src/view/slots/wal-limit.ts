@@ -1,5 +1,6 @@
-import type { Lsn } from '../../domain/lsn.ts';
-import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
+import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import type { Reason } from '../../domain/reason.ts';
+import { defaultWalSegmentBytes, furthestOf, type ServerLook } from '../../domain/server.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { logicalSlots } from '../select.ts';
 
@@ -24,4 +25,25 @@ export function slotsOverLimit(look: ServerLook, beyond: Lsn): readonly string[]
 /** The slots that a skip past `beyond` would cost. Such a skip is not made (S9.12). */
 export function slotsLostBySkip(look: ServerLook, beyond: Lsn): readonly string[] {
   return canReserveWal(look) ? [] : slotsOverLimit(look, beyond);
+}
+
+const sparedBytes = 2n ** 30n;
+
+/**
+ * How far a skip towards `beyond` may go. Slots retain the skipped WAL, and PostgreSQL stops when `pg_wal` is full, so 1 GiB
+ * or half of the free space remains.
+ */
+export function withinFreeSpace(look: ServerLook, beyond: Lsn): Lsn {
+  const { walFreeBytes: free, settings } = look;
+  const end = furthestOf(look);
+  if (free === undefined || end === null) return beyond;
+  const room = free - minLsn(sparedBytes, free / 2n) - BigInt(settings.walSegmentBytes ?? defaultWalSegmentBytes);
+  return minLsn(beyond, end + maxLsn(0n, room));
+}
+
+/** Why the server cannot skip all the way to `beyond`; null = it can. */
+export function skipLimitedBecause(look: ServerLook, beyond: Lsn): Reason | null {
+  const [slot] = slotsLostBySkip(look, beyond);
+  if (slot !== undefined) return { code: 'skip_exceeds_limit', slot };
+  return withinFreeSpace(look, beyond) < beyond ? { code: 'skip_exceeds_disk' } : null;
 }

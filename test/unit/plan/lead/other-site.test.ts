@@ -1,13 +1,21 @@
 import { describe, expect, test } from 'vitest';
 import { decodeStatus, encodeStatus } from '../../../../src/consul/codec/status.ts';
-import { lackedOfSite } from '../../../../src/domain/cluster.ts';
+import { lackedOfSite, type StatusExtras } from '../../../../src/domain/cluster.ts';
 import type { RemoteSlots } from '../../../../src/domain/remote-slots.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import { statusChange, wantedStatus } from '../../../../src/plan/slots/status.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { leadConfig, managed, managedKeys, membersKey } from '../../../support/lead.ts';
-import { actionsOf, aFailure, after, done, kindsOf } from '../../../support/situations.ts';
-import { aKey, aStandbyLook, nowMs, nowWallMs, sessionOf, systemIdentifier } from '../../../support/turns.ts';
+import { actionsOf, aFailure, after, aStatusWith, done, kindsOf } from '../../../support/situations.ts';
+import {
+  aKey,
+  aLogicalSlot,
+  aStandbyLook,
+  nowMs,
+  nowWallMs,
+  sessionOf,
+  systemIdentifier,
+} from '../../../support/turns.ts';
 
 const far = { host: 'far.test', port: 5433, primarySlotName: null, recovery: {}, createReplicaMethods: [] };
 const config = leadConfig({ standbyCluster: { ...far, followSlots: false } });
@@ -58,4 +66,28 @@ describe('the leader of a standby cluster without follow_slots', () => {
     expect(plan(refused(59_000)).problems.map(({ code }) => code)).not.toContain('remote_slots');
     expect(kindsOf(refused(60_000))).toContain('read_remote_slots');
   });
+});
+
+test('a second site reserves WAL for the skip of a failover at the first', () => {
+  const [until, segment] = [slots.end + 2n ** 27n, 2n ** 24n];
+  const remote = { end: slots.end, atWallMs: nowWallMs, timeline: 1, catalogXmin: 700, isDemoted: false };
+  const reserveAfter = (published: Partial<StatusExtras>, timeline: number, end: bigint, restartLsn = 0x2000n) => {
+    const view = { ...leading(1_000), config: leadConfig({ standbyCluster: { ...far, followSlots: true } }) };
+    const answer = {
+      ...slots,
+      timeline,
+      end,
+      logical: [{ ...aLogicalSlot(), twoPhase: false, restartLsn, invalidation: null }],
+    };
+    const { memory } = after(view, [done(asked, answer, 10, nowMs + 90)]);
+    return wantedStatus({ ...view, memory: { ...memory, lastStatus: aStatusWith(published) } })?.extras?.walReserve;
+  };
+  const walReserve = { until, bytes: 2n ** 27n + segment };
+  expect(reserveAfter({ remote }, 1, until)).toBeUndefined();
+  expect(reserveAfter({ remote }, 2, slots.end + 100n)).toBeUndefined();
+  expect(reserveAfter({ remote }, 2, until)).toEqual(walReserve);
+  expect(reserveAfter({ remote, walReserve }, 2, until + segment)).toEqual(walReserve);
+  const followed = { remote: { ...remote, timeline: 2, end: until }, walReserve };
+  expect(reserveAfter(followed, 2, until)).toEqual(walReserve);
+  expect(reserveAfter(followed, 2, until, until)).toBeUndefined();
 });

@@ -4,7 +4,7 @@ import { reserveWithSkip, type SkipWindow } from '../../../../src/domain/wal-ski
 import { plan } from '../../../../src/plan/plan.ts';
 import { wantedSlotHistory } from '../../../../src/plan/slots/slot-history.ts';
 import { statusChange, wantedStatus } from '../../../../src/plan/slots/status.ts';
-import { beyondAtPromotion } from '../../../../src/view/slots/positions.ts';
+import { beyondAtPromotion, passingOf } from '../../../../src/view/slots/positions.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { actionsOf, after, aStatusWith } from '../../../support/situations.ts';
 import {
@@ -86,6 +86,18 @@ test('a skip that would cost a slot is announced, and omitted', () => {
   expect(outlook(seen('beta', {}, { privileges }))).toEqual([true, null]);
   expect(outlook(seen('beta', { maxSlotWalKeepBytes: 10n * limit }, { privileges }))).toEqual([false, ceilingAtRest]);
   expect(outlook(seen('beta', {}))).toEqual([false, ceilingAtRest]);
+});
+
+test('a skip that would fill the disk is announced, and shortened', () => {
+  const outlook = (walFreeBytes: bigint): unknown => {
+    const view = seen('beta', {}, { walFreeBytes });
+    return [plan(view).problems.some(({ code }) => code === 'wal_skip_limited'), beyondAtPromotion(view)];
+  };
+  expect(outlook(200n * mebibyte)).toEqual([false, ceilingAtRest]);
+  expect(outlook(64n * mebibyte)).toEqual([true, 0x5000n + 16n * mebibyte]);
+  expect(outlook(32n * mebibyte)).toEqual([true, null]);
+  const promoted = seen('alpha', {}, { timeline: 2, walFreeBytes: 64n * mebibyte });
+  expect(passingOf(promoted)).toMatchObject({ kind: 'impossible', why: { code: 'skip_exceeds_disk' } });
 });
 
 test('WAL switches do not raise the ceiling', () => {
