@@ -286,11 +286,16 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
         keys.leader,
         signal,
       );
-      return done(owned().promote(term, newestTimeline, beyond, signal));
+      const warnings: string[] = [];
+      await owned().promote(term, newestTimeline, beyond, signal, (text) => warnings.push(text));
+      return { warnings };
     },
     reserve_wal: ({ reserve }, signal) => done(server.reserveWal(reserve, signal)),
-    pass_positions: ({ beyond }, signal) =>
-      managed === null ? server.passPositions(beyond, signal) : managed.passPositions(beyond, signal),
+    pass_positions: async ({ beyond }, signal) => {
+      const warnings: string[] = [];
+      const before = await (managed ?? server).passPositions(beyond, signal, (text) => warnings.push(text));
+      return { before, warnings };
+    },
     take_over_leader: ({ session, former }, signal) =>
       transact(
         [

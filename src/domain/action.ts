@@ -69,7 +69,7 @@ export interface ActionKinds {
    * On a primary: moves its WAL beyond that position, after which clients may write. The result is where the WAL was before.
    * `beyond` null = it is there already.
    */
-  pass_positions: { fields: { beyond: Lsn | null }; result: Lsn };
+  pass_positions: { fields: { beyond: Lsn | null }; result: { before: Lsn; warnings: readonly string[] } };
   /** Exempts skipped WAL from `max_slot_wal_keep_size`; null = ends the exemption. */
   reserve_wal: { fields: { reserve: WalReserve | null }; result: null };
   /** On the primary: logs the running transactions. Slots in creation, or with an old start, need that to go on (FACTS 2). */
@@ -187,7 +187,10 @@ export interface ActionKinds {
    * Runs only while the session holds `leader`, which is checked in Consul right before. `beyond`: clients may write only after
    * the WAL has passed this position, which consumers of the former leader may have reached. Null = none.
    */
-  promote: { fields: { session: string; term: number; newestTimeline: number; beyond: Lsn | null }; result: null };
+  promote: {
+    fields: { session: string; term: number; newestTimeline: number; beyond: Lsn | null };
+    result: { warnings: readonly string[] };
+  };
   /** Changes the upstream of a running standby, by a reload where that is enough. */
   follow: { fields: { plan: ServerPlan }; result: null };
   /** Reads the remote primary's timeline history; refused if that server belongs to another database cluster. */

@@ -31,3 +31,6 @@ export function reserveWithSkip(held: WalReserve | undefined, end: Lsn, beyond: 
   const added = beyond - maxLsn(end, until);
   return added <= 0n ? { until, bytes } : { until: beyond, bytes: bytes + added + BigInt(segmentBytes) };
 }
+
+/** Reports a precaution that failed. The promotion continues, because the cluster needs a primary. */
+export type SkipWarning = (text: string) => void;

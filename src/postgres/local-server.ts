@@ -189,11 +189,11 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
         await connection.close();
       }
     },
-    passPositions: async (beyond, signal) => {
+    passPositions: async (beyond, signal, warn) => {
       // The longer timeout, because switching one segment takes up to a second on a slow disk.
       const connection = await open({ statementTimeoutMs: timeouts.advanceMs }, signal);
       try {
-        return await passWithReserve(connection, beyond, clock, signal);
+        return await passWithReserve(connection, beyond, clock, signal, warn);
       } finally {
         await connection.close();
       }

@@ -2,6 +2,7 @@ import type { DiscardOptions, DiskState, NotesOnDisk, RewindOptions } from '../d
 import type { CheckpointFound, Guard, Leaving, RemoteLine, Upstream } from '../domain/lead.ts';
 import type { CopyResult, FirstSlots } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
+import type { SkipWarning } from '../domain/wal-skip.ts';
 import type { ConfigureMode, PendingRestart, ServerPlan } from '../domain/managed.ts';
 import type { RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from '../domain/remote-slots.ts';
 
@@ -60,12 +61,18 @@ export interface ManagedServer {
    * number is greater than `newestTimeline`, because PostgreSQL cannot tell two timelines of the same number apart.
    * Clients can write only after the WAL has passed `beyond`.
    */
-  promote(term: number, newestTimeline: number, beyond: Lsn | null, signal: AbortSignal): Promise<void>;
+  promote(
+    term: number,
+    newestTimeline: number,
+    beyond: Lsn | null,
+    signal: AbortSignal,
+    warn?: SkipWarning,
+  ): Promise<void>;
   /**
    * The last part of `promote`, for a server that is already promoted: moves its WAL past `beyond`. Resolves to the end
    * of WAL before that.
    */
-  passPositions(beyond: Lsn | null, signal: AbortSignal): Promise<Lsn>;
+  passPositions(beyond: Lsn | null, signal: AbortSignal, warn?: SkipWarning): Promise<Lsn>;
   /** Runs a checkpoint on a running server, however long that takes. Then throws 28P01 if a configured password is rejected. */
   checkpoint(signal: AbortSignal): Promise<void>;
   /** Records the term in which a running primary may accept writes (L7). Takes only a moment. */

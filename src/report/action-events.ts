@@ -29,7 +29,13 @@ export function eventsOf(outcome: Outcome): readonly AgentEvent[] {
   return [
     { kind: 'action_done', action: action.kind, slot: slotOf(action), tookMs },
     ...effectsOf(outcome.done, tookMs),
+    ...warningsOf(outcome.done),
   ];
+}
+
+function warningsOf(done: Done): readonly AgentEvent[] {
+  if (!isDone('promote', done) && !isDone('pass_positions', done)) return [];
+  return done.result.warnings.map((why) => ({ kind: 'wal_skip_degraded', why }));
 }
 
 /** What an action that was done has changed, in the words of events. Only what a person would want to know of. */

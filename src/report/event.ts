@@ -178,6 +178,8 @@ export interface EventKinds {
   held: { subject: string; code: string | null; why: string };
   /** The request in the key `failover` was taken out without being done. */
   handover_given_up: { why: string };
+  /** The write barrier, the WAL reserve or the record of the skip failed. */
+  wal_skip_degraded: { why: string };
   released: { subject: string };
 
   /** Reported again when it has lasted for some time. A problem that ends before that was part of a restart or a similar change. */

@@ -149,6 +149,8 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
     askedFor.has(subject)
       ? info(`The ${subject} that was asked for waits: ${why}`)
       : debug(`Held back, ${subject}: ${why}`),
+  wal_skip_degraded: ({ why }) =>
+    warn(`A safeguard of the WAL skip failed: ${why}. Check slotkeeper slots --history for gaps`),
   handover_given_up: ({ why }, member) =>
     warn(`The switchover that was asked for is given up, and ${member} leads on: ${why}`),
   released: ({ subject }) => debug(`Not held back any more: ${subject}`),

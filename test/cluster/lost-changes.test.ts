@@ -1,3 +1,5 @@
+import { mkdir, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { currentStatus } from '../../src/cluster/members.ts';
 import { parseLsn } from '../../src/domain/lsn.ts';
@@ -28,6 +30,10 @@ describe('changes that a consumer or the cluster has lost', { timeout: 4 * timeo
     await old.server.query('checkpoint');
     await next.server.untilReplayed(old.server);
 
+    // A directory in its place keeps the skip from being recorded.
+    const note = join(next.server.dataDir, 'slotkeeper.skip');
+    await mkdir(note);
+
     // As in a partition, neither Consul nor the standby learns of what follows.
     const [sender] = await old.server.query<{ pid: number }>('select pid from pg_stat_replication');
     for (const pid of [sender!.pid, old.agent.process().pid]) signalProcess(pid, 'SIGSTOP');
@@ -42,6 +48,8 @@ describe('changes that a consumer or the cluster has lost', { timeout: 4 * timeo
     await untilWhole(cluster(), [next.name]);
     const entry = async () => (await cluster().read()).slotHistory?.value?.find(({ timeline }) => timeline === 2);
     await until('the record of the promotion', entry);
+    await until('the warning', async () => (await next.agent.log()).includes('could not record the WAL skip'));
+    await rmdir(note);
     expect(await next.server.query('select id from orders')).toEqual([]);
     expect(await slotkeeper(next, 'slots', '--history', '-f', 'tsv')).toMatch(/\torders\t.*\tunknown\t/);
 

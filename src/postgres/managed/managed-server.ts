@@ -133,10 +133,10 @@ export function createManagedServer(
         ? doing('stop the server', (work) => stopServer(work, signal, successors))
         : // Not through `doing`, which reads the disk.
           urgentStop.stopWith(() => stopImmediately(place.directory, settings.clock)),
-    promote: (term, newestTimeline, beyond, signal) =>
-      fenced('promote', signal, (work, limited) => promoteServer(work, term, newestTimeline, beyond, limited)),
-    passPositions: (beyond, signal) =>
-      fenced('open the server to writers', signal, (work, limited) => openForWrites(work, beyond, limited)),
+    promote: (term, newestTimeline, beyond, signal, warn) =>
+      fenced('promote', signal, (work, limited) => promoteServer(work, term, newestTimeline, beyond, limited, warn)),
+    passPositions: (beyond, signal, warn) =>
+      fenced('open the server to writers', signal, (work, limited) => openForWrites(work, beyond, limited, warn)),
     checkpoint: (signal) => doing('write a checkpoint', (work) => checkpointForHandover(work, signal)),
     recordTerm: (term) => doing('write the term down', () => writeTerm(place.directory, settings.member, term)),
     recordScope: (scope) => doing('write the scope down', () => writeScope(place.directory, scope)),

@@ -1,5 +1,6 @@
 import { withTimeout } from '../../base/with-timeout.ts';
 import type { Lsn } from '../../domain/lsn.ts';
+import type { SkipWarning } from '../../domain/wal-skip.ts';
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
 import { isStreamOf } from '../../domain/member-stream.ts';
 import { untilGone } from '../../process/signals.ts';
@@ -172,6 +173,7 @@ export async function promoteServer(
   newestTimeline: number,
   beyond: Lsn | null,
   signal: AbortSignal,
+  warn?: SkipWarning,
 ): Promise<void> {
   const { settings, place, user } = work;
   if (settings.prePromote !== null) {
@@ -191,7 +193,7 @@ export async function promoteServer(
     await untilPromoted(work, signal);
     if (await isClosedForWrites(work)) await openForWrites(work, null, signal);
   } else {
-    await promoteClosed(work, beyond, request, signal);
+    await promoteClosed(work, beyond, request, signal, warn);
   }
   // So that pg_rewind, which reads the timeline from the control file, can be used at once. The checkpoint is not awaited.
   void checkpointLocally(work, new AbortController().signal).catch(() => undefined);

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
+import type { SkipWarning } from '../../domain/wal-skip.ts';
 import { promoteBeyond } from '../promotion/promote-beyond.ts';
 import { passWithReserve } from '../wal/wal-reserve.ts';
 import { writeClosedFile } from './closed-file.ts';
@@ -27,6 +28,7 @@ export async function promoteClosed(
   beyond: Lsn,
   request: () => Promise<unknown>,
   signal: AbortSignal,
+  warn?: SkipWarning,
 ): Promise<void> {
   await closeForWrites(work, signal);
   // The postmaster reloads as soon as it is resumed, so the connections that were waiting can write.
@@ -38,7 +40,7 @@ export async function promoteClosed(
   try {
     const { place, settings } = work;
     await promoteBeyond(
-      { directory: place.directory, clock: settings.clock, connection, beyond, request, beforeOpening },
+      { directory: place.directory, clock: settings.clock, connection, beyond, request, beforeOpening, warn },
       signal,
     );
   } finally {
@@ -47,10 +49,15 @@ export async function promoteClosed(
 }
 
 /** Lets clients write once the WAL has passed the position; resolves to the end of WAL before that. */
-export async function openForWrites(work: ManagedContext, beyond: Lsn | null, signal: AbortSignal): Promise<Lsn> {
+export async function openForWrites(
+  work: ManagedContext,
+  beyond: Lsn | null,
+  signal: AbortSignal,
+  warn?: SkipWarning,
+): Promise<Lsn> {
   const connection = await connectLocally(work, signal, { statementTimeoutMs: 0 });
   try {
-    const before = await passWithReserve(connection, beyond, work.settings.clock, signal);
+    const before = await passWithReserve(connection, beyond, work.settings.clock, signal, warn);
     // Also when the file is empty: an earlier agent may have been killed before the reload.
     await reloadServer(work, signal, () => writeClosedFile(work, 'open'));
     return before;

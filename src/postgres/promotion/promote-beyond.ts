@@ -2,6 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import type { Lsn } from '../../domain/lsn.ts';
+import type { SkipWarning } from '../../domain/wal-skip.ts';
 import type { Connection } from '../connection/client.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { pause } from '../managed/pause.ts';
@@ -22,8 +23,7 @@ export interface PromotionSteps {
   readonly request: () => Promise<unknown>;
   /** Runs after the skip, just before the barrier is lifted. */
   readonly beforeOpening?: () => Promise<void>;
-  /** Reports a precaution that failed. The promotion continues, because the cluster needs a primary. */
-  readonly warn?: (text: string) => void;
+  readonly warn: SkipWarning | undefined;
 }
 
 const pollMs = 10;

@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
+import { describeError } from '../../base/errors.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
-import { reserveWithSkip, type WalReserve } from '../../domain/wal-skip.ts';
+import { reserveWithSkip, type SkipWarning, type WalReserve } from '../../domain/wal-skip.ts';
 import type { Connection } from '../connection/client.ts';
 import { alterSystem, reloadConfiguration } from '../sql/alter-system.ts';
 import { endOfWal } from '../sql/skip-segment.ts';
@@ -40,11 +41,15 @@ export async function passWithReserve(
   beyond: Lsn | null,
   clock: Clock,
   signal: AbortSignal,
+  warn?: SkipWarning,
 ): Promise<Lsn> {
   if (beyond !== null) {
     const end = await connection.run(endOfWal(), signal);
     // Where the agent may not change settings, the planner asks only for a skip that fits the limit.
-    await reserveForSkip(connection, end, beyond, clock, signal).catch(() => signal.throwIfAborted());
+    await reserveForSkip(connection, end, beyond, clock, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      warn?.(`could not raise wal_keep_size: ${describeError(error)}`);
+    });
   }
   return passPositions(connection, beyond, signal);
 }

@@ -159,7 +159,7 @@ export function positionsAfterOutcome(view: View, outcome: Extract<Outcome, { ki
   const skipped = new Map(known.skipped);
   // The last look at the standby may miss its newest WAL. `slot_history` decides later where that ended.
   for (const [name, read] of promotion === null ? [] : readBeyond(promotion))
-    skipped.set(name, { read, to: outcome.done.result });
+    skipped.set(name, { read, to: outcome.done.result.before });
   return { ...known, skipped };
 }
 

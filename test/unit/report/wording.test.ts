@@ -208,6 +208,11 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
     'info',
     'The switchover that was asked for waits: node3 is behind',
   ],
+  wal_skip_degraded: [
+    { why: 'could not block writes' },
+    'warn',
+    'A safeguard of the WAL skip failed: could not block writes. Check slotkeeper slots --history for gaps',
+  ],
   handover_given_up: [
     { why: 'node3 is behind' },
     'warn',

@@ -123,7 +123,7 @@ describe('a promotion by somebody else', () => {
   };
   const passed = (view: View): View =>
     after(view, [
-      done({ kind: 'pass_positions', beyond: ceilingAtRest }, 0x5300n),
+      done({ kind: 'pass_positions', beyond: ceilingAtRest }, { before: 0x5300n, warnings: [] }),
       look({ timeline: 2, currentLsn: ceilingAtRest + 1n, slots: [aLogicalSlot()] }, view.nowMs + 500),
     ]);
 
