@@ -1,18 +1,18 @@
 import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
 import type { SkipWindow } from '../../domain/wal-skip.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
-import { freeBytesAt } from '../files/free-space.ts';
 import { checkSkipWindow } from '../promotion/skip-window.ts';
 import { paddingCounter } from '../wal/padding.ts';
+import { watchFreeSpace } from './wal-space.ts';
 
 /** Returns a function that adds to a look what only its WAL files show. */
 export function watchWalFiles(directory: DataDirectory): (look: ServerLook) => Promise<ServerLook> {
   const paddingUpTo = paddingCounter();
+  const freeBytes = watchFreeSpace(directory.wal);
   let known: { readonly timeline: number; readonly window: SkipWindow | null } | null = null;
   return async (queried) => {
-    const free = await freeBytesAt(directory.wal).catch(() => 0);
-    // Some file systems report no sizes. Rounding keeps the looks at an idle server equal.
-    const look = free === 0 ? queried : { ...queried, walFreeBytes: BigInt(free - (free % defaultWalSegmentBytes)) };
+    const walFreeBytes = await freeBytes();
+    const look = walFreeBytes === null ? queried : { ...queried, walFreeBytes };
     const { currentLsn: end, timeline } = look;
     if (end === null || !look.slots.some(({ type }) => type === 'logical')) return look;
     const segmentBytes = look.settings.walSegmentBytes ?? defaultWalSegmentBytes;

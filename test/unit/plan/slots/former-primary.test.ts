@@ -85,7 +85,7 @@ test('a site that returns as a standby cluster records what its consumers had re
     createReplicaMethods: [],
     followSlots: true,
   };
-  const line = { timeline: 2, switches, isPrimary: true, beganHere: false };
+  const line = { timeline: 2, switches, isPrimary: true, beganHere: null };
   const config = leadConfig({ standbyCluster });
   const returned = (end: bigint, lastSlotHistory: readonly SlotHistoryEntry[] = []): View => {
     const view = managed('beta', { config, lead: { data: { remoteLine: { line, atMs: nowMs } } } });
