@@ -43,6 +43,7 @@ import { nativeProblems } from './slots/native-problems.ts';
 import { pluginProblems } from './slots/output-plugins.ts';
 import { positionProblems } from './slots/positions.ts';
 import { declaredSlotProblems } from './slots/primary-slots.ts';
+import { retainedWalProblems } from './slots/retained-wal.ts';
 import { waitProblems } from './slots/slot-waits.ts';
 import { gateProblems } from './slots/standby-gate-problems.ts';
 
@@ -156,7 +157,7 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
     });
   }
   problems.push(...privilegeProblems(view, look), ...retentionProblems(look), ...pluginProblems(view, look));
-  problems.push(...durabilityProblems(view, look));
+  problems.push(...durabilityProblems(view, look), ...retainedWalProblems(view, look));
   problems.push(...waitProblems(view, look), ...unprotectedProblems(view, look));
   if (look.role === 'standby')
     problems.push(...standbyProblems(view, look), ...idleSlotProblems(view, look), ...ownSlotProblems(view, look));

@@ -76,6 +76,12 @@ export const slotProblems = {
       'Somebody made a logical slot on this standby, and nobody reads from it. It holds WAL here and dead rows on the primary.',
     toDo: 'If its consumer does not come back, drop the slot with the statement in the message. Otherwise start the consumer.',
   },
+  idle_slot_wal: {
+    means:
+      'An unused physical slot retains WAL and can fill the disk. It is reported from 2 GiB, or from 64 MiB if its member cannot stream.',
+    toDo: 'Start or repair the standby; run `slotkeeper reinit` if the WAL that it needs is gone. `max_slot_wal_keep_size` limits what any slot retains.',
+    over: 'The warning disappears from `slotkeeper status`.',
+  },
   idle_slot_xmin: {
     means:
       'Nobody streams through this physical slot any more, but it still keeps vacuum on the primary from removing dead rows.',
