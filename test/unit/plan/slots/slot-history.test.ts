@@ -267,7 +267,7 @@ describe('a slot that was made anew on the primary', () => {
     const noted = { ...aLedger('alpha').slots.get('orders')!, incarnation: 0x4800n, identity: 'orders#2' };
     expect(gapsOf(aLedger('alpha', { slots: new Map([['orders', noted]]) }))).toEqual([gap]);
     // A ledger that has just been begun lacks everything.
-    expect(gapsOf(emptyLedger('alpha', systemIdentifier))).toBeUndefined();
+    expect(gapsOf(emptyLedger('alpha', systemIdentifier))).toEqual([]);
   });
 
   test('is noted before the cluster is told of it', () => {
