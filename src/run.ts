@@ -32,7 +32,7 @@ import type { AgentRequest } from './domain/request.ts';
 import { agentSettings, expectOwnServer, holdManagedData, openLifeline, openPorts } from './ports.ts';
 import { readAgain, type AgentFile } from './reload.ts';
 import type { AgentEvent } from './report/event.ts';
-import { createLogger, logEvent, logEvents, logSettings } from './report/log.ts';
+import { logEvent, logEvents, logSettings, openLog } from './report/log.ts';
 import { metricsPage, outcomeTally } from './report/metrics.ts';
 import { openRest } from './report/rest.ts';
 import { accessOf } from './report/rest/access.ts';
@@ -76,7 +76,8 @@ export async function runAgent(
   let latest = config;
   const patroni = new AbortController();
   const { settings: log, mistakes } = logSettings(config.log, env);
-  const logger = createLogger(log);
+  // Beside Patroni, two programs would rotate the same file.
+  const { logger, adopt: adoptLog } = openLog(log, config.ha === 'beside' ? 'slotkeeper.log' : 'patroni.log');
   const { name, scope, ha } = config;
   const started = {
     kind: 'agent_started',
@@ -135,7 +136,7 @@ export async function runAgent(
     concatMap(async ({ adopted, problems }): Promise<Reloaded> => {
       if (adopted === null) return { self: null, problems };
       latest = adopted.config;
-      logger.level = logSettings(latest.log, env).settings.level;
+      adoptLog(logSettings(latest.log, env).settings);
       rest.adopt(requestPolicy(latest));
       // The actions that follow a reload should already use the new credentials.
       await waitAtMost(reloadWaitMs, credentials.refresh());

@@ -84,7 +84,7 @@ export function adopt(running: AgentConfig, read: AgentConfig): Adopted {
       postgresql: adoptPostgres(running.postgresql, read.postgresql),
       site: read.site,
       tags: read.tags,
-      log: { ...running.log, level: read.log.level },
+      log: { ...read.log, format: running.log.format },
       managed: isOtherKind ? running.managed : adoptManaged(running.managed, read.managed),
       unused: read.unused,
       notes: read.notes,

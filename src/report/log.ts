@@ -1,11 +1,15 @@
+import { join } from 'node:path';
 import { pino, stdTimeFunctions, type DestinationStream, type LevelWithSilent, type Logger } from 'pino';
 import { ignoreElements, tap, type Observable } from 'rxjs';
+import { equal } from '../base/equal.ts';
+import type { LogOutput } from '../config/sections/log.ts';
 import type { AgentEvent, EventKind } from './event.ts';
-import { plainLine } from './log-line.ts';
+import { openLogFile, type LogFile } from './log-file.ts';
+import { jsonLine, plainLine } from './log-line.ts';
 import { redact } from './redact.ts';
 import { fieldsOf, wordsOf } from './wording.ts';
 
-export interface LogSettings {
+export interface LogSettings extends LogOutput {
   readonly level: LevelWithSilent;
   /** `plain` = for people; one line per event either way. */
   readonly format: 'json' | 'plain';
@@ -30,7 +34,10 @@ export function logSettings(
   };
   const level = read('SLOTKEEPER_LOG_LEVEL', isLevel, levels.join(', '));
   const format = read('SLOTKEEPER_LOG_FORMAT', isFormat, 'json, plain');
-  return { settings: { level: level ?? configured.level, format: format ?? configured.format }, mistakes };
+  return {
+    settings: { ...configured, level: level ?? configured.level, format: format ?? configured.format },
+    mistakes,
+  };
 }
 
 function isLevel(word: string): word is LevelWithSilent {
@@ -41,31 +48,63 @@ function isFormat(word: string): word is LogSettings['format'] {
   return word === 'json' || word === 'plain';
 }
 
-/**
- * A logger that writes to standard output, or to `destination`. Everything is written in this thread and at once: a
- * worker would cost a second heap, and the last lines before a crash are those that matter. Nothing that looks like a
- * password gets into a line.
- */
-export function createLogger(settings: LogSettings & { readonly destination?: DestinationStream }): Logger {
-  const output = settings.destination ?? pino.destination({ fd: 1, sync: true });
-  return pino(
-    {
-      level: settings.level,
-      base: null,
-      timestamp: stdTimeFunctions.isoTime,
-      formatters: { level: (level) => ({ level }) },
-      hooks: { streamWrite: redact },
-    },
-    settings.format === 'plain' ? readable(output) : output,
-  );
+/** `destination` replaces standard output. */
+type LogOptions = LogSettings & { readonly destination?: DestinationStream };
+
+export interface Log {
+  readonly logger: Logger;
+  /** Applies reloaded settings. */
+  readonly adopt: (settings: LogSettings) => void;
 }
 
-function readable(output: DestinationStream): DestinationStream {
+/**
+ * Logs to standard output, or to the file `fileName` in `log.dir`. There is no worker thread, which would cost a second heap.
+ * Standard output is written at once, because the last lines before a crash are those that matter. Nothing that looks like a
+ * password gets into a line.
+ */
+export function openLog(options: LogOptions, fileName = 'patroni.log'): Log {
+  let settings: LogSettings = options;
+  const output: DestinationStream = options.destination ?? pino.destination({ fd: 1, sync: true });
+  const lineOf = (json: string): string => (settings.format === 'plain' ? plainLine : jsonLine)(json, settings);
+  const openFile = ({ files }: LogSettings): LogFile | null => {
+    if (files === undefined) return null;
+    const direct = loggerTo((json) => output.write(lineOf(json)), 'warn');
+    return openLogFile(join(files.dir, fileName), files, {
+      write: (line) => output.write(line),
+      warn: (why) => direct.warn({ why }, `Cannot write to log.dir; logging to standard output instead: ${why}`),
+    });
+  };
+  let file = openFile(settings);
+  const logger = loggerTo((json) => (file ?? output).write(lineOf(json)), settings.level);
   return {
-    write: (line) => {
-      output.write(plainLine(line));
+    logger,
+    adopt: (next) => {
+      if (!equal(next.files, settings.files)) {
+        file?.close();
+        file = openFile(next);
+      }
+      settings = next;
+      logger.level = next.level;
     },
   };
+}
+
+/** The same for a program that has no reload. */
+export function createLogger(options: LogOptions): Logger {
+  return openLog(options).logger;
+}
+
+function loggerTo(write: (json: string) => void, level: LevelWithSilent): Logger {
+  return pino(
+    {
+      level,
+      base: null,
+      timestamp: stdTimeFunctions.isoTime,
+      formatters: { level: (label) => ({ level: label }) },
+      hooks: { streamWrite: redact },
+    },
+    { write },
+  );
 }
 
 /** The agent's individual steps, which only debugging needs. */

@@ -141,7 +141,6 @@ describe("an agent's configuration", () => {
     });
     expect(config.unused).toEqual([
       'restapi.request_queue_size',
-      'log.format',
       'postgresql.pg_hba',
       'postgresql.use_pg_rewind',
       'postgresql.callbacks',
@@ -335,7 +334,7 @@ describe('secrets', () => {
       smallest.replace('{data_dir: /data}', '{data_dir: /d, authentication: HUSH}'),
       smallest.replace('{data_dir: /data}', '{data_dir: /d, authentication: {superuser: HUSH}}'),
       smallest.replace('{data_dir: /data}', '{data_dir: /d, authentication: {superuser: {password: {a: HUSH}}}}'),
-      smallest.replace('{data_dir: /data}', '{data_dir: /d, authentication: {superuser: {sslpassword: HUSH}}}'),
+      smallest.replace('{data_dir: /data}', '{data_dir: /d, authentication: {superuser: {sslpassword: [HUSH]}}}'),
       `${smallest}restapi: {authentication: {username: a, passwrd: HUSH}}\n`,
       `${smallest}restapi: {keyfile_password: [HUSH]}\n`,
       `${smallest}password: *HUSH\n`,
