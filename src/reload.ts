@@ -3,9 +3,10 @@ import { roleNames, roleOf, settingsPrefix } from './config/roles.ts';
 import { describeError } from './base/errors.ts';
 import type { AgentConfig, LoadedConfig } from './config/agent.ts';
 import { adopt } from './config/reload.ts';
+import { CredentialError } from './credentials/files.ts';
 import { loadOnce } from './credentials/rotating.ts';
 import type { Problem } from './domain/problem.ts';
-import { roleTls } from './postgres/connection/login.ts';
+import { roleTls } from './postgres/connection/tls-files.ts';
 import { loadTls } from './report/rest/tls.ts';
 
 /** The file that an agent was started with. */
@@ -49,7 +50,9 @@ export async function readAgain(running: AgentConfig, file: AgentFile): Promise<
 async function checkChangedRoles(running: AgentConfig, read: AgentConfig): Promise<void> {
   for (const name of roleNames) {
     const { ssl } = roleOf(read, name);
-    if (!equal(ssl, roleOf(running, name).ssl)) await loadOnce(roleTls(settingsPrefix(read, name), ssl));
+    if (equal(ssl, roleOf(running, name).ssl)) continue;
+    const { missing } = await loadOnce(roleTls(settingsPrefix(read, name), ssl));
+    if (missing.length > 0) throw new CredentialError(missing.join('; '));
   }
 }
 

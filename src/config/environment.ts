@@ -1,4 +1,5 @@
 import { isAbsent, isMap, valueAt } from './field.ts';
+import { libpqSettings } from './libpq-environment.ts';
 import { readYaml } from './yaml-document.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -49,6 +50,7 @@ const patroniVariables: readonly Variable[] = [
   // The names that the settings of the log had once: the newer ones win.
   named('PATRONI_LOGLEVEL', ['log', 'level']),
   named('PATRONI_LOGFORMAT', ['log', 'format']),
+  named('PATRONI_LOG_DATEFMT', ['log', 'dateformat']),
   ...section(['log'], ['level', 'type', 'format', 'traceback_level', 'dateformat', 'max_queue_size', 'dir', 'mode']),
   ...section(['log'], ['file_size', 'file_num', 'deduplicate_heartbeat_logs']),
   ...section(['log'], ['static_fields', 'loggers'], 'map'),
@@ -105,16 +107,27 @@ export function overlayEnvironment(file: Readonly<Record<string, unknown>>, env:
     const store = env[name] === '' ? undefined : otherStores.exec(name)?.[1]?.toLowerCase();
     return store === undefined ? [] : [[name, [store], {}]];
   });
-  return overlay(patroni, [...settingsFrom(unsaid, withConsulPrecedence(env)), ...stores]);
+  return overlay(patroni, [
+    ...settingsFrom(unsaid, withConsulPrecedence(env)),
+    ...libpqSettings(patroni.value, env),
+    ...stores,
+  ]);
 }
 
-/** As in Consul's own client, a token file overrides a token, and `http://` does not override CONSUL_HTTP_SSL. */
+/**
+ * As in Consul's own client, a token file overrides a token, `http://` does not override CONSUL_HTTP_SSL, `https://` implies
+ * port 443, and `t` and `f` are truth values.
+ */
 function withConsulPrecedence(env: Environment): Environment {
   const isSet = (name: string): boolean => (env[name] ?? '') !== '';
+  const truth = (name: string): string | undefined => env[name]?.replace(/^t$/i, 'true').replace(/^f$/i, 'false');
+  const address = env['CONSUL_HTTP_ADDR']?.replace(/^(https:\/\/(?:[^:/]+|\[[^\]]+\]))\/?$/, '$1:443');
   return {
     ...env,
+    CONSUL_HTTP_SSL: truth('CONSUL_HTTP_SSL'),
+    CONSUL_HTTP_SSL_VERIFY: truth('CONSUL_HTTP_SSL_VERIFY'),
     ...(isSet('CONSUL_HTTP_TOKEN_FILE') ? { CONSUL_HTTP_TOKEN: '' } : {}),
-    ...(isSet('CONSUL_HTTP_SSL') ? { CONSUL_HTTP_ADDR: env['CONSUL_HTTP_ADDR']?.replace(/^http:\/\//, '') } : {}),
+    CONSUL_HTTP_ADDR: isSet('CONSUL_HTTP_SSL') ? address?.replace(/^http:\/\//, '') : address,
   };
 }
 

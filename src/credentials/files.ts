@@ -8,6 +8,9 @@ export class CredentialError extends Error {
   override readonly name = 'CredentialError';
 }
 
+/** The file does not exist, or its directory cannot be entered. */
+export class MissingFileError extends CredentialError {}
+
 export interface CredentialFile {
   /** The setting that names the file, for messages. */
   readonly setting: string;
@@ -16,6 +19,8 @@ export interface CredentialFile {
   readonly isPrivate?: boolean;
   /** The contents are those of all regular files in this directory. */
   readonly isDirectory?: boolean;
+  /** If it is missing, a refresh parses the other files without it. */
+  readonly isOptional?: boolean;
 }
 
 export type ReadCredential = (file: CredentialFile) => Promise<string>;
@@ -92,5 +97,7 @@ export function readCredentialAtStart(file: CredentialFile): string {
 }
 
 function unreadable({ setting }: CredentialFile, error: unknown): CredentialError {
-  return new CredentialError(`${setting} cannot be read: ${describeError(error)}`);
+  const { code, syscall }: Partial<NodeJS.ErrnoException> = error instanceof Error ? error : {};
+  const isMissing = code === 'ENOENT' || code === 'ENOTDIR' || (code === 'EACCES' && syscall === 'stat');
+  return new (isMissing ? MissingFileError : CredentialError)(`${setting} cannot be read: ${describeError(error)}`);
 }

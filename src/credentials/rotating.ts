@@ -3,6 +3,7 @@ import { coalesced } from './coalesced.ts';
 import type { CertificateValidity, Credential } from './credential.ts';
 import {
   CredentialError,
+  MissingFileError,
   readCredential,
   readCredentialAtStart,
   type CredentialFile,
@@ -54,7 +55,13 @@ export function rotating<T>(
   const load = async (): Promise<void> => {
     const source = sourceNow();
     const texts = new Map<string, string>();
-    for (const file of source.files) if (!texts.has(file.path)) texts.set(file.path, await read(file));
+    for (const file of source.files) {
+      try {
+        if (!texts.has(file.path)) texts.set(file.path, await read(file));
+      } catch (failure) {
+        if (file.isOptional !== true || !(failure instanceof MissingFileError)) throw failure;
+      }
+    }
     const input = inputOf(source, texts);
     if (input === inUse?.input) return;
     const parsed = source.parse(texts, inUse);

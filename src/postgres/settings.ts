@@ -1,15 +1,33 @@
+import type { SecureVersion } from 'node:tls';
 import type { Clock } from '../base/clock.ts';
 import type { TlsMaterial } from '../credentials/tls.ts';
 
 /** libpq's `sslmode`. */
 export type SslMode = 'disable' | 'allow' | 'prefer' | 'require' | 'verify-ca' | 'verify-full';
 
+/** libpq's options, as `connection/ssl-options.ts` reads them. What is not set has libpq's default. */
 export interface SslSettings {
   readonly mode: SslMode;
   /** Paths of PEM files. */
   readonly rootCert: string | null;
   readonly cert: string | null;
   readonly key: string | null;
+  readonly keyPassword?: string | undefined;
+  readonly crl?: string | undefined;
+  readonly crlDir?: string | undefined;
+  readonly channelBinding?: 'disable' | 'prefer' | 'require' | undefined;
+  readonly negotiation?: 'postgres' | 'direct' | undefined;
+  /** Only for PostgreSQL's own programs. */
+  readonly gssMode?: 'disable' | 'prefer' | undefined;
+  readonly minVersion?: SecureVersion | undefined;
+  readonly maxVersion?: SecureVersion | undefined;
+}
+
+/** The contents of a role's TLS files. */
+export interface RoleTls extends TlsMaterial {
+  readonly crl?: string[];
+  /** A message for each configured file that does not exist. */
+  readonly missing: readonly string[];
 }
 
 /** The role that the agent connects as, and how it authenticates. */
@@ -30,8 +48,8 @@ export interface LoginSecrets {
   readonly password: string | null;
   /** The text of the password file, or why it is unusable. */
   readonly passfile: string | Error;
-  /** Null on a Unix socket. */
-  readonly tls: TlsMaterial | null;
+  /** An Error if the files are unusable; null on a Unix socket. */
+  readonly tls: RoleTls | Error | null;
 }
 
 export interface Login {
@@ -48,6 +66,8 @@ export interface Address {
   readonly host: string;
   readonly port: number;
   readonly database: string;
+  /** The name in the server's certificate, if it is not `host`. */
+  readonly certifiedName?: string | undefined;
 }
 
 /** How the server is started and stopped: by `pg_ctl`, or by commands of the operator (a systemd unit). */

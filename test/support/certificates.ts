@@ -9,8 +9,13 @@ export interface KeyPair {
 
 export interface Authority {
   readonly cert: string;
-  /** A certificate for 127.0.0.1 and `name`. Its validity is given in seconds from now. */
-  issue(name: string, validity?: { readonly from?: number; readonly to?: number }): KeyPair;
+  /** A certificate for 127.0.0.1 and `name`, or with the given `alternatives`. Its validity is given in seconds from now. */
+  issue(
+    name: string,
+    options?: { readonly from?: number; readonly to?: number; readonly alternatives?: string },
+  ): KeyPair;
+  /** Revokes certificates, and returns the list of all that are revoked. */
+  revoke(pairs: readonly KeyPair[]): string;
 }
 
 export const daySeconds = 86_400;
@@ -43,10 +48,18 @@ export function makeAuthority(parent: string, title: string): Authority {
   openssl(`req -x509 ${newKey} -days 365 -subj /CN=${title} -keyout ca.key -out ca.pem`);
   return {
     cert: read('ca.pem'),
-    issue: (name, { from = -60, to = 90 * daySeconds } = {}) => {
-      openssl(
-        `req ${newKey} -subj /CN=${name} -addext subjectAltName=IP:127.0.0.1,DNS:${name} -keyout key -out request`,
-      );
+    revoke: (pairs) => {
+      const ca = 'ca -config ca.cnf -cert ca.pem -keyfile ca.key';
+      for (const { cert } of pairs) {
+        writeFileSync(join(folder, 'revoked'), cert);
+        openssl(`${ca} -revoke revoked`);
+      }
+      openssl(`${ca} -gencrl -crldays 30 -out crl`);
+      return read('crl');
+    },
+    issue: (name, { from = -60, to = 90 * daySeconds, alternatives = `IP:127.0.0.1,DNS:${name}` } = {}) => {
+      const extension = alternatives === '' ? '' : ` -addext subjectAltName=${alternatives}`;
+      openssl(`req ${newKey} -subj /CN=${name}${extension} -keyout key -out request`);
       const period = `-startdate ${date(from)} -enddate ${date(to)}`;
       openssl(`ca -batch -notext -config ca.cnf -cert ca.pem -keyfile ca.key -in request -out cert ${period}`);
       return { cert: read('cert'), key: read('key') };

@@ -2,10 +2,12 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { homedir, userInfo } from 'node:os';
 import { join } from 'node:path';
+import { describeError } from '../../base/errors.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import type { Environment } from '../../config/environment.ts';
 import { connect, NoPasswordError, type OpenConnection, type SqlAnswer } from '../../postgres/connection/client.ts';
-import type { Address, Credentials, SslMode } from '../../postgres/settings.ts';
+import { sslFromEnvironment } from '../../postgres/connection/ssl-options.ts';
+import type { Address, Credentials, SslSettings } from '../../postgres/settings.ts';
 import { serverOf, type WhichServer } from '../members/chosen-member.ts';
 import { withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';
@@ -86,20 +88,20 @@ async function refuseOther(
 export function credentialsOf(username: string | null, password: string | null, env: Environment): Credentials {
   const given = (name: string): string | null => ((env[name] ?? '') === '' ? null : (env[name] ?? null));
   const usual = join(env['HOME'] ?? homedir(), '.pgpass');
-  const mode = given('PGSSLMODE') ?? 'prefer';
-  if (!isSslMode(mode)) throw new UsageError(`PGSSLMODE is "${mode}"; allowed: ${sslModes.join(', ')}`);
   return {
     user: username ?? given('PGUSER') ?? userInfo().username,
     password: password ?? given('PGPASSWORD'),
     passfile: given('PGPASSFILE') ?? (existsSync(usual) ? usual : null),
-    ssl: { mode, rootCert: given('PGSSLROOTCERT'), cert: given('PGSSLCERT'), key: given('PGSSLKEY') },
+    ssl: sslOf(env),
   };
 }
 
-const sslModes: readonly SslMode[] = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'];
-
-function isSslMode(mode: string): mode is SslMode {
-  return sslModes.some((one) => one === mode);
+function sslOf(env: Environment): SslSettings {
+  try {
+    return sslFromEnvironment(env);
+  } catch (error) {
+    throw new UsageError(describeError(error));
+  }
 }
 
 function show({ command, rowCount, columns, rows }: SqlAnswer, options: QueryOptions, screen: Terminal): void {

@@ -1,6 +1,7 @@
 import { describeError } from '../../base/errors.ts';
 import { connect, NoPasswordError, type Connection } from '../../postgres/connection/client.ts';
 import { localSockets, socketFile, type LocalSocket } from '../../postgres/connection/local-sockets.ts';
+import { sslFromEnvironment } from '../../postgres/connection/ssl-options.ts';
 import { ServerError } from '../../postgres/port.ts';
 import { ownerOf, type Account } from '../../postgres/control/server-user.ts';
 import type { Address, Credentials } from '../../postgres/settings.ts';
@@ -106,7 +107,7 @@ async function meet(
 }
 
 function credentialsOf(user: string, password: string | null): Credentials {
-  return { user, password, passfile: null, ssl: { mode: 'prefer', rootCert: null, cert: null, key: null } };
+  return { user, password, passfile: null, ssl: sslFromEnvironment(process.env) };
 }
 
 /** From the environment, as for the agent and for psql, else from a person. */

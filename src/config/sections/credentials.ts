@@ -1,43 +1,70 @@
+import { readSsl, sslModes, SslOptionError } from '../../postgres/connection/ssl-options.ts';
 import type { Credentials } from '../../postgres/settings.ts';
 import {
+  child,
   choice,
   object,
   optional,
+  refuse,
   secret,
   setting,
   text,
   transform,
-  unsupported,
   type About,
   type Field,
 } from '../field.ts';
 
-const file = optional(text('a file name'), null);
-const notYet = (what: string): Field<null> => unsupported(`slotkeeper's connections do not have ${what} yet`);
+const file = optional(
+  text('a file name', () => true),
+  null,
+);
+/** `readSsl` validates these. */
+const option = optional(text('a text'), null);
+/** A service file, by which PostgreSQL's programs get it, cannot hold other values. */
+const keyPassword = text('one line without trailing spaces', (it) => !/[\n\0]|\s$/.test(it));
 
 const declaration = object(
   {
     username: setting('the role', optional(text('the name of a database role'), null), { fallback: 'postgres' }),
     password: setting('its password', optional(secret(text('a text')), null)),
-    sslmode: setting(
-      "PostgreSQL's `sslmode`",
-      optional(choice('disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'), 'prefer'),
+    sslmode: setting("PostgreSQL's `sslmode`", optional(choice(...sslModes), null), { fallback: 'prefer' }),
+    sslcert: setting('the client certificate', file, { fallback: '~/.postgresql/postgresql.crt' }),
+    sslkey: setting('its key', file, { fallback: '~/.postgresql/postgresql.key' }),
+    sslpassword: setting('the password of that key', optional(secret(keyPassword), null)),
+    sslrootcert: setting("the authorities that sign the server's certificate, or `system`", file, {
+      fallback: '~/.postgresql/root.crt',
+    }),
+    sslcrl: setting('certificate revocation lists', file, { fallback: '~/.postgresql/root.crl' }),
+    sslcrldir: setting('a directory of such lists', file, { allowed: 'a directory name' }),
+    channel_binding: setting('SCRAM channel binding', optional(choice('disable', 'prefer', 'require'), null), {
+      fallback: 'prefer',
+    }),
+    sslnegotiation: setting('how TLS is started', optional(choice('postgres', 'direct'), null), {
+      fallback: 'postgres',
+    }),
+    gssencmode: setting(
+      "GSSAPI encryption, for PostgreSQL's own programs",
+      optional(choice('disable', 'prefer'), null),
+      { fallback: 'prefer' },
     ),
-    sslcert: setting('the client certificate', file),
-    sslkey: setting('its key', file),
-    sslrootcert: setting("the authorities that vouch for the server's certificate", file),
-    sslpassword: notYet('keys with a password (sslpassword)'),
-    sslcrl: notYet('revocation lists (sslcrl)'),
-    sslcrldir: notYet('revocation lists (sslcrldir)'),
-    channel_binding: notYet('channel_binding'),
+    ssl_min_protocol_version: option,
+    ssl_max_protocol_version: option,
+    sslcertmode: option,
+    require_auth: option,
   },
   'tell',
 );
 
 /** One role below `postgresql.authentication`, without the password file, which all roles share. */
-export const credentials: Field<Omit<Credentials, 'passfile'>> = transform(declaration, (read) => {
-  const ssl = { mode: read.sslmode, rootCert: read.sslrootcert, cert: read.sslcert, key: read.sslkey };
-  return { user: read.username ?? 'postgres', password: read.password, ssl };
+export const credentials: Field<Omit<Credentials, 'passfile'>> = transform(declaration, (read, place) => {
+  const options: Readonly<Record<string, string | null>> = read;
+  try {
+    const ssl = readSsl((name) => options[name]);
+    return { user: read.username ?? 'postgres', password: read.password, ssl };
+  } catch (error) {
+    if (!(error instanceof SslOptionError)) throw error;
+    return refuse(child(place, error.option), 'value', error.value, error.allowed);
+  }
 });
 
 /** The description of a further role, which has the same settings as the first. */

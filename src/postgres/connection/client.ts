@@ -1,10 +1,11 @@
-import type { ConnectionOptions } from 'node:tls';
 import pg from 'pg';
+import type { Wire } from './handshake.ts';
 import { keepLogin } from './login.ts';
+import { negotiate } from './negotiation.ts';
 import { passwordIn } from './passfile.ts';
 import { ServerError } from '../port.ts';
 import { sessionOptions, withoutNewerTimeouts } from './session.ts';
-import type { Address, Credentials, LoginSecrets, SslSettings } from '../settings.ts';
+import type { Address, Credentials, LoginSecrets } from '../settings.ts';
 import { sqlstate } from './sqlstate.ts';
 import type { Statement } from './statement.ts';
 import { OwnersSocket, ownerForRoot } from './owners-socket.ts';
@@ -29,9 +30,6 @@ export interface KnownServer {
   /** When the server last declined TLS, by `performance.now()`. Used only where the SSL mode permits a plain connection. */
   declinedTlsAtMs?: number;
 }
-
-/** Covers one round of advances. */
-const declinedTlsForMs = 1_000;
 
 /** One connection that is used for one statement at a time. */
 export interface Connection {
@@ -109,18 +107,14 @@ async function connectWith(
       ...(options.replication === true ? { replication: 'database' } : {}),
       ...(options.replication === 'physical' ? { replication: 'true' } : {}),
     };
-    const ssl = sslFor(credentials.ssl, secrets);
     const owner = await ownerForRoot(address);
     if (owner !== null) base.stream = () => new OwnersSocket(owner);
     const { known = {} } = options;
-    const mayBePlain = ssl !== false && (credentials.ssl.mode === 'prefer' || credentials.ssl.mode === 'allow');
-    const isPlain = mayBePlain && performance.now() - (known.declinedTlsAtMs ?? -Infinity) < declinedTlsForMs;
+    const host = address.certifiedName ?? address.host;
     const attempt = (config: pg.ClientConfig): Promise<OpenConnection> =>
-      open({ ...config, ssl: isPlain ? false : ssl }, verb, signal, options).catch((error: unknown) => {
-        if (!mayBePlain || !isWithoutTls(error)) throw error;
-        known.declinedTlsAtMs = performance.now();
-        return open({ ...config, ssl: false }, verb, signal, options);
-      });
+      negotiate({ verb, host, ssl: credentials.ssl, tls: secrets.tls, known }, (transport, watch) =>
+        open({ ...config, ...transport }, watch, verb, signal, options),
+      );
     return await attempt(base).catch((error: unknown) => {
       if (!isByLoginTrigger(error)) throw error;
       // Only superusers may set this, and older servers do not know it. If this attempt fails, too, the trigger's own error is reported.
@@ -153,37 +147,22 @@ function passwordOf(
   );
 }
 
-/** `pg` has no error code for a server without TLS, only this message. */
-function isWithoutTls(error: unknown): boolean {
-  return error instanceof Error && error.message.includes('does not support SSL');
-}
-
 /** From PostgreSQL 17 on, a database can have a login event trigger. One that writes makes every login on a standby fail. */
 function isByLoginTrigger(error: unknown): boolean {
   const states: readonly unknown[] = [sqlstate.readOnlySqlTransaction, sqlstate.raiseException];
   return error instanceof ServerError && states.includes(error.sqlstate);
 }
 
-function sslFor({ mode, rootCert }: SslSettings, { tls }: LoginSecrets): false | ConnectionOptions {
-  if (mode === 'disable' || tls === null) return false;
-  // As in libpq, `require` verifies the certificate when a root certificate is given.
-  const verifiesHost = mode === 'verify-full';
-  const verifiesChain = verifiesHost || mode === 'verify-ca' || (mode === 'require' && rootCert !== null);
-  return {
-    ...tls,
-    rejectUnauthorized: verifiesChain,
-    ...(verifiesHost ? {} : { checkServerIdentity: () => undefined }),
-  };
-}
-
 async function open(
   config: pg.ClientConfig & { replication?: string },
+  watch: (wire: Wire) => void,
   verb: string,
   signal: AbortSignal,
   { onLost, known }: ConnectOptions,
 ): Promise<OpenConnection> {
   if (signal.aborted) throw givenUp(verb);
   const client = new pg.Client(config);
+  watch(client.connection);
   let open = true;
   let isConnected = false;
   /** The server's message when it closed an idle connection. The next statement would only learn that the connection is gone. */

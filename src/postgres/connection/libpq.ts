@@ -2,7 +2,8 @@ import { readFile, stat } from 'node:fs/promises';
 import { homedir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { hasPassword, settingsOf } from './conninfo.ts';
-import type { Address, Credentials, SslMode } from '../settings.ts';
+import type { Address, Credentials } from '../settings.ts';
+import { readSsl, sslVariables } from './ssl-options.ts';
 
 /** The address and the user that psql would use. Each of several hosts has an address of its own. */
 export interface Target {
@@ -21,12 +22,8 @@ const variables: Readonly<Record<string, string>> = {
   password: 'PGPASSWORD',
   passfile: 'PGPASSFILE',
   service: 'PGSERVICE',
-  sslmode: 'PGSSLMODE',
-  sslrootcert: 'PGSSLROOTCERT',
-  sslcert: 'PGSSLCERT',
-  sslkey: 'PGSSLKEY',
+  ...sslVariables,
 };
-const sslModes: readonly string[] = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'];
 
 /**
  * Completes a connection string, a URL, or the name of a service, as libpq does for psql. Without a database it is `postgres`. Throws
@@ -52,35 +49,27 @@ export async function targetOf(text: string, env: Environment): Promise<Target> 
 
 async function complete(settings: ReadonlyMap<string, string>): Promise<Target> {
   const setting = (name: string): string | null => settings.get(name) ?? null;
-  const mode = setting('sslmode') ?? 'prefer';
-  if (!isSslMode(mode)) throw new Error(`sslmode is ${JSON.stringify(mode)}; ${sslModes.join(', ')} are allowed`);
   const servers = serversIn(settings);
   if (servers.some(({ port }) => Number.isNaN(port))) throw new Error(`port is ${JSON.stringify(setting('port'))}`);
-  const rootCert = setting('sslrootcert');
+  const names = settings.has('hostaddr') ? setting('host')?.split(',') : undefined;
   const usualPassfile = join(homedir(), '.pgpass');
   const hasPassfile = await stat(usualPassfile).then(
     () => true,
     () => false,
   );
   return {
-    addresses: servers.map((server) => ({ ...server, database: setting('dbname') ?? 'postgres' })),
+    addresses: servers.map((server, at) => ({
+      ...server,
+      certifiedName: names?.[at],
+      database: setting('dbname') ?? 'postgres',
+    })),
     credentials: {
       user: setting('user') ?? userInfo().username,
       password: setting('password'),
       passfile: setting('passfile') ?? (hasPassfile ? usualPassfile : null),
-      // `system` = the authorities that the system trusts. Node uses them if none are given.
-      ssl: {
-        mode,
-        rootCert: rootCert === 'system' ? null : rootCert,
-        cert: setting('sslcert'),
-        key: setting('sslkey'),
-      },
+      ssl: readSsl(setting),
     },
   };
-}
-
-function isSslMode(text: string): text is SslMode {
-  return sslModes.includes(text);
 }
 
 /** Each host with its port, NaN if that is not a number; a single port applies to all hosts. */

@@ -1,22 +1,12 @@
 import type { Credential } from '../../credentials/credential.ts';
 import { CredentialError } from '../../credentials/files.ts';
 import { literal, rotating, type Source } from '../../credentials/rotating.ts';
-import { fileOf, tlsSource, type TlsMaterial } from '../../credentials/tls.ts';
 import { ServerError } from '../port.ts';
-import type { Address, Credentials, Login, LoginSecrets, SslSettings } from '../settings.ts';
+import type { Address, Credentials, Login, LoginSecrets } from '../settings.ts';
+import { roleTls } from './tls-files.ts';
 
 /** Each test of a refused login adds a line to the server's log. */
 const retestMs = 10_000;
-
-/** The TLS files of a role. `prefix` precedes the names of its settings in messages. */
-export function roleTls(prefix: string, { mode, rootCert, cert, key }: SslSettings): Source<TlsMaterial> {
-  if (mode === 'disable') return literal({});
-  return tlsSource({
-    ca: fileOf(`${prefix}sslrootcert`, rootCert),
-    cert: fileOf(`${prefix}sslcert`, cert),
-    key: fileOf(`${prefix}sslkey`, key),
-  });
-}
 
 /**
  * Keeps the secrets of one role. The newest are always tried first. If a server refuses them, those that it last accepted are
@@ -33,7 +23,7 @@ export function keepLogin(role: () => Credentials, prefix: () => string = () => 
     password: role().password,
     // An unusable password file matters only if the server asks for a password.
     passfile: await passfile.get().catch((error: unknown) => error as Error),
-    tls: host.startsWith('/') ? null : await tls.get(),
+    tls: host.startsWith('/') ? null : await tls.get().catch((error: unknown) => error as Error),
   });
 
   const attempt: Login['attempt'] = async (address, open, signal) => {
@@ -46,14 +36,15 @@ export function keepLogin(role: () => Credentials, prefix: () => string = () => 
     } catch (error) {
       const previous = accepted.get(server);
       if (previous === undefined || isSame(previous, secrets) || !mayBeRefusal(error)) throw error;
-      const connection = await open(previous, signal).catch(() => Promise.reject(error));
-      const { mode } = role().ssl;
+      const connection = await open(withNewestLists(previous, secrets), signal).catch(() => Promise.reject(error));
+      const { mode, channelBinding } = role().ssl;
       refusal = {
         what: `the new credentials of the role ${secrets.user} do not work: ${error.message} (the previous ones stay in use)`,
         atMs: performance.now(),
         retest: async () => {
           // `open` must not outlive the sslmode that it was made for.
-          if (role().ssl.mode === mode) await (await attempt(address, open, AbortSignal.timeout(retestMs))).close();
+          if (role().ssl.mode === mode && role().ssl.channelBinding === channelBinding)
+            await (await attempt(address, open, AbortSignal.timeout(retestMs))).close();
         },
       };
       return connection;
@@ -79,6 +70,7 @@ export function keepLogin(role: () => Credentials, prefix: () => string = () => 
       certificates: tls.state().certificates,
       errors: [
         ...tls.state().errors,
+        ...(tls.peek()?.missing ?? []),
         // Patroni creates its password file only on standbys, so a file that was never there is no error.
         ...((passfile.peek() ?? '') === '' ? [] : passfile.state().errors),
         ...(refusal === null ? [] : [refusal.what]),
@@ -98,6 +90,15 @@ function passfileSource({ password, passfile: path }: Credentials): Source<strin
       return { value, certificates: [] };
     },
   };
+}
+
+/** Falling back to previous secrets must not accept a server whose certificate has been revoked since. */
+function withNewestLists(previous: LoginSecrets, { tls }: LoginSecrets): LoginSecrets {
+  if (previous.tls === null || tls === null || tls instanceof Error || tls.ca === undefined) return previous;
+  const { ca, crl = [] } = tls;
+  return crl.length === 0 || previous.tls instanceof Error
+    ? previous
+    : { ...previous, tls: { ...previous.tls, ca, crl } };
 }
 
 function isSame(a: LoginSecrets, b: LoginSecrets): boolean {

@@ -8,6 +8,7 @@ import { removeWorkingFiles } from '../restart/working-files.ts';
 import type { Address } from '../settings.ts';
 import { namesIn } from './inspect.ts';
 import { clearData, expectEmpty, giveUpAside, makeDataDirectory, withoutDirectory } from './empty-directory.ts';
+import { keyPasswordEnvironment } from './key-password.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { majorOf } from './own-server.ts';
 import { writePgpass } from './pgpass.ts';
@@ -172,7 +173,8 @@ async function runBaseBackup(
   ];
   const args = [...own, ...longOptions(options)];
   const file = programFile(settings, 'pg_basebackup');
-  return runProgram({ file, args, user, environment: inEnglish, pidFile }, settings.clock, signal);
+  const environment = { ...inEnglish, ...(await keyPasswordEnvironment(work, 'replication')) };
+  return runProgram({ file, args, user, environment, pidFile }, settings.clock, signal);
 }
 
 async function runCommandMethod(
@@ -191,7 +193,7 @@ async function runCommandMethod(
   ];
   const [file, ...first] = method.command;
   const args = [...first, ...longOptions([...method.options, ...(method.noParams ? [] : usual)])];
-  const environment = { PGPASSFILE: place.pgpass };
+  const environment = { PGPASSFILE: place.pgpass, ...(await keyPasswordEnvironment(work, 'replication')) };
   await runProgram({ file, args, user, environment, pidFile }, settings.clock, signal);
 }
 

@@ -7,10 +7,11 @@ import { mayWriteIn } from '../files/side-files.ts';
 import { lostAndFound, contentsOf } from './data-entries.ts';
 import { expectRemovable } from './empty-directory.ts';
 import { layoutOnDisk } from './kept-layout.ts';
+import { keyPasswordEnvironment } from './key-password.ts';
 import { leadsToData } from './links.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { writePgpass } from './pgpass.ts';
-import { programFile } from './program.ts';
+import { inEnglish, programFile, runProgram } from './program.ts';
 import { serverShell } from './server-shell.ts';
 import type { ReplicaMethod } from './settings.ts';
 import { conninfoOf, replicationRole } from './upstream-conf.ts';
@@ -68,5 +69,7 @@ async function expectUsable(
   const psql = join(settings.binDir ?? '', 'psql');
   if (method.kind === 'command' || !(await isInstalled(psql))) return;
   const conninfo = conninfoOf(work, source, replicationRole(work), { replication: 'true', connect_timeout: '5' });
-  await serverShell(work, '"$1" -Xw -c IDENTIFY_SYSTEM -d "$2"', [psql, conninfo], signal);
+  const environment = { ...inEnglish, ...(await keyPasswordEnvironment(work, 'replication')) };
+  const args = ['-Xw', '-c', 'IDENTIFY_SYSTEM', '-d', conninfo];
+  await runProgram({ file: psql, args, user: work.user, environment }, settings.clock, signal);
 }

@@ -8,6 +8,7 @@ import { postmasterPid, ownershipOf } from '../files/data-directory.ts';
 import { checkpoint, isTimelineInControlFile, isInRecovery } from '../sql/recovery-state.ts';
 import { removeOwnFiles } from './clone.ts';
 import { controlData } from './inspect.ts';
+import { keyPasswordEnvironment } from './key-password.ts';
 import { clearLeftLock } from './left-lock.ts';
 import type { ManagedContext } from './managed-context.ts';
 import { majorOf } from './own-server.ts';
@@ -116,11 +117,12 @@ async function runRewind(
   for (const folder of [root, wal, ...layout.links.filter(isTablespace).map(({ target }) => target)])
     await dropLostAndFound(work, folder);
   const like = await savedStartEnvironment(work);
+  const environment = { ...inEnglish, ...(await keyPasswordEnvironment(work, 'rewind')) };
   // `restore_command` expects the server's working directory and environment.
   const line = ['-c', 'cd "$0" && exec "$@"', root, programFile(settings, 'pg_rewind'), ...args];
   await asUnfinished(place, user, 'rewind', async (pidFile) => {
     await detachLinks(work, layout);
-    const program = { file: '/bin/sh', user, like, environment: inEnglish, pidFile };
+    const program = { file: '/bin/sh', user, like, environment, pidFile };
     const before = await fingerprint(root);
     const run = (pgdata: string): Promise<string> =>
       runProgram({ ...program, args: [...line, `--target-pgdata=${pgdata}`] }, settings.clock, signal);

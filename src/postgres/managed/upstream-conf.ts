@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { Upstream } from '../../domain/lead.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { upstreamOf } from '../connection/conninfo.ts';
+import { sslOptions } from '../connection/ssl-options.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { replaceFile } from '../files/durable-file.ts';
 import type { Credentials } from '../settings.ts';
@@ -76,18 +77,14 @@ export function conninfoOf(
   work: ManagedContext,
   source: Pick<Upstream, 'host' | 'port'>,
   role: Credentials,
-  more: Readonly<Record<string, string>>,
+  more: Readonly<Record<string, string | null>>,
 ): string {
-  const { ssl } = role;
   const words: Readonly<Record<string, string | null>> = {
     user: role.user,
     passfile: passfileOf(work, role),
     host: source.host,
     port: String(source.port),
-    sslmode: ssl.mode,
-    sslcert: ssl.cert,
-    sslkey: ssl.key,
-    sslrootcert: ssl.rootCert,
+    ...sslOptions(role.ssl),
     ...more,
   };
   return Object.entries(words)
@@ -123,6 +120,8 @@ function standbySettings(work: ManagedContext, plan: ServerPlan, major: number):
       : {
           primary_conninfo: conninfoOf(work, upstream, replicationRole(work), {
             application_name: settings.member,
+            // A running server cannot be given a service file.
+            sslpassword: replicationRole(work).ssl.keyPassword ?? null,
             // For PostgreSQL's own slot synchronisation, which connects to this database. Streaming ignores it.
             dbname: settings.address.database,
           }),
