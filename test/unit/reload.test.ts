@@ -37,7 +37,7 @@ describe("reading the agent's file again", () => {
   });
 
   test('a wrong one is told with the places of its mistakes and none of its secrets', async () => {
-    const { running, file } = await rewritten(`${source.replace('scope: batman', 'scope: a/b')}tags: 3\n`);
+    const { running, file } = await rewritten(`${source.replace('scope: batman', 'scope: a//b')}tags: 3\n`);
     const { adopted, problems } = await readAgain(running, file);
     expect(adopted).toBeNull();
     expect(problems).toMatchObject([{ code: 'agent_file', severity: 'error' }]);

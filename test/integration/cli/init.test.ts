@@ -100,7 +100,7 @@ describe('init on real servers', () => {
 
   it.each<[string, Readonly<Record<string, string>>, number, RegExp]>([
     ['nothing tells the scope', {}, exitCodes.usage, /nothing tells the name of the cluster; say it with --scope/],
-    ['a scope that is none', { scope: 'a/b' }, exitCodes.usage, /--scope: "a\/b" is not allowed here/],
+    ['a scope that is none', { scope: 'a//b' }, exitCodes.usage, /--scope: "a\/b" is not allowed here/],
     ['an address that is none', { 'connect-address': 'x:y' }, exitCodes.usage, /--connect-address: "x:y" is not/],
     ['no such mode', { ha: 'lead' }, exitCodes.usage, /--ha: "lead" is neither observe nor manage/],
     ['no Consul', { consul: '127.0.0.1:1' }, exitCodes.consul, /ECONNREFUSED/],
@@ -218,14 +218,14 @@ describe('init on real servers', () => {
 
     it('takes what it suggests, and asks again after a wrong answer', async () => {
       const { terminal, said } = person([
-        ['name of the cluster', 'a/b'],
+        ['name of the cluster', 'a//b'],
         ['name of the cluster', ''],
         ['name in it', 'third'],
         ['promotes', 'me'],
       ]);
       expect(await init(options({}), terminal)).toBe(exitCodes.ok);
       expect(said.filter((line) => line.includes('The name of the cluster [shop]: '))).toHaveLength(2);
-      expect(said).toContainEqual(expect.stringContaining('"a/b" is not allowed here'));
+      expect(said).toContainEqual(expect.stringContaining('"a//b" is not allowed here'));
       expect(said).toContainEqual(expect.stringContaining('"me" is neither observe nor manage'));
       const config = await agentConfig({ configFile: file('asked'), ha: null }, { env: {}, stop: never });
       expect(config).toMatchObject({ scope: 'shop', name: 'third', ha: 'observe' });

@@ -94,7 +94,7 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
     async (command) => {
       const path = await file(
         'bad.yml',
-        'scope: a/b\nconsul: {token: [HUSH]}\npostgresql: {listen: HUSH2@}\nlogg: {}\n',
+        'scope: a//b\nconsul: {token: [HUSH]}\npostgresql: {listen: HUSH2@}\nlogg: {}\n',
       );
       const { code, out, err } = await slotkeeper([command, path]);
       expect(code).toBe(3);
@@ -124,10 +124,10 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
     'agent --ha manage --debug -c FILE',
     'agent --ha manage -- FILE',
   ])('reads the named file: %s', async (line) => {
-    const path = await file('named.yml', 'scope: a/b\n');
+    const path = await file('named.yml', 'scope: a//b\n');
     const { code, err } = await slotkeeper(line.split(' ').map((word) => (word === 'FILE' ? path : word)));
     expect(err).toContain(` in ${path}\n`);
-    expect(err).toContain('"a/b"');
+    expect(err).toContain('"a//b"');
     expect(err).not.toContain('(--ha)');
     expect(code).toBe(3);
   });
@@ -168,9 +168,9 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
     const config = await file('patronictl.yaml', `scope: main\nconsul: {host: "${nobody}"}\nctl: {insecure: true}\n`);
     expect((await slotkeeper(['list', '-c', config])).code).toBe(4);
     expect((await slotkeeper(['list'], { PATRONICTL_CONFIG_FILE: config })).code).toBe(4);
-    const overruled = await slotkeeper(['list', '-c', config, '--scope', 'a/b', '--consul', 'x:y']);
+    const overruled = await slotkeeper(['list', '-c', config, '--scope', 'a//b', '--consul', 'x:y']);
     expect(overruled.code).toBe(3);
-    expect(overruled.err).toContain('scope (--scope) is "a/b"');
+    expect(overruled.err).toContain('scope (--scope) is "a//b"');
     expect(overruled.err).toContain('consul.url (--consul) is "x:y"');
   });
 
