@@ -14,6 +14,7 @@ import { serviceName } from './domain/service.ts';
 import { holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts';
 import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
 import { machineMs, type NoticeFacts } from './lifeline/message.ts';
+import { localAddress } from './postgres/connection/local-address.ts';
 import { createLocalServer } from './postgres/local-server.ts';
 import { keepLogin } from './postgres/connection/login.ts';
 import { createManagedServer } from './postgres/managed/managed-server.ts';
@@ -85,7 +86,7 @@ export function openPorts(
     consul: createConsulClient({ ...config.consul, requestTimeoutMs: consulTimeoutMs }, () => latest().consul),
     server: createLocalServer({
       member: config.name,
-      address: postgresql.address,
+      address: localAddress(postgresql),
       get credentials() {
         return superuser();
       },
@@ -167,13 +168,13 @@ export function openLifeline(
 export function managedServerSettings(config: AgentConfig): ManagedServerSettings | null {
   if (config.managed === null) return null;
   const { scope, name, postgresql, managed } = config;
-  const { address, dataDir, control, credentials, replicationCredentials } = postgresql;
+  const { dataDir, control, credentials, replicationCredentials } = postgresql;
   const { configDir, binNames, user, pgpass, rewind, customConf, recoveryConf } = managed.postgresql;
   const { replicaMethods, remoteMethods, prePromote, beforeStop } = managed.postgresql;
   return {
     scope,
     member: name,
-    address,
+    address: localAddress(postgresql),
     connectAddress: postgresql.connectAddress,
     dataDir,
     configDir,

@@ -3,6 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { connect } from '../../postgres/connection/client.ts';
+import { localAddress } from '../../postgres/connection/local-address.ts';
 import { type SubscriptionCommits, subscriptionCommits } from '../../postgres/sql/subscription-commits.ts';
 import { configOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
@@ -20,7 +21,9 @@ export async function subscriptionFindings(
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const isSynchronous = configOf(view)?.lead.synchronousMode === true || synchronyIn(view.consul.keys).kind !== 'off';
-  const connection = await connect(postgresql.address, postgresql.credentials, timeouts, signal).catch(() => null);
+  const connection = await connect(localAddress(postgresql), postgresql.credentials, timeouts, signal).catch(
+    () => null,
+  );
   // A server that does not answer is reported separately.
   if (connection === null) return [];
   try {

@@ -2,6 +2,7 @@ import { realpath } from 'node:fs/promises';
 import { inProse, sql, typed } from '../../base/command.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { connect } from '../../postgres/connection/client.ts';
+import { localAddress } from '../../postgres/connection/local-address.ts';
 import { type UnreadSlot, type Upkeep, upkeep } from '../../postgres/sql/upkeep.ts';
 import type { Finding } from './checkup.ts';
 
@@ -14,7 +15,7 @@ const worthTransactions = 10_000_000;
 export async function upkeepFindings(config: AgentConfig, signal: AbortSignal): Promise<readonly Finding[]> {
   const { name, postgresql } = config;
   try {
-    const connection = await connect(postgresql.address, postgresql.credentials, timeouts, signal);
+    const connection = await connect(localAddress(postgresql), postgresql.credentials, timeouts, signal);
     try {
       const seen = await connection.run(upkeep(), signal);
       return [...(await dataDirFindings(name, postgresql.dataDir, seen.dataDir)), ...findingsOf(name, seen)];

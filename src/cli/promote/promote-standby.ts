@@ -4,6 +4,7 @@ import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { openPorts, systemClock as clock } from '../../ports.ts';
 import { connect, type Connection } from '../../postgres/connection/client.ts';
+import { localAddress } from '../../postgres/connection/local-address.ts';
 import { type DataDirectory, dataDirectory } from '../../postgres/files/data-directory.ts';
 import { pause } from '../../postgres/managed/pause.ts';
 import { postmasterOf } from '../../postgres/promotion/barrier.ts';
@@ -54,7 +55,7 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     const beyond = await skipTarget(config, look, options.beyond, warn, stop);
     const directory = dataDirectory(postgresql.dataDir);
     connection = await connect(
-      postgresql.address,
+      localAddress(postgresql),
       superuser(),
       { connectTimeoutMs: connectMs, statementTimeoutMs: 0 },
       stop,
