@@ -71,7 +71,10 @@ async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal):
   const read = await consul.readPrefix(own.prefix, { index: 0, waitMs: 0, signal });
   const { keys } = decodeKeys(own, read, decodeDynamicConfig);
   refuseNewerKeys(keys);
-  const names = read.entries.map(({ key }) => key);
+  const names = withoutNestedScopes(
+    own.prefix,
+    read.entries.map(({ key }) => key),
+  );
   const besideNames = names.filter((key) => key.startsWith(`${own.prefix}slotkeeper/`));
   // An agent that leads lists its terms, and every primary's agent has a part of its own in `status`.
   const status = keys.status?.value ?? null;
@@ -84,6 +87,13 @@ async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal):
   const beside = decodeKeys(scopeKeys(namespace, scope, 'beside_patroni'), read, decodeDynamicConfig);
   refuseNewerKeys(beside.keys);
   return { isBesidePatroni: true, keys: beside.keys, names: besideNames };
+}
+
+/** The keys of the scope `15/main` lie below those of the scope `15`, but belong to another cluster. */
+export function withoutNestedScopes(prefix: string, keys: readonly string[]): readonly string[] {
+  const ofScope = /^(?!(?:slotkeeper|members|optime)\/)(.+?\/)(?:initialize|config|leader|status|members\/.+)$/;
+  const nested = [...new Set(keys.flatMap((key) => ofScope.exec(key.slice(prefix.length))?.[1] ?? []))];
+  return keys.filter((key) => !nested.some((scope) => key.startsWith(prefix + scope)));
 }
 
 function refuseLiving({ keys }: OwnKeys): void {
