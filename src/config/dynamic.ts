@@ -2,7 +2,7 @@ import { shell, typed } from '../base/command.ts';
 import { grouped } from '../base/grouped.ts';
 import { slotsBesidePatroni } from './beside-patroni.ts';
 import type { DecodedConfig, DynamicConfig, Ha, LeadConfig, SlotMatcher } from '../domain/config.ts';
-import { deepest, isShallow } from '../domain/config-document.ts';
+import { type ConfigDocument, readConfigDocument } from '../domain/config-document.ts';
 import { defaultConfig } from '../domain/default-config.ts';
 import type { Problem, ProblemCode } from '../domain/problem.ts';
 import { mostSlots } from '../domain/slot-limit.ts';
@@ -28,12 +28,14 @@ import {
   wrong,
 } from './field.ts';
 import { catalogName, failoverSlots } from './failover-slots.ts';
+import { hasOnlySlots, invalidSlotNames, slotEntryOf, withLastGoodSlots } from './invalid-slots.ts';
 import { leadSettings } from './lead.ts';
 import { misplacedFinding, misplacedKeys, withMisplacedValues } from './misplaced-keys.ts';
 import { reportUnknownKeys, withLastGoodValues } from './misspelled-keys.ts';
 import { reservedSlotName } from './names.ts';
 import { pathText, problemsOf, type Wording } from './problems.ts';
 import { readTimes, timeSettings } from './times.ts';
+import { reportFalseStrings } from './truthy-switches.ts';
 
 /**
  * Who reads: an agent with its setting `ha`, or a reader that does not know the agents' setting (null), such as a
@@ -45,20 +47,13 @@ export type Reader = Ha | null;
 /**
  * Reads the value of the key `config`, or the text of `patroni.dynamic.json`: Patroni's dynamic configuration as JSON,
  * with slotkeeper's own parts. All mistakes are listed. A near miss of a known key is an error, unless the valid
- * text `lastGood` is given: then the intended key keeps its value from there. Other unknown keys are warnings.
+ * text `lastGood` is given: then the intended key keeps its value from there. Other unknown keys are warnings. An invalid slot
+ * entry is an error that leaves the other settings usable.
  */
 export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood?: string): DecodedConfig {
-  let document: unknown;
-  try {
-    document = JSON.parse(raw);
-  } catch {
-    // The parser's message quotes the text, which may hold secrets (`standby_cluster`, `postgresql.parameters`).
-    return wholly('config_json', 'the cluster configuration is not JSON');
-  }
-  if (!isMap(document)) return wholly('config_type', 'the cluster configuration is not a JSON object');
-
-  if (!isShallow(document, deepest))
-    return wholly('config_type', `the cluster configuration is nested more than ${deepest} levels deep`);
+  const read = readConfigDocument(raw);
+  if ('error' in read) return wholly(read.code, `the cluster configuration ${read.error}`);
+  const { document } = read;
 
   const findings: Finding[] = [];
   const place: Place = { path: [], secret: false, report: (finding) => findings.push(finding) };
@@ -73,6 +68,7 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
             : leadSettings(document, { ...place, report: (finding) => advice.push(finding) }),
         );
   checkKeys(document, place, reader);
+  reportFalseStrings(document, place);
   const misplaced = misplacedKeys(document, settingPaths(reader), ['slots', ...olderSlotKeys]);
   for (const key of misplaced) place.report(misplacedFinding(key));
   const warnings = problemsOf(advice, wording).map((problem): Problem => ({
@@ -81,17 +77,37 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
     what: `${problem.what} (with ha: manage)`,
   }));
   const problems = [...problemsOf(findings, wording), ...warnings];
-  const isMisspelled = findings.some(({ kind }) => kind === 'unknown_key');
-  if ((isMisspelled || misplaced.length > 0) && lastGood !== undefined) {
+  const misspelled = findings.filter(({ kind }) => kind === 'unknown_key');
+  const invalidSlots = invalidSlotNames(findings);
+  if (misspelled.length + misplaced.length + invalidSlots.size > 0 && lastGood !== undefined) {
     const earlier: unknown = JSON.parse(lastGood);
-    const corrected = JSON.stringify(
-      withMisplacedValues(withLastGoodValues(document, earlier, findings), earlier, misplaced),
-    );
-    return { config: decodeDynamicConfig(corrected, reader).config, problems, text: corrected };
+    const corrected = withMisplacedValues(withLastGoodValues(document, earlier, findings), earlier, misplaced);
+    return { ...decodeCorrected(corrected, earlier, reader), problems };
   }
-  if (config === wrong || isMisspelled) return { config: null, problems };
+  if (config === wrong || misspelled.some((it) => slotEntryOf(it) === null) || affectsOthers(document, invalidSlots))
+    return { config: null, problems };
+  const slots = new Map([...config.slots].filter(([name]) => !invalidSlots.has(name)));
+  const usable = invalidSlots.size === 0 ? config : { ...config, slots, invalidSlots };
   const own = new Set(Object.keys(ownSlots(document) ?? {}));
-  return { config: reader === 'beside' ? slotsBesidePatroni(config, own) : config, problems };
+  return { config: reader === 'beside' ? slotsBesidePatroni(usable, own) : usable, problems };
+}
+
+/** Slots whose entries are still invalid keep their last good declarations. */
+function decodeCorrected(document: ConfigDocument, lastGood: unknown, reader: Reader): DecodedConfig {
+  const decode = (text: string): DecodedConfig => ({ ...decodeDynamicConfig(text, reader), text });
+  const decoded = decode(JSON.stringify(document));
+  const invalid = decoded.config?.invalidSlots;
+  return invalid === undefined ? decoded : decode(JSON.stringify(withLastGoodSlots(document, lastGood, invalid)));
+}
+
+/**
+ * Whether other settings would revert to their defaults by accident: an invalid "slot" is a setting that was indented too far, or
+ * the document has nothing valid to apply.
+ */
+function affectsOthers(document: ConfigDocument, invalidSlots: ReadonlySet<string>): boolean {
+  if (invalidSlots.size === 0) return false;
+  const hidesSetting = settingPaths('manage').some((path) => invalidSlots.has(path.at(-1) ?? ''));
+  return hidesSetting || hasOnlySlots(document, invalidSlots);
 }
 
 /**
@@ -142,8 +158,18 @@ function ownSlots(document: Readonly<Record<string, unknown>>): unknown {
   return isMap(section) ? ownValue(section, 'slots') : null;
 }
 
-/** The whole configuration, for an agent that leads; also what `bootstrap.dcs` may contain. */
-export function clusterConfig(document: Readonly<Record<string, unknown>>, place: Place): DynamicConfig | typeof wrong {
+/** `bootstrap.dcs` of an agent's file. */
+export function bootstrapConfig(document: ConfigDocument, place: Place): DynamicConfig | typeof wrong {
+  const findings: Finding[] = [];
+  const config = clusterConfig(document, { ...place, path: [], report: (finding) => findings.push(finding) });
+  for (const finding of findings) place.report({ ...finding, path: [...place.path, ...finding.path] });
+  checkKeys(document, place, 'manage');
+  reportFalseStrings(document, place);
+  return affectsOthers(document, invalidSlotNames(findings)) ? wrong : config;
+}
+
+/** The whole configuration, for an agent that leads. */
+function clusterConfig(document: Readonly<Record<string, unknown>>, place: Place): DynamicConfig | typeof wrong {
   const config = readConfig(document, place);
   const lead = leadSettings(document, place);
   return lead === wrong ? wrong : withLead(config, lead);
@@ -251,16 +277,14 @@ function readSlotMap(
   value: unknown,
   place: Place,
 ): ReadonlyMap<string, DeclaredSlot> | typeof wrong {
-  if (isAbsent(value)) return new Map();
+  if (isAbsent(value) || (Array.isArray(value) && value.length === 0)) return new Map();
   if (!isMap(value)) return refuse(place, 'type', value, 'an object: slot name → {type, database, plugin}');
   const slots = new Map<string, DeclaredSlot>();
-  let flawed = false;
   for (const [name, declared] of Object.entries(value)) {
     const slot = readSlot(name, declared, child(place, name));
-    if (slot === wrong) flawed = true;
-    else if (isMeantFor(document, declared)) slots.set(name, slot);
+    if (slot !== wrong && isMeantFor(document, declared)) slots.set(name, slot);
   }
-  return flawed ? wrong : slots;
+  return slots;
 }
 
 function readSlot(name: string, value: unknown, place: Place): DeclaredSlot | typeof wrong {

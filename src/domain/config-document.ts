@@ -52,9 +52,3 @@ export function patchConfigDocument(document: ConfigDocument, patch: ConfigDocum
 function isObject(value: unknown): value is ConfigDocument {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
-
-export function isShallow(value: unknown, levels: number): boolean {
-  if (typeof value !== 'object' || value === null) return true;
-  return levels > 0 && Object.values(value).every((item) => isShallow(item, levels - 1));
-}
-export const deepest = 64;

@@ -117,6 +117,8 @@ export interface DynamicConfig {
   readonly retryTimeout: number;
   readonly pause: boolean;
   readonly slots: ReadonlyMap<string, DeclaredSlot>;
+  /** Slots whose entries have errors; absent = none. They are not in `slots`, and must not be dropped for that. */
+  readonly invalidSlots?: ReadonlySet<string>;
   readonly ignoreSlots: readonly SlotMatcher[];
   readonly failoverSlots: FailoverSlotsConfig;
   readonly lead: LeadConfig;

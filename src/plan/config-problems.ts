@@ -8,6 +8,10 @@ const fix = 'correct it with `slotkeeper edit-config`';
 export function configProblems(view: View): readonly Problem[] {
   const key = view.consul.keys?.config ?? null;
   if (key?.problem == null) return [];
+  if (key.value?.invalidSlots !== undefined) {
+    const what = `the cluster configuration is in force except for invalid slot entries; those slots are kept as they are: ${key.problem}`;
+    return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity: 'error', what, fix }];
+  }
   if (key.value !== null) {
     const what = `the cluster configuration is in force, but has warnings: ${key.problem}`;
     return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity: 'warning', what, fix }];

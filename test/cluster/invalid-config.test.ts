@@ -43,6 +43,13 @@ describe('errors in the cluster configuration', { timeout: 4 * timeoutMs }, () =
     expect(await durability()).toEqual(before);
   });
 
+  test('an invalid slot entry is reported, and other changes take effect', async () => {
+    await cluster().configure({ ...good, slots: { orders: { type: 'logical' } }, postgresql: postgresql('7MB') });
+    await untilWorkMem('7MB');
+    await untilProblem(leader(), 'config_invalid', /slots\.orders\.plugin is missing/);
+    expect(await durability()).toEqual(before);
+  });
+
   test('an emptied configuration is restored', async () => {
     await cluster().configure({});
     await eventually(async () => (await cluster().read()).config?.value?.lead.synchronousMode, {

@@ -1,3 +1,4 @@
+import { errorsOfChange } from '../../config/change-errors.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
 import { isMap } from '../../config/field.ts';
@@ -101,7 +102,7 @@ async function changeConfig(
       terminal.out(mark === ' ' ? `  ${text}` : paint(`${mark} ${text}`, mark === '+' ? 'green' : 'red', terminal));
     }
   }
-  refuseMistakes(problems);
+  refuseMistakes(errorsOfChange(reading.config?.value ?? null, { config, problems }, reading.reader));
   for (const line of problemLines(problems)) terminal.err(line);
   for (const line of config === null ? [] : removalNotices(reading.keys, config, removed)) {
     if (quiet) terminal.err(line);
@@ -177,8 +178,7 @@ function fromYaml(source: string, what: string, terminal: Terminal): Config {
   return value;
 }
 
-function refuseMistakes(problems: readonly Problem[]): void {
-  const errors = problems.filter(({ severity }) => severity === 'error');
+function refuseMistakes(errors: readonly Problem[]): void {
   if (errors.length === 0) return;
   throw new ConfigurationError(`the new configuration has ${mistakes(errors)}; nothing was written`, errors);
 }

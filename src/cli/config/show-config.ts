@@ -11,7 +11,7 @@ import type { Terminal } from '../terminal/terminal.ts';
  * mistakes on standard error.
  */
 export function showConfig(options: AccessOptions & { readonly json: boolean }, terminal: Terminal): Promise<ExitCode> {
-  return withCluster(options, terminal, ({ config, configProblems, names }) => {
+  return withCluster(options, terminal, ({ config, configProblems, names, keys }) => {
     if (config === null) {
       terminal.err(`slotkeeper: there is no cluster configuration (key ${names.config}); edit-config makes one`);
       return exitCodes.failure;
@@ -20,7 +20,8 @@ export function showConfig(options: AccessOptions & { readonly json: boolean }, 
     const wrong = configProblems.some(({ severity }) => severity === 'error');
     terminal.out(options.json ? raw : asYaml(raw));
     if (configProblems.length > 0) {
-      if (wrong) terminal.err(`slotkeeper: ${mistakes(configProblems)}; agents keep to the last good configuration`);
+      const kept = keys.config?.value?.invalidSlots === undefined ? 'configuration' : 'declarations of these slots';
+      if (wrong) terminal.err(`slotkeeper: ${mistakes(configProblems)}; agents keep to the last good ${kept}`);
       for (const line of problemLines(configProblems)) terminal.err(line);
     }
     return wrong ? exitCodes.badConfiguration : exitCodes.ok;

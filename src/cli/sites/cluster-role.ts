@@ -2,6 +2,7 @@ import { shell } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import { configIn, isPausedIn } from '../../cluster/config.ts';
 import { addressOf, currentStatus } from '../../cluster/members.ts';
+import { errorsOfChange } from '../../config/change-errors.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
 import {
@@ -210,7 +211,11 @@ async function change(
     if (!(await confirmed(terminal, question))) return exitCodes.failure;
   }
   const after = JSON.stringify(patchConfigDocument(presentConfig(reading), patch));
-  const errors = decodeDynamicConfig(after, reading.reader).problems.filter(({ severity }) => severity === 'error');
+  const errors = errorsOfChange(
+    reading.config?.value ?? null,
+    decodeDynamicConfig(after, reading.reader),
+    reading.reader,
+  );
   if (errors.length > 0) throw new ConfigurationError('nothing was written', errors);
   await writeConfig(reading, after, terminal.stop, [], requests === null ? [] : [requestOperation(reading, requests)]);
   const { scope } = reading.access;

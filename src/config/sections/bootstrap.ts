@@ -6,7 +6,7 @@ import {
   type BootstrapUser,
 } from '../../postgres/managed/settings.ts';
 import { commandLine } from '../command-line.ts';
-import { clusterConfig } from '../dynamic.ts';
+import { bootstrapConfig } from '../dynamic.ts';
 import {
   child,
   described,
@@ -48,7 +48,7 @@ const dcs: Field<string | null> = (value, place) => {
   if (!isMap(value)) return refuseSection(place, value, 'an object: the cluster configuration');
   const excess = writeObstacle(value);
   if (excess !== null) return refuse(place, 'unsupported', value, `it ${excess}`);
-  const read = clusterConfig(value, place);
+  const read = bootstrapConfig(value, place);
   return read === wrong ? wrong : JSON.stringify(value);
 };
 

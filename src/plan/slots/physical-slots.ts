@@ -20,7 +20,7 @@ import {
 } from '../../view/select.ts';
 import type { SlotUse } from '../../view/slots/physical-slots.ts';
 import { wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
-import { wasAskedFor } from '../../view/slots/retirement.ts';
+import { invalidSlots, wasAskedFor } from '../../view/slots/retirement.ts';
 import type { View, Memory, ConsulView } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -83,7 +83,7 @@ export function slotsWithForgottenXmin(view: View, look: ServerLook): readonly P
 function mayBeKeptByLeader(view: View, name: string): boolean {
   const status = view.consul.keys?.status;
   if (view.self.tags.nofailover || name === memberSlotIn(view.consul.keys, view.self.name)) return false;
-  return status?.value == null || status.problem !== null || wasAskedFor(view, name);
+  return status?.value == null || status.problem !== null || wasAskedFor(view, name) || invalidSlots(view).has(name);
 }
 
 /** Whether it is known who leads, and so who streams from where; false during a promotion. */

@@ -5,7 +5,7 @@ import type { SlotDrop } from '../../domain/slot-drop.ts';
 import type { Slot } from '../../domain/slot.ts';
 import { freshLook, isUnconfirmed } from '../../view/select.ts';
 import { lastDropOf } from '../../view/slots/drop-records.ts';
-import { incarnationOf, isConfigCurrent } from '../../view/slots/retirement.ts';
+import { incarnationOf, invalidSlots, isConfigCurrent } from '../../view/slots/retirement.ts';
 import type { View } from '../../view/view.ts';
 import { act, hold, type Intent } from '../intent.ts';
 import { dropUnused } from './drop-unused.ts';
@@ -65,7 +65,8 @@ const stepsOf = onceForEach((view: View): readonly Step[] => {
 function surplusStep(view: View, look: ServerLook, slot: Slot): Step | null {
   const waits = (why: Reason): Step => ({ intent: hold(`slot ${slot.name}`, why) });
   if (view.consul.contact.kind !== 'good') return waits({ code: 'consul_silent' });
-  if (!isConfigCurrent(view)) return waits({ code: 'drop_needs_key', key: 'config' });
+  if (!isConfigCurrent(view) || invalidSlots(view).has(slot.name))
+    return waits({ code: 'drop_needs_key', key: 'config' });
   const retirement = retiringSlots(view).get(slot.name);
   if (slot.type === 'physical') {
     return retirement?.ended === null
@@ -81,6 +82,7 @@ function surplusStep(view: View, look: ServerLook, slot: Slot): Step | null {
       ? dropStep(view, look, slot, cause)
       : waits({ code: 'drop_waits_for_disuse', cause, seconds: unusedForMs / 1_000 });
   }
+  if (invalidSlots(view).size > 0) return waits({ code: 'drop_needs_key', key: 'config' });
   if (!isAbandoned || view.nowWallMs - retirement.sinceWallMs < drainedAfterMs) return null;
   if (idle.isDrained === undefined)
     return { intent: act({ kind: 'check_drained', slot: slot.name, database: slot.database }) };

@@ -18,7 +18,7 @@ import { isConsumersOwn } from '../../view/slots/cluster-slots.ts';
 import { lastDropOf } from '../../view/slots/drop-records.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { mayRestartFor, methodOf } from '../../view/slots/method.ts';
-import { isConfigCurrent } from '../../view/slots/retirement.ts';
+import { invalidSlots, isConfigCurrent } from '../../view/slots/retirement.ts';
 import { consumerTimeoutMs, isConsumerIdle } from '../../view/slots/slot-memory.ts';
 import { templateFor } from '../../view/slots/templates.ts';
 import { damageOf, isOlderThanSource, isStillItsConsumers } from '../../view/slots/verdict.ts';
@@ -194,7 +194,8 @@ function dropLeftover(view: View, slot: LogicalSlot): Intent {
   if (view.consul.keys?.status?.problem != null) return hold(subject, { code: 'drop_needs_key', key: 'status' });
   const droppedAt = lastDropOf(view.memory, slot.name)?.from ?? null;
   const isDropped = droppedAt !== null && slot.confirmedFlushLsn !== null && slot.confirmedFlushLsn <= droppedAt;
-  if (!isConfigCurrent(view) && !isDropped && excludedBecause(view) === null)
+  const mayBeDeclared = !isConfigCurrent(view) || invalidSlots(view).size > 0;
+  if (mayBeDeclared && !isDropped && excludedBecause(view) === null)
     return hold(subject, { code: 'drop_needs_key', key: 'config' });
   return dropUnused(view, slot, { code: 'not_followed' });
 }

@@ -1,5 +1,6 @@
 import { equal } from '../../base/equal.ts';
 import { describeError } from '../../base/errors.ts';
+import { errorsOfChange } from '../../config/change-errors.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
 import { isEmptyConfig, removalsWith, slotsRemovedBy, withoutNullDeclarations } from '../../config/slot-removal.ts';
 import { removalsKeyBeside } from '../../consul/keys.ts';
@@ -78,7 +79,7 @@ export async function putConfig(store: ConfigStore, moment: AnswerContext, body:
 }
 
 /**
- * Writes only a configuration that is valid as a whole, and only over the version that this agent has read. Otherwise
+ * Writes only a configuration without new errors, and only over the version that this agent has read. Otherwise
  * nothing is written: 400 with every mistake, 409 if the key has changed since, 503 if Consul does not answer.
  */
 async function write(
@@ -92,7 +93,7 @@ async function write(
   if (excess !== null) return refusal(413, `the new configuration ${excess}; nothing was written`);
   const value = JSON.stringify(wanted);
   const { config, problems } = decodeDynamicConfig(value, view.self.ha);
-  if (config === null) {
+  if (errorsOfChange(view.consul.keys?.configText ?? null, { config, problems }, view.self.ha).length > 0) {
     return refusal(400, 'the cluster configuration would be wrong; nothing was written', {
       problems: problems.map(({ what }) => what),
     });

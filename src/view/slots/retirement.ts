@@ -26,6 +26,11 @@ export function isConfigCurrent(view: View): boolean {
   return contact.kind === 'good' && keys?.config?.value != null && !isOutdated(view, 'config');
 }
 
+/** The slots whose entries in the key `config` are invalid. None of them counts as undeclared. */
+export function invalidSlots({ consul }: View): ReadonlySet<string> {
+  return consul.keys?.config?.value?.invalidSlots ?? new Set();
+}
+
 /** Tells a logical slot from earlier and later ones of its name. */
 export function incarnationOf(
   memory: Memory,
@@ -42,8 +47,10 @@ export function retirementOf(view: View, config: DynamicConfig, name: string, in
   const sinceWallMs = (isSameSlot ? before?.retiring?.get(name)?.sinceWallMs : undefined) ?? Math.floor(view.nowWallMs);
   const untilWallMs = sinceWallMs + config.failoverSlots.removalGraceSeconds * 1_000;
   const period = { type: incarnation === null ? 'physical' : 'logical', sinceWallMs, untilWallMs } as const;
-  if (!isConfigCurrent(view)) return { ...period, ended: null };
+  if (!isConfigCurrent(view) || invalidSlots(view).has(name)) return { ...period, ended: null };
   if (isRemoved(view, name, incarnation)) return { ...period, ended: 'removed_explicitly' };
+  // An invalid entry may be this slot's, under a mistyped name.
+  if (invalidSlots(view).size > 0) return { ...period, ended: null };
   return { ...period, ended: view.nowWallMs >= untilWallMs && !config.pause ? 'grace_expired' : null };
 }
 

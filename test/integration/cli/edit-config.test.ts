@@ -182,6 +182,27 @@ describe('edit-config on a real Consul', () => {
     expect(await stored()).toEqual({ ttl: 30 });
   });
 
+  it('replaces a value that is nested too deeply, and stores YAML 1.1 booleans', async () => {
+    await store(`{"x":${'['.repeat(100_000)}${']'.repeat(100_000)}}`);
+    const file = join(sandbox.folder, 'shallow.yaml');
+    await writeFile(file, 'failsafe_mode: yes\n');
+    await edit({ replace: file, set: ['postgresql.use_pg_rewind=off'] });
+    expect(await stored()).toEqual({ failsafe_mode: true, postgresql: { use_pg_rewind: false } });
+  });
+
+  it('writes up to the size limit, and refuses more', async () => {
+    await store('{}');
+    await edit({ set: [`x=${'x'.repeat(376 * 1024 - 8)}`] });
+    await expect(edit({ set: ['y=1'] })).rejects.toThrow('limit of 376 KiB');
+  });
+
+  it('changes other settings while a slot entry is invalid, but adds no such entry', async () => {
+    await store('{"slots":{"a":{"type":"logical"}}}');
+    await edit({ set: ['ttl=40'] });
+    await expect(edit({ set: ['slots.b.type=logical'] })).rejects.toThrow('nothing was written');
+    expect(await stored()).toEqual({ slots: { a: { type: 'logical' } }, ttl: 40 });
+  });
+
   it('can mend a value that is not JSON, which list and show-config tell of', async () => {
     await store('{oops');
     const shown = terminal();
@@ -190,7 +211,9 @@ describe('edit-config on a real Consul', () => {
     const listed = terminal();
     const form = { format: 'pretty', json: false, isTree: false, isExtended: false, withTime: false } as const;
     await list({ ...form, clusters: [access()], everySeconds: null }, listed);
-    expect(listed.lines).toContain(' ! the cluster configuration is not JSON');
+    expect(listed.lines).toContain(
+      ' ! the cluster configuration is not JSON: line 1, column 2: expected a key in double quotes',
+    );
     await expect(edit({ set: ['ttl=30'] })).rejects.toThrow('use --replace');
     const file = join(sandbox.folder, 'config.yaml');
     await writeFile(file, 'ttl: 45\n');

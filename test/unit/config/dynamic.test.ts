@@ -189,6 +189,14 @@ describe('the cluster configuration', () => {
     expect(decode({ failover_slots: { drop_extra_slots: given } }).config?.failoverSlots.dropExtraSlots).toBe(read);
   });
 
+  it('reads the string "off" as false, and warns where Patroni would not', () => {
+    const { config, problems } = decode({ postgresql: { use_pg_rewind: 'off', use_slots: 'off' } });
+    expect(config?.lead.postgresql).toMatchObject({ usePgRewind: false, useSlots: false });
+    expect(problems).toMatchObject([
+      { severity: 'warning', fix: '`slotkeeper edit-config --set postgresql.use_pg_rewind=false`' },
+    ]);
+  });
+
   it('tells an empty filter from none', () => {
     const filter = (value: unknown) =>
       decode({ failover_slots: { synchronize_slot_names: value } }).config?.failoverSlots.synchronizeSlotNames;
@@ -243,6 +251,20 @@ describe('a hostile value of the key', () => {
     expect(JSON.stringify(decodeDynamicConfig('{"password": "hunter2" oops').problems)).not.toContain('hunter2');
   });
 
+  it.each([
+    ['{\n  "a": 1,\n}', 'line 3, column 1: expected a key in double quotes'],
+    ['{"a": [1, off]}', 'line 1, column 11: expected a value'],
+    ['{"a": {}\n "b": 2}', "line 2, column 2: expected ',' or '}'"],
+    ['{} x', 'line 1, column 4: expected the end of the text'],
+  ])('%j is reported with its position', (raw, message) => {
+    expect(decodeDynamicConfig(raw).problems[0]?.what).toContain(message);
+  });
+
+  it('has the limits of a file', () => {
+    expect(whats({ x: 'x'.repeat(512 * 1024) })).toEqual([expect.stringContaining('limit of 512 KiB')]);
+    expect(whats({ x: Array(50_000).fill(0) })).toEqual([expect.stringContaining('limit of 50000 keys')]);
+  });
+
   it('cannot reach a prototype', () => {
     const raw =
       '{"__proto__":{"pause":true},"slots":{"__proto__":{"type":"physical"}},"failover_slots":{"constructor":1}}';
@@ -262,11 +284,11 @@ describe('a hostile value of the key', () => {
 
   it('is told in a bounded number of words', () => {
     const slots = Object.fromEntries(
-      Array.from({ length: 5_000 }, (_, i) => [`B${i}\n${'x'.repeat(200)}`, 'y'.repeat(500)]),
+      Array.from({ length: 500 }, (_, i) => [`B${i}\n${'x'.repeat(200)}`, 'y'.repeat(500)]),
     );
     const { problems } = decode({ slots });
     expect(problems).toHaveLength(101);
-    expect(problems.at(-1)?.what).toBe('and 9900 more mistakes');
+    expect(problems.at(-1)?.what).toBe('and 900 more mistakes');
     expect(problems.every(({ what }) => what.length < 400 && !what.includes('\n'))).toBe(true);
   });
 
@@ -299,7 +321,9 @@ describe('a hostile value of the key', () => {
     fc.assert(
       fc.property(fc.dictionary(keys, value), (config) => {
         const decoded = decode(config);
-        expect(decoded.config === null).toBe(decoded.problems.some(({ severity }) => severity === 'error'));
+        expect(decoded.config === null || 'invalidSlots' in decoded.config).toBe(
+          decoded.problems.some(({ severity }) => severity === 'error'),
+        );
       }),
       { numRuns: 200 },
     );

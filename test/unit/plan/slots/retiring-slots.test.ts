@@ -129,6 +129,29 @@ describe('the grace period of a logical slot', () => {
   });
 });
 
+describe('an invalid slot entry', () => {
+  const invalid = (name: string): DynamicConfig => ({ ...undeclared, invalidSlots: new Set([name]) });
+
+  test.each(['orders', 'Orders'])('named %s never ends the protection of the slot', (name) => {
+    const config = invalid(name);
+    const expired = seen({ config, extras: since(4_000) });
+    expect([dropped(expired), isFollowed(expired), actionsOf(expired, 'check_drained')]).toEqual([[], true, []]);
+    const status = statusKey({ logical: reports() }, { slots: new Map() });
+    expect(dropped(seen({ member: 'beta', config, keys: { status } }))).toEqual([]);
+  });
+
+  test.each(['alpha', 'beta'])('keeps a physical slot on %s', (member) => {
+    const slots = [aLogicalSlot(), aPhysicalSlot({ name: 'barman', active: false })];
+    const extras = member === 'alpha' ? since(4_000, 'barman', 'physical') : {};
+    expect(dropped(seen({ member, config: invalid('barman'), slots, extras }))).toEqual([]);
+  });
+
+  test('suspends the explicit removal of that slot only', () => {
+    expect(dropped(seen({ config: invalid('orders'), keys: removal(0x1000n) }))).toEqual([]);
+    expect(dropped(seen({ config: invalid('other'), keys: removal(0x1000n) }))).toEqual(['orders']);
+  });
+});
+
 describe('a physical slot whose declaration disappears', () => {
   const slots = [aLogicalSlot(), aPhysicalSlot({ name: 'barman', active: false })];
   const config = aConfig();
