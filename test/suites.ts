@@ -32,6 +32,14 @@ export const suites: Readonly<Record<string, Suite>> = {
     serverless: true,
     timeoutMinutes: 2,
   },
+  model: {
+    about: 'an exhaustive check of the lease protocol',
+    folder: 'suites/model',
+    ci: all,
+    serverless: true,
+    timeoutMinutes: 2,
+    needs: ['spin', 'gcc', 'libc6-dev'],
+  },
   integration: {
     about: 'adapters and commands against one Consul or PostgreSQL',
     folder: 'integration',
