@@ -1,3 +1,4 @@
+import { eviction, leaseReleased, publishLease } from '../consul/lease-writes.ts';
 import type { ActionKind, ActionOf, ResultOf, Written } from '../domain/action.ts';
 import { encodeHistory, encodeSlotHistory } from '../consul/codec/history.ts';
 import { encodeMember } from '../consul/codec/member.ts';
@@ -105,8 +106,8 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
         keys.leader,
         signal,
       ),
-    release_leader: async ({ session }, signal) => {
-      await transact(handBack(keys.leader, session), keys.leader, signal);
+    release_leader: async ({ session, term }, signal) => {
+      await transact([...leaseReleased(keys, term), ...handBack(keys.leader, session)], keys.leader, signal);
       return null;
     },
     publish_status: ({ session, status, legacyOptime }, signal) =>
@@ -246,6 +247,8 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       const written = await transact([{ verb: 'check-session', key: keys.leader, session }, write], key, signal);
       return members === null ? null : written;
     },
+    publish_lease: (action, signal) => transact(publishLease(keys, action), keys.lease, signal),
+    evict_leader: (action, signal) => transact(eviction(keys, action), keys.lease, signal),
     ask_failsafe: ({ members, call }, signal) => {
       if (peers === null) throw new Error('slotkeeper does not manage this server');
       return askOthers(peers, members, call, signal);

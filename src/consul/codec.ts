@@ -4,6 +4,7 @@ import type { Problem } from '../domain/problem.ts';
 import { describeNewer, newerFormatIn, type StoredFormat } from '../domain/stored-format.ts';
 import { decodeHistory, decodeSlotHistory } from './codec/history.ts';
 import { decodeFailover, decodeFailsafe, decodeSync, decodeTerms } from './codec/lead.ts';
+import { decodeLease } from './codec/lease.ts';
 import { decodeMember, decodeNewerMember } from './codec/member.ts';
 import { describe, readWith, type Complain } from './codec/reading.ts';
 import { decodeRemovals } from './codec/slot-drops.ts';
@@ -99,7 +100,15 @@ function decodeValue(
 }
 
 /** The keys with a format of slotkeeper's own. The others have Patroni's. */
-const versioned: readonly StoredFormat[] = ['member', 'status', 'slotHistory', 'terms', 'removals', 'slotRequests'];
+const versioned: readonly StoredFormat[] = [
+  'member',
+  'status',
+  'slotHistory',
+  'terms',
+  'removals',
+  'slotRequests',
+  'lease',
+];
 
 type Document<K> = K extends Key<infer T> | null ? T : never;
 type Documents = { [K in keyof ClusterKeys]: Document<ClusterKeys[K]> } & { member: Member };
@@ -122,6 +131,8 @@ const decoders: {
   terms: decodeTerms,
   removals: decodeRemovals,
   slotRequests: decodeSlotRequests,
+  lease: decodeLease,
+  beat: (raw) => raw,
 };
 
 function decodeConfigValue(entry: KvEntry, decodeConfig: DecodeConfig): Pick<Key<DynamicConfig>, 'value' | 'problem'> {

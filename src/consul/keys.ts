@@ -16,6 +16,8 @@ export interface ScopeKeys {
   readonly terms: string;
   readonly removals: string;
   readonly slotRequests: string;
+  readonly lease: string;
+  readonly beat: string;
   readonly membersPrefix: string;
 }
 
@@ -37,6 +39,8 @@ export type KeyPlace =
         | 'failsafe'
         | 'removals'
         | 'slotRequests'
+        | 'lease'
+        | 'beat'
         | 'terms';
     };
 
@@ -70,6 +74,8 @@ export function scopeKeys(namespace: string, scope: string, layout: KeyLayout = 
     terms: `${prefix}slotkeeper/terms`,
     removals: removalsKeyBeside(`${prefix}config`),
     slotRequests: `${prefix}slotkeeper/slot_requests`,
+    lease: `${prefix}slotkeeper/lease`,
+    beat: `${prefix}slotkeeper/beat`,
     membersPrefix: `${home}members/`,
   };
 }
@@ -112,6 +118,10 @@ export function placeOf(keys: ScopeKeys, path: string): KeyPlace | null {
       return { kind: 'removals' };
     case keys.slotRequests:
       return { kind: 'slotRequests' };
+    case keys.lease:
+      return { kind: 'lease' };
+    case keys.beat:
+      return { kind: 'beat' };
     case keys.terms:
       return { kind: 'terms' };
   }

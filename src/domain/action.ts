@@ -2,6 +2,7 @@ import type { DiscardOptions, RewindOptions } from './disk.ts';
 import type { HistoryEntry, Member, SlotHistoryEntry, Status } from './cluster.ts';
 import type { FailsafeAnswer, FailsafeCall } from './failsafe.ts';
 import type { CheckpointFound, RemoteLine, SyncState, Term, Upstream } from './lead.ts';
+import type { LeaseRecord, LeaseTerms } from './lease.ts';
 import type { CopyRequest, CopyResult, FirstSlots, Ledger } from './local.ts';
 import type { Lsn } from './lsn.ts';
 import type { PendingRestart, Recheck, RestartReason, ServerPlan, SettingsReport } from './managed.ts';
@@ -36,8 +37,8 @@ export interface ActionKinds {
     fields: { session: string; initialize: number | null; outdated: number | null };
     result: Written;
   };
-  /** Releases the key, so that no lock delay follows. */
-  release_leader: { fields: { session: string }; result: null };
+  /** Releases the key, so that no lock delay follows. `term`: also ends the extended lease, and only in that term. */
+  release_leader: { fields: { session: string; term?: number }; result: null };
   publish_status: { fields: { session: string; status: Status; legacyOptime: boolean }; result: Written };
   /** Writes the scope's system identifier if the key is missing. */
   publish_initialize: { fields: { session: string; systemIdentifier: string }; result: Written };
@@ -140,6 +141,15 @@ export interface ActionKinds {
   publish_failsafe: {
     fields: { session: string; members: ReadonlyMap<string, string> | null; index: number };
     result: Written | null;
+  };
+  publish_lease: {
+    fields: { session: string; term: number; record: Extract<LeaseRecord, { over: number }> };
+    result: Written;
+  };
+  /** Deletes a silent leader's keys, if the lease (`index`), the heartbeat and the witnesses' keys still have these versions (L16). */
+  evict_leader: {
+    fields: { terms: LeaseTerms; index: number; beat: number; consents: ReadonlyMap<string, number> };
+    result: Written;
   };
   /** Asks every other member whether this leader may go on without Consul (L11). */
   ask_failsafe: {
@@ -270,6 +280,9 @@ export function laneOf(action: Action): string {
     case 'register_service':
     case 'report_check':
       return 'consul:service';
+    case 'publish_lease':
+    case 'evict_leader':
+      return 'consul:lease';
     case 'take_turn':
     case 'give_turn':
       return 'consul:turn';
@@ -387,6 +400,8 @@ export function letsWrite(action: Action): boolean {
     case 'publish_terms':
     case 'publish_sync':
     case 'publish_failsafe':
+    case 'publish_lease':
+    case 'evict_leader':
     case 'ask_failsafe':
     case 'clear_failover':
     case 'clone':

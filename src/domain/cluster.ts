@@ -1,6 +1,7 @@
 import type { DynamicConfig, Tags } from './config.ts';
 import type { FormerPrimaryReport, Unverified } from './former-primary.ts';
 import type { Bid, Candidacy, FailoverRequest, RestartRequest, SyncState, Term } from './lead.ts';
+import type { LeaseRecord } from './lease.ts';
 import type { Lsn } from './lsn.ts';
 import type { PendingRestart } from './managed.ts';
 import type { FormerSite, RemoteReport } from './remote-slots.ts';
@@ -173,6 +174,8 @@ export interface MemberExtras {
    * call is open; absent = this agent does not answer roll calls.
    */
   readonly rollCall?: number;
+  /** The index of the heartbeat at which the leader may be evicted; 0 = none. Absent = this agent knows only the basic lease. */
+  readonly leaseConsent?: number;
   /** The agent runs with `ha: observe`, so it never promotes its server. Older agents do not say so. */
   readonly observes?: true;
   /** Present while `slot_history` lacks what this member knows from its time as the primary. */
@@ -272,6 +275,9 @@ export interface ClusterKeys {
   /** Explicit removals of slots; read it with `removalsIn`. */
   readonly removals: Key<Removals> | null;
   readonly slotRequests: Key<SlotRequests> | null;
+  readonly lease: Key<LeaseRecord> | null;
+  /** The leader's heartbeat. Only its index matters. */
+  readonly beat: Key<string> | null;
 }
 
 export const noKeys: ClusterKeys = {
@@ -292,6 +298,8 @@ export const noKeys: ClusterKeys = {
   terms: null,
   removals: null,
   slotRequests: null,
+  lease: null,
+  beat: null,
 };
 
 /** The member that holds the leader lock; null = nobody does. A leader key without a session counts as vacant. */

@@ -11,6 +11,7 @@ export const formatVersions = {
   terms: 1,
   removals: 1,
   slotRequests: 1,
+  lease: 1,
   ledger: 1,
   slotNotes: 1,
   term: 1,

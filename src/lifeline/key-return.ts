@@ -22,7 +22,7 @@ export function keyReturn(order: LifelineOrder, consulNow: () => ConsulAccess): 
     try {
       const { session, term } = held;
       // Only the key of that term: the agent may still be alive, and lead again with the same session.
-      await releaseKey(consulNow(), { key: order.leaderKey, session, index: term });
+      await releaseKey(consulNow(), { key: order.leaderKey, session, index: term, also: order.withRelease ?? [] });
       await releaseKey(consulNow(), { key: order.memberKey, session, index: null });
       isDone = true;
     } catch {

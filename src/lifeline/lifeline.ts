@@ -17,7 +17,7 @@ import {
   type NoticeFacts,
 } from './message.ts';
 import { within } from './timeout.ts';
-import { watchdogObstacle } from './watchdog.ts';
+import { watchdogNeeds, watchdogObstacle } from './watchdog.ts';
 
 export interface LifelineSettings extends Omit<LifelineOrder, 'agent'> {
   readonly clock: Clock;
@@ -148,6 +148,7 @@ export function createLifeline(
     ...(order.watchdog.mode === 'required'
       ? { watchdogObstacle: (leaseMs: number) => watchdogObstacle(order.watchdog.device, leaseMs) }
       : {}),
+    ...(order.watchdog.mode === 'off' ? {} : { watchdogNeeds: () => watchdogNeeds(order.watchdog) }),
     guard: (guard) => {
       newest = guard;
       return ask(guard);

@@ -1,5 +1,6 @@
 import { uptime } from 'node:os';
 import { sleeplessClock } from '../base/clock.ts';
+import type { TxnOperation } from '../consul/port.ts';
 import type { ConsulEndpoint, ConsulSecrets } from '../consul/request.ts';
 import type { Guard } from '../domain/lead.ts';
 import type { ProcessIdentity } from '../process/process-table.ts';
@@ -15,6 +16,8 @@ export interface WatchdogSettings {
   /** `required`: no server may accept writes without it. */
   readonly mode: 'off' | 'automatic' | 'required';
   readonly device: string;
+  /** In seconds; -1 = half of the short lease. */
+  readonly safetyMargin?: number;
 }
 
 /** The first message to a lifeline. */
@@ -23,6 +26,8 @@ export interface LifelineOrder {
   /** The full names of the keys that are given back once the server is stopped. */
   readonly leaderKey: string;
   readonly memberKey: string;
+  /** Written in one transaction with the release of the leader key. */
+  readonly withRelease?: readonly TxnOperation[];
   readonly consul: ConsulAccess;
   /** Whether another member takes over as soon as the agent has been dead for two seconds. */
   readonly fastFailover: boolean;

@@ -1,3 +1,4 @@
+import type { TxnOperation } from '../consul/port.ts';
 import { isDenied, requestOnce, type ConsulSecrets } from '../consul/request.ts';
 import { txnOperation } from '../consul/wire.ts';
 import { readCredential } from '../credentials/files.ts';
@@ -9,6 +10,8 @@ export interface HeldKey {
   readonly session: string;
   /** Its `ModifyIndex`; null = any. */
   readonly index: number | null;
+  /** Further operations of the same transaction. */
+  readonly also?: readonly TxnOperation[];
 }
 
 /** The longest wait for credential files; their disk may be what has failed. */
@@ -32,11 +35,12 @@ export async function releaseKey(consul: ConsulAccess, held: HeldKey): Promise<'
 async function releaseWith(
   consul: ConsulAccess,
   secrets: ConsulSecrets,
-  { key, session, index }: HeldKey,
+  { key, session, index, also = [] }: HeldKey,
 ): Promise<'released' | 'not_ours'> {
   const body = [
     txnOperation({ verb: 'check-session', key, session }),
     txnOperation(index === null ? { verb: 'delete', key } : { verb: 'delete-cas', key, index }),
+    ...also.map(txnOperation),
   ];
   const reply = await requestOnce(consul, secrets, { method: 'PUT', path: '/txn', body });
   const { status, text } = reply;

@@ -3,6 +3,7 @@ import { access, readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { describeError } from '../base/errors.ts';
 import { shellWord } from '../base/quote.ts';
+import type { WatchdogNeeds } from '../domain/lease.ts';
 import { machineMs, type WatchdogSettings } from './message.ts';
 
 /**
@@ -114,6 +115,23 @@ export async function watchdogObstacle(device: string, leaseMs: number, sysfs = 
     return timeoutMs <= leaseMs ? null : tooSlow(device, timeoutMs, leaseMs);
   } catch (error) {
     return unusable(device, error);
+  }
+}
+
+/** What the device requires of a lease; null = it is not usable, so no reset has to be awaited. Does not open it. */
+export async function watchdogNeeds(
+  { mode, device, safetyMargin = 0 }: WatchdogSettings,
+  sysfs = usualSysfs,
+): Promise<WatchdogNeeds | null> {
+  try {
+    await access(device, constants.W_OK);
+    const timeoutMs = await timeoutOf(device, sysfs);
+    return {
+      timeoutMs: mode === 'required' ? timeoutMs : 0,
+      marginMs: safetyMargin < 0 ? 'half' : safetyMargin * 1_000,
+    };
+  } catch {
+    return null;
   }
 }
 

@@ -58,6 +58,8 @@ const backoffOf: Readonly<Record<ActionKind, BackoffPolicy>> = {
   publish_terms: consulBackoff,
   publish_sync: consulBackoff,
   publish_failsafe: consulBackoff,
+  publish_lease: promptBackoff,
+  evict_leader: promptBackoff,
   ask_failsafe: promptBackoff,
   clear_failover: consulBackoff,
   bootstrap: processBackoff,

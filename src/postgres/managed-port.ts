@@ -1,5 +1,6 @@
 import type { DiscardOptions, DiskState, NotesOnDisk, RewindOptions } from '../domain/disk.ts';
 import type { CheckpointFound, Guard, Leaving, RemoteLine, Upstream } from '../domain/lead.ts';
+import type { WatchdogNeeds, WitnessConnection } from '../domain/lease.ts';
 import type { CopyResult, FirstSlots } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { SkipWarning } from '../domain/wal-skip.ts';
@@ -12,6 +13,7 @@ import type { RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from '../domain/re
  * aborted. What it had begun is then undone, or the next `inspect` reports it. All throw ServerError.
  */
 export interface ManagedServer {
+  readonly witness: WitnessPort;
   /** The contents of the data directory. Meaningful only while no server runs there. */
   inspect(signal: AbortSignal): Promise<DiskState>;
   /** The notes that earlier runs of the agent left beside the data. Works whether or not the server runs. */
@@ -97,12 +99,30 @@ export interface ManagedServer {
   restart(plan: ServerPlan, signal: AbortSignal): Promise<PendingRestart>;
 }
 
+/** The leader's server, the version of the lease's terms, and how long the connection stays open for the leader to see it. */
+export interface Voucher {
+  readonly host: string;
+  readonly port: number;
+  readonly index: number;
+  readonly holdMs: number;
+}
+
+/** Vouchers travel through the leader's PostgreSQL server, so agents need no contact with each other (L16). */
+export interface WitnessPort {
+  /** Logs in to the leader's server, then calls `bind`, and vouches only if that returns true. */
+  vouch(voucher: Voucher, bind: () => boolean, signal: AbortSignal): Promise<void>;
+  /** The connections of witnesses to the local server, for this version of the terms. */
+  connections(index: number, signal: AbortSignal): Promise<readonly WitnessConnection[]>;
+}
+
 /** The process that stops the server when its agent cannot (L1). `lifeline.ts` is the real one; the simulator has its own. */
 export interface Lifeline {
   /** Resolves when the lifeline has confirmed the message: the new guard or the later deadline is in force from then on. */
   guard(guard: Guard): Promise<void>;
   /** Why the required watchdog could not guard a lease of this length; null = it could. Absent = none is required. */
   readonly watchdogObstacle?: (leaseMs: number) => Promise<string | null>;
+  /** Null = no device is usable. Absent = the watchdog is off. */
+  readonly watchdogNeeds?: () => Promise<WatchdogNeeds | null>;
   /** `for_successor`: the server runs on until the lease's end, since another agent is about to take over. */
   close(leaving: Leaving): Promise<void>;
 }

@@ -1,10 +1,12 @@
-import { choice, object, optional, section, setting, text, transform, unused, wrong, type Field } from '../field.ts';
+import { choice, integer, object, optional, section, setting, text, transform, wrong, type Field } from '../field.ts';
 
 /** The Linux watchdog, which resets the machine when neither the agent nor its lifeline can fence; the section `watchdog`. */
 export interface WatchdogConfig {
   /** `automatic`: uses a watchdog if there is one; `required`: a server without one does not lead. */
   readonly mode: 'off' | 'automatic' | 'required';
   readonly device: string;
+  /** Seconds that successors wait after the reset is due; -1 = half of the short lease, absent = 0. */
+  readonly safetyMargin?: number;
 }
 
 const modes = {
@@ -37,15 +39,21 @@ const declaration = object(
         '/dev/watchdog',
       ),
     ),
-    // The lifeline feeds it for as long as the lease lasts, so its own timeout has to be shorter than that.
-    safety_margin: unused,
+    safety_margin: setting(
+      'seconds that a successor waits after the watchdog is due to fire; -1 = half of the short lease',
+      optional(integer(-1, 600), 0),
+    ),
     driver: optional(choice('default'), 'default'),
   },
   'tell',
 );
 
 /** The section `watchdog`; without it a watchdog is used where there is one, as in Patroni. */
-export const watchdogSection: Field<WatchdogConfig> = transform(section(declaration), ({ mode, device }) => ({
-  mode,
-  device,
-}));
+export const watchdogSection: Field<WatchdogConfig> = transform(
+  section(declaration),
+  ({ mode, device, safety_margin }) => ({
+    mode,
+    device,
+    ...(safety_margin === 0 ? {} : { safetyMargin: safety_margin }),
+  }),
+);

@@ -179,6 +179,7 @@ function tagsToJson(tags: Tags): JsonObject {
 function readExtras(object: JsonObject, complain: Complain): MemberExtras {
   const place = 'slotkeeper';
   const formerPrimary = readFormerPrimary(objectField(object, 'former_primary', complain, place), complain);
+  const leaseConsent = countField(object, 'lease_consent', [0, Number.MAX_SAFE_INTEGER], complain, place);
   const rollCall = countField(object, 'roll_call', [0, Number.MAX_SAFE_INTEGER], complain, place);
   return {
     agentVersion: textField(object, 'agent_version', complain, place) ?? 'unknown',
@@ -200,6 +201,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
     candidacy: readCandidacy(objectField(object, 'candidacy', complain, place), complain),
     handoverWaits: textField(object, 'handover_waits', complain, place),
     ...(rollCall === null ? {} : { rollCall }),
+    ...(leaseConsent === null ? {} : { leaseConsent }),
     ...(flagField(object, 'observes', complain, place) === true ? { observes: true } : {}),
     ...(formerPrimary === null ? {} : { formerPrimary }),
     problems: readProblems(object, complain),
@@ -231,6 +233,7 @@ function extrasToJson(extras: MemberExtras): JsonObject {
     candidacy: extras.candidacy === null ? null : candidacyToJson(extras.candidacy),
     handover_waits: extras.handoverWaits,
     roll_call: extras.rollCall ?? null,
+    lease_consent: extras.leaseConsent ?? null,
     observes: extras.observes ?? null,
     former_primary: extras.formerPrimary === undefined ? null : formerPrimaryToJson(extras.formerPrimary),
     problems: extras.problems,

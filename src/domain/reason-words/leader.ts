@@ -70,6 +70,7 @@ export const leaderReasons = {
   // The former leader, which may still accept writes.
   patroni_is_primary: ({ member }: Member) => `${member}, which a Patroni manages, still says to be the primary`,
   former_may_write: ({ leader }: Leader) => `${leader}, who led last, may still accept writes`,
+  former_lease_lasts: ({ leader }: Leader) => `${leader} has lost the leader key, but its lease may not have ended yet`,
   former_may_write_restored: ({ leader }: Leader) =>
     `${leader}, who led last, may still accept writes: Consul was restored from a snapshot`,
   former_may_write_paused: ({ leader }: Leader) =>

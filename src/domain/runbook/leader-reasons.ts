@@ -118,6 +118,11 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     means: 'The former leader may still accept writes. Nobody takes over before it has stopped.',
     byItself: 'That takes no longer than its lease.',
   },
+  former_lease_lasts: {
+    means:
+      'The leader key was not released by its holder, so the former primary may accept writes until its lease ends.',
+    toDo: 'Wait. The election starts within `ttl` plus any `watchdog.safety_margin`.',
+  },
   former_may_write_restored: {
     means: 'Consul was restored from a snapshot. The member that led last may still accept writes.',
     byItself: 'It is over when the agent of that member has answered, or its lease has ended.',

@@ -27,6 +27,7 @@ import { configOptions } from './server-conf.ts';
 import { startObstacle } from './start-check.ts';
 import type { ManagedServerSettings } from './settings.ts';
 import { stopImmediately } from './stop-server.ts';
+import { createWitness } from './witness.ts';
 import { openForWrites } from './writers.ts';
 import { readLastTerm, readScope, writeScope, writeTerm } from './term-file.ts';
 import { copyObstacle } from './copy-obstacle.ts';
@@ -85,6 +86,7 @@ export function createManagedServer(
   };
 
   return {
+    witness: createWitness(latest),
     inspect: (signal) => doing('look at the data directory', (work) => inspect(work, signal)),
     recall: () =>
       doing('read what is noted beside the data', async (work) => ({

@@ -21,6 +21,8 @@ const attempts: Readonly<Record<ActionKind, readonly [what: string, told: ToldCa
   publish_terms: ['publish who leads', 'consul'],
   publish_sync: ['publish who is synchronous', 'consul'],
   publish_failsafe: ['publish who is asked while Consul is away', 'consul'],
+  publish_lease: ['publish the terms of the lease', 'consul'],
+  evict_leader: ['evict the silent leader', 'consul'],
   clear_failover: ['take out the request to hand over', 'consul'],
   register_service: ['register the service in Consul', 'consul'],
   report_check: ['report the health of the slots to Consul', 'consul'],

@@ -78,6 +78,8 @@ export class Host {
   isPrivate = false;
   /** Its machine stands still, or has only just gone on: nobody is answered. */
   isSuspended = false;
+  /** The connections of lease witnesses. They end with the run of the server (`epoch`). */
+  readonly witnesses = new Map<string, { readonly index: number; readonly epoch: number; hasVouched: boolean }>();
   /** What was written here without any term. */
   readonly strays: Branch[] = [];
   /** Transactions are read-only: the server is promoted, and its WAL has positions to pass. */

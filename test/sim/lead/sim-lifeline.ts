@@ -1,3 +1,4 @@
+import { leaseReleased } from '../../../src/consul/lease-writes.ts';
 import type { ConsulPort } from '../../../src/consul/port.ts';
 import type { Guard } from '../../../src/domain/lead.ts';
 import { nextStep } from '../../../src/lifeline/decision.ts';
@@ -170,17 +171,18 @@ class Keeper {
     if (!host.isDown) host.counted('servers stopped by their lifeline');
     host.crash(`stopped by its lifeline, ${why}`);
     if (this.#guard === null) return;
-    const { session } = this.#guard;
+    const { session, term } = this.#guard;
     this.#returning.add(session);
-    this.#giveBack(session);
+    this.#giveBack(session, term);
   }
 
-  #giveBack(session: string): void {
+  #giveBack(session: string, term: number): void {
     if (this.isEnded || !this.#returning.has(session)) return;
     this.#all.consul
       .transact(
         [
           { verb: 'check-session', key: simKeys.leader, session },
+          ...leaseReleased(simKeys, term),
           { verb: 'delete', key: simKeys.leader },
         ],
         new AbortController().signal,
@@ -189,7 +191,7 @@ class Keeper {
         () => this.#returning.delete(session),
         () => {
           this.#all.time.in(returnAgainMs, () => {
-            this.#giveBack(session);
+            this.#giveBack(session, term);
           });
         },
       );

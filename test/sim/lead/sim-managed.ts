@@ -10,6 +10,7 @@ import type { LeadCluster } from './lead-cluster.ts';
 import { forkByNumber } from './lines.ts';
 import { remoteLineOf, remoteSlotsOf } from './other-site.ts';
 import type { SimProcess } from './sim-process.ts';
+import { simWitness } from './sim-witness.ts';
 
 export interface ManagedDeps {
   readonly time: VirtualTime;
@@ -105,6 +106,7 @@ export function simManaged({ time, random, cluster, host, process, newSystemIden
   };
 
   return {
+    witness: simWitness({ time, random, cluster, host, process }),
     inspect: async (signal) => {
       await passed(signal, 20);
       return host.disk();

@@ -7,7 +7,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 
 const run = promisify(execFile);
 const model = await readFile(new URL('lease.pml', import.meta.url), 'utf8');
-const guards = [...model.matchAll(/^#define GUARD_(\w+) (\d+)$/gm)].map(([, name = '', number = '']) => ({ name, number }));
+const guards = [...model.matchAll(/^#define GUARD_(\w+) (\d+)$/gm)].map(([, name = '', number = '']) => ({
+  name,
+  number,
+}));
 
 let cwd: string;
 beforeAll(async () => {

@@ -160,7 +160,7 @@ describe('a file for ha: manage', () => {
       credentials: { user: 'postgres', password: 'a', passfile: null },
       replicationCredentials: { user: 'replicator', password: 'b', passfile: null },
     });
-    expect(managed.watchdog).toEqual({ mode: 'required', device: '/dev/watchdog1' });
+    expect(managed.watchdog).toEqual({ mode: 'required', device: '/dev/watchdog1', safetyMargin: 5 });
     expect(managed.postgresql).toEqual({
       parameters: { unix_socket_directories: '/tmp', work_mem: '8MB', jit: 'off', fsync: 'off' },
       hba: ['host replication replicator 127.0.0.1/32 md5'],
@@ -257,7 +257,6 @@ describe('a file for ha: manage', () => {
       'postgresql.parameters.max_connections',
       'postgresql.parameters.port',
       'postgresql.recovery_conf.standby_mode',
-      'watchdog.safety_margin',
     ]);
   });
 

@@ -25,6 +25,8 @@ test("the names are Patroni's, and ours beside them", () => {
     slotHistory: 'service/main/slot_history',
     removals: 'service/main/slotkeeper/removals',
     slotRequests: 'service/main/slotkeeper/slot_requests',
+    lease: 'service/main/slotkeeper/lease',
+    beat: 'service/main/slotkeeper/beat',
     restartTurn: 'service/main/slotkeeper/restart_turn',
     failover: 'service/main/failover',
     sync: 'service/main/sync',

@@ -1,0 +1,53 @@
+import type { WitnessPort } from '../../../src/postgres/managed-port.ts';
+import { ServerError } from '../../../src/postgres/port.ts';
+import { toLiving } from '../virtual-clock.ts';
+import type { Host } from './host.ts';
+import type { ManagedDeps } from './sim-managed.ts';
+
+const tripMs = 20;
+const retransmitMs = 1_000;
+
+/** Vouchers take the path between two servers. A command that meets a partition is delivered when that ends, as TCP does. */
+export function simWitness({
+  time,
+  random,
+  cluster,
+  host,
+  process,
+}: Omit<ManagedDeps, 'newSystemIdentifier'>): WitnessPort {
+  const trip = (): Promise<void> =>
+    new Promise((resolve) => time.in(tripMs * random.next(), () => toLiving(process, resolve)));
+  const answers = ({ server, isSuspended, isClosing, defect }: Host): boolean =>
+    server.state === 'up' && !isSuspended && !isClosing && defect === null;
+  const reaches = (other: Host): boolean => answers(other) && !cluster.areApart(host.server, other.server);
+  const unanswered = (): ServerError => new ServerError('no answer', 'timeout', null);
+  return {
+    async vouch({ host: name, index, holdMs }, bind) {
+      await trip();
+      const leader = cluster.hosts.get(name);
+      if (leader === undefined || !reaches(leader)) throw unanswered();
+      const id = `${host.name} ${time.nowMs()}`;
+      const connection = { index, epoch: leader.epoch, hasVouched: false };
+      leader.witnesses.set(id, connection);
+      await trip();
+      const isBound = reaches(leader) && bind();
+      const deliver = (): void => {
+        if (leader.epoch === connection.epoch && !reaches(leader)) {
+          time.in(retransmitMs, deliver, false);
+          return;
+        }
+        connection.hasVouched = isBound;
+        time.in(holdMs, () => leader.witnesses.delete(id), false);
+      };
+      time.in(tripMs * random.next(), deliver, false);
+    },
+    async connections(wanted) {
+      if (!answers(host) || host.faults.refusesLogins) throw unanswered();
+      const found = [...host.witnesses].flatMap(([id, { index, epoch, hasVouched }]) =>
+        index === wanted && epoch === host.epoch ? [{ id, hasVouched }] : [],
+      );
+      await trip();
+      return found;
+    },
+  };
+}
