@@ -1,3 +1,4 @@
+import { inProse } from '../base/command.ts';
 import { listed } from '../base/listed.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import { addressOf, primariesIn } from './members.ts';
@@ -43,7 +44,7 @@ export function whichToStop(keys: ClusterKeys, primaries: readonly string[]): st
   const place = (name: string): string => {
     const key = keys.members.get(name);
     const host = key === undefined ? null : (addressOf(key)?.host ?? null);
-    return host === null ? name : `${name} (host ${host})`;
+    return inProse(host === null ? name : `${name} (host ${host})`);
   };
   const leader = primaries.find((name) => name === leaderName(keys));
   if (leader === undefined)

@@ -40,6 +40,8 @@ export function prefixRead([response, data]: Answer): PrefixRead {
 export interface AgentSetup {
   /** Its address for other hosts; null = it does not report one. */
   readonly address: string | null;
+  /** The datacenter of a client agent; null = it is a server, or does not report one. */
+  readonly clientOf: string | null;
   /** Whether it leaves its cluster when it is stopped, and its node's sessions end. */
   readonly leavesOnTerminate: boolean;
   /** Null = unknown. A client agent does not know the setting of the servers. */
@@ -53,6 +55,7 @@ interface AgentSelf {
   readonly DebugConfig?: {
     readonly LeaveOnTerm?: boolean;
     readonly ServerMode?: boolean;
+    readonly Datacenter?: string;
     readonly ConsulRaftElectionTimeout?: string;
     readonly DNSServiceTTL?: Readonly<Record<string, string>> | null;
   } | null;
@@ -66,6 +69,7 @@ export function agentSetup([, data]: Answer): AgentSetup {
   const electionTimeout = DebugConfig?.ServerMode === true ? DebugConfig.ConsulRaftElectionTimeout : undefined;
   return {
     raftMultiplier: electionTimeout === undefined ? null : Math.ceil(secondsOf(electionTimeout)),
+    clientOf: DebugConfig?.ServerMode === false ? (DebugConfig.Datacenter ?? null) : null,
     address: Member?.Addr ?? null,
     leavesOnTerminate: DebugConfig?.LeaveOnTerm ?? false,
     serviceTtlSeconds: (service) => secondsOf(ttls[service] ?? ttls['*'] ?? '0s'),

@@ -1,3 +1,4 @@
+import { inProse } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { type ConsulClient, type ConsulClientConfig, createConsulClient } from '../../consul/client.ts';
@@ -58,7 +59,9 @@ async function rightsFinding(
       found: isRefused
         ? `it may not read and write the keys below ${prefix}, which then seem to be empty`
         : `whether it may write below ${prefix} cannot be told: ${redact(describeError(error))}`,
-      fix: isRefused ? `give it the rights in consul/policy.hcl, with ${prefix} as the prefix of the keys` : null,
+      fix: isRefused
+        ? `give it the rights in consul/policy.hcl, with ${inProse(prefix)} as the prefix of the keys`
+        : null,
     };
   }
 }
@@ -78,6 +81,14 @@ async function serviceFindings(
   return [{ member, subject: 'Consul service', state: 'warning', found, fix }];
 }
 
+/** A warning, because older versions of Consul allow it. */
+function datacenterFindings(member: string, dc: string | null, clientOf: string | null): readonly Finding[] {
+  if (dc === null || clientOf === null || dc === clientOf) return [];
+  const found = `is ${dc}, but the Consul agent is a client in ${clientOf}; current versions of Consul refuse to create a session that way`;
+  const fix = 'set consul.host to an agent of that datacenter, or to a Consul server';
+  return [{ member, subject: 'consul.dc', state: 'warning', found, fix }];
+}
+
 function raftFindings(member: string, multiplier: number | null): readonly Finding[] {
   if (multiplier === null || multiplier <= 1) return [];
   const found = `is ${multiplier}: Consul can take about ${4 * multiplier} s to replace its own leader, and no failover is possible meanwhile`;
@@ -89,7 +100,7 @@ function raftFindings(member: string, multiplier: number | null): readonly Findi
 const longestTtlSeconds = 5;
 
 async function setupFindings(
-  { name: member, consul: { checks, registerService }, scope }: Place,
+  { name: member, consul: { checks, registerService, dc }, scope }: Place,
   consul: ConsulClient,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
@@ -98,6 +109,7 @@ async function setupFindings(
   if (setup === null) return [];
   const ttlSeconds = setup.serviceTtlSeconds(scope);
   return [
+    ...datacenterFindings(member, dc, setup.clientOf),
     ...raftFindings(member, setup.raftMultiplier),
     ...(setup.leavesOnTerminate && checks.length > 0
       ? [
@@ -114,7 +126,7 @@ async function setupFindings(
           {
             ...{ member, subject: 'dns_config', state: 'warning' as const },
             found: `clients may keep the address of ${scope} for ${ttlSeconds} s (service_ttl): after a failover they ask the former primary for as long`,
-            fix: `set dns_config.service_ttl for ${scope} to 0s in the configuration of the Consul agents`,
+            fix: `set dns_config.service_ttl for ${inProse(scope)} to 0s in the configuration of the Consul agents`,
           },
         ]
       : []),
