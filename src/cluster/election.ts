@@ -28,13 +28,15 @@ export function favouredSites(keys: ClusterKeys): FavouredSites {
 }
 
 /**
- * The order of candidates. The newest timeline and position come first: neither a slot nor a site is worth a lost transaction
+ * The order of candidates. The newest timeline and position come first: no slot, faster replay or site is worth a lost transaction
  * (L2). The name only breaks ties.
  */
 export function isBefore(a: Rival, b: Rival, { asked, home }: FavouredSites): boolean {
   const more = compareData(a.bid, b.bid);
   if (more !== 0) return more > 0;
   if (a.bid.unreadySlots !== b.bid.unreadySlots) return a.bid.unreadySlots < b.bid.unreadySlots;
+  const isCurrent = a.bid.replay === undefined;
+  if (isCurrent !== (b.bid.replay === undefined)) return isCurrent;
   const isAsked = asked !== null && a.site === asked;
   if (asked !== null && isAsked !== (b.site === asked)) return isAsked;
   const isHome = home !== null && a.site === home;

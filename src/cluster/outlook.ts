@@ -1,12 +1,13 @@
 import { onceForEach } from '../base/once.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
-import type { Bid } from '../domain/lead.ts';
+import type { Bid, ReplayDelay } from '../domain/lead.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import { type Reason } from '../domain/reason.ts';
 import { type SlotVerdict } from '../domain/slot.ts';
 import { whyNot } from './candidates.ts';
 import { configIn, isPausedIn, timesIn } from './config.ts';
 import { bidsMs, favouredSites, guardMs, isBefore, type Rival } from './election.ts';
+import { failsafeLeaderIn } from './failsafe-leader.ts';
 import { requestIn } from './handover.ts';
 import { currentStatus, primariesIn } from './members.ts';
 import { memberSlotIn } from './names.ts';
@@ -66,7 +67,11 @@ export interface Outlook {
   readonly reason: Reason | null;
   /** How long until another member has the leader key; null = nobody takes over, or something else decides. */
   readonly takesOverMs: number | null;
-  /** The same if the whole host fails: Consul must notice that first. */
+  /** `successor` must first replay its WAL, which takes an unknown time. The two times are null then. */
+  readonly replay?: ReplayDelay;
+  /** The primary that continues in failsafe mode without the leader key. */
+  readonly failsafeLeader?: string;
+  /** `takesOverMs` if the whole host fails: Consul must notice that first. */
   readonly afterHostLossMs: number | null;
   /** How many bytes of the newest WAL `successor` lacks; null = none, or too few to report. */
   readonly lacks: bigint | null;
@@ -108,6 +113,11 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
     slotsUnknown:
       status?.extras != null ? null : leader === null ? noLeader : ({ code: 'primary_status_unknown' } as const),
   };
+  const failsafeLeader = failsafeLeaderIn(keys)?.name;
+  if (failsafeLeader !== undefined) {
+    const agreed = nobody(keys, { code: 'failsafe_agreed', leader: failsafeLeader });
+    return { ...agreed, ...known, failsafeLeader, isWritable: true, writing: 'agreement' };
+  }
   const isManaged = promotesItself(keys);
   if (isManaged && isPausedIn(keys)) return { ...nobody(keys, { code: 'paused' }), ...known };
   const sites = favouredSites(keys);
@@ -136,6 +146,7 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
     ...known,
     ...times,
     ...(isManaged && isAwaited ? { takesOverMs: bidsMs + guardMs } : {}),
+    ...(first.bid.replay === undefined ? {} : { replay: first.bid.replay, takesOverMs: null, afterHostLossMs: null }),
     successor: first.name,
     lacks: lackingOn(keys, first.name),
     unreadySlots: leader === null ? (keys.members.get(first.name)?.value?.extras?.bid?.unreadySlots ?? null) : null,
@@ -224,7 +235,9 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
 function rivalOf(keys: ClusterKeys, name: string, member: Member): Rival {
   const known = member.receiveLsn ?? member.xlogLocation ?? 0n;
   const hasAll = member.replicationState === 'streaming' && lackingOn(keys, name) === null;
+  const replay = (member.extras?.bid ?? member.extras?.candidacy)?.replay;
   const bid: Bid = {
+    ...(replay === undefined ? {} : { replay }),
     after: 0,
     position: hasAll ? everything : known,
     isProvisional: false,

@@ -49,6 +49,20 @@ export interface Bid {
   readonly unfit: string | null;
   /** The reason code of `unfit`; older agents publish none. */
   readonly unfitCode?: string;
+  readonly replay?: ReplayDelay;
+  /** Whether it still waits for the former leader's return; older agents do not say. */
+  readonly awaitsFormer?: boolean;
+  /** The leader that has lost its keys, but still calls this member in failsafe mode. */
+  readonly failsafeLeader?: MemberAddress;
+}
+
+/** A standby must replay all received WAL before it accepts writes. */
+export type ReplayDelay = 'paused' | 'behind';
+
+export interface MemberAddress {
+  readonly name: string;
+  /** Null = unknown. */
+  readonly connUrl: string | null;
 }
 
 /** What a member publishes about itself while another one leads. */
@@ -57,6 +71,7 @@ export interface Candidacy {
   readonly unfit: string | null;
   /** The reason code of `unfit`; older agents publish none. */
   readonly unfitCode?: string;
+  readonly replay?: ReplayDelay;
 }
 
 /** The key `failover`, as Patroni and its tools write it: a request of an operator. */

@@ -15,6 +15,11 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
     return printable(
       `${listed(split.primaries)} are primaries at the same time, and what clients write to one the others never get; do: ${split.fix}.`,
     );
+  const { failsafeLeader } = outlook;
+  if (failsafeLeader !== undefined)
+    return printable(
+      `${failsafeLeader} cannot reach Consul and remains the primary in failsafe mode. ${writingWords.agreement(failsafeLeader)}.`,
+    );
   const parts = [whoIn(outlook), ...slotsIn(outlook), ...othersIn(outlook)];
   const writes = writing === null ? '' : ` ${writingWords[writing](leader ?? 'the primary')}.`;
   return printable(`${whenIn(outlook)}: ${parts.join('; ')}.${writes}`);
@@ -47,6 +52,8 @@ function whoIn({ leader, promotes, successor, orElse, reason, lacks, ...times }:
   const without = lacks === null ? '' : `, without the last ${sizeText(lacks)} that were written`;
   if (promotes === 'others') return `${successor} is the best standby to promote${without}`;
   const others = orElse.length === 0 ? '' : `, or ${listed(orElse, 'or')} if that has more by then,`;
+  if (times.replay !== undefined)
+    return `${successor}${others} takes over after replaying its WAL (replay is ${times.replay} on ${successor})${without}`;
   if (leader === null) return `${successor}${others} is about to take over`;
   const { takesOverMs, afterHostLossMs } = times;
   const hostLoss = afterHostLossMs === null ? '' : ` (${seconds(afterHostLossMs)} if the host is gone)`;

@@ -176,6 +176,7 @@ function withoutDetails(member: Member): unknown {
         : {
             ...member.extras,
             candidacy: member.extras.candidacy?.unfitCode ?? member.extras.candidacy?.unfit != null,
+            replay: member.extras.candidacy?.replay ?? null,
             templates: [...member.extras.templates.keys()].sort(),
             physical: new Map(
               [...member.extras.physical].map(([name, slot]) => [name, [slot.active, slot.catalogXmin === null]]),

@@ -12,6 +12,8 @@ export function outlookToJson(outlook: Outlook): Readonly<Record<string, unknown
     leader,
     ...(split === null ? {} : { primaries: split.primaries, fix: split.fix }),
     ...(writing === null ? {} : { writing }),
+    ...(outlook.failsafeLeader === undefined ? {} : { failsafe_leader: outlook.failsafeLeader }),
+    ...(outlook.replay === undefined ? {} : { replay: outlook.replay }),
     promotes,
     successor,
     or_else: orElse,

@@ -5,7 +5,7 @@ import type { Arrivals, AsPrimary } from '../domain/consumer-memory.ts';
 import type { DiskState } from '../domain/disk.ts';
 import type { FailsafeMemory } from '../domain/failsafe.ts';
 import type { Health } from '../domain/health.ts';
-import type { ClockJump, RestartRequest, Upstream } from '../domain/lead.ts';
+import type { ClockJump, RestartRequest, Upstream, MemberAddress } from '../domain/lead.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { ManagedSelf, PendingRestart, ServerPlan, SettingsReview } from '../domain/managed.ts';
@@ -239,6 +239,16 @@ export interface Vacancy {
   readonly openSinceMs: number | null;
   /** Consul refused the lock: the lock delay after the end of the last session is not over. */
   readonly isKeyDelayed: boolean;
+  /** When this member's own last obstacle ended. Infinity = it lasts; absent = there was none. */
+  readonly readySinceMs?: number;
+}
+
+/** WAL that a standby has received but not replayed. */
+export interface ReplayBacklog {
+  /** The received position at `sinceMs`. */
+  readonly target: Lsn;
+  readonly sinceMs: number;
+  readonly isLate: boolean;
 }
 
 /** How this run of the agent last configured the server. */
@@ -281,6 +291,8 @@ export interface LeadMemory {
    * leader was gone.
    */
   readonly streamedRun: number | null;
+  readonly backlog?: ReplayBacklog | null;
+  readonly leaderAddress?: MemberAddress | null;
   /** The upstream that was last set here: the agent does not repeat a change that has no effect. */
   readonly followed: { readonly upstream: Upstream | null; readonly atMs: number } | null;
   /** The operator's request in the key `failover`, and since when it is there. */

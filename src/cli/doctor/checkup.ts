@@ -1,4 +1,5 @@
 import { serverIdentifier, sql, typed } from '../../base/command.ts';
+import { failsafeLeaderIn } from '../../cluster/failsafe-leader.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
@@ -38,11 +39,19 @@ export function clusterFindings(keys: ClusterKeys): readonly Finding[] {
   });
   const leader = leaderName(keys);
   const status = currentStatus(keys);
+  const cutOff = failsafeLeaderIn(keys)?.name;
+  const vacant =
+    cutOff === undefined
+      ? about('leader', 'error', 'nobody holds the leader key', 'start the agent beside the primary')
+      : about(
+          'leader',
+          'error',
+          `${cutOff} runs in failsafe mode, without the leader key`,
+          'restore its connection to Consul',
+        );
   const toMendGate = gateFix(keys, status?.extras?.gate ?? null);
   return [
-    leader === null
-      ? about('leader', 'error', 'nobody holds the leader key', 'start the agent beside the primary')
-      : about('leader', 'ok', leader),
+    leader === null ? vacant : about('leader', 'ok', leader),
     ...(leader !== null && status === null
       ? [about('status', 'error', `${leader} has not published its slots`, `see what ${leader} says below`)]
       : []),

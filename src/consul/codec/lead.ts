@@ -1,6 +1,7 @@
 import type { Bid, Candidacy, FailoverRequest, SyncState, Term } from '../../domain/lead.ts';
 import { stamped } from '../../domain/stored-format.ts';
 import { readTimestamp } from '../../domain/timestamp.ts';
+import { withoutCredentials } from './connection-url.ts';
 import {
   countField,
   describe,
@@ -136,7 +137,12 @@ export function readBid(object: JsonObject | null, complain: Complain): Bid | nu
   const position = lsnField(object, 'position', complain, place);
   const timeline = timelineField(object, 'timeline', complain, place);
   if (after === null || position === null || timeline === null) return null;
+  const awaitsFormer = flagField(object, 'awaits_former', complain, place);
+  const name = textField(object, 'failsafe_leader', complain, place);
+  const connUrl = withoutCredentials(textField(object, 'failsafe_conn_url', complain, place) ?? '');
   return {
+    ...(awaitsFormer === null ? {} : { awaitsFormer }),
+    ...(name === null ? {} : { failsafeLeader: { name, connUrl } }),
     after,
     position,
     isProvisional: flagField(object, 'provisional', complain, place) ?? false,
@@ -154,11 +160,16 @@ export function readCandidacy(object: JsonObject | null, complain: Complain): Ca
 
 function readUnfit(object: JsonObject, complain: Complain, place: string): Candidacy {
   const unfitCode = textField(object, 'unfit_code', complain, place);
-  return { unfit: textField(object, 'unfit', complain, place), ...(unfitCode === null ? {} : { unfitCode }) };
+  const replay = textField(object, 'replay', complain, place);
+  return {
+    unfit: textField(object, 'unfit', complain, place),
+    ...(unfitCode === null ? {} : { unfitCode }),
+    ...(replay === 'paused' || replay === 'behind' ? { replay } : {}),
+  };
 }
 
-export function candidacyToJson({ unfit, unfitCode }: Candidacy): JsonObject {
-  return withoutNulls({ unfit, unfit_code: unfitCode ?? null });
+export function candidacyToJson({ unfit, unfitCode, replay }: Candidacy): JsonObject {
+  return withoutNulls({ unfit, unfit_code: unfitCode ?? null, replay: replay ?? null });
 }
 
 export function bidToJson(bid: Bid): JsonObject {
@@ -171,6 +182,11 @@ export function bidToJson(bid: Bid): JsonObject {
     unready_slots: unreadySlots,
     priority,
     ...candidacyToJson(bid),
+    ...withoutNulls({
+      awaits_former: bid.awaitsFormer ?? null,
+      failsafe_leader: bid.failsafeLeader?.name ?? null,
+      failsafe_conn_url: bid.failsafeLeader?.connUrl ?? null,
+    }),
   };
 }
 

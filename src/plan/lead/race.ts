@@ -4,9 +4,11 @@ import { synchronyIn } from '../../cluster/sync.ts';
 import type { Member } from '../../domain/cluster.ts';
 import type { Bid, Candidacy } from '../../domain/lead.ts';
 import { type Reason } from '../../domain/reason.ts';
+import { failsafeReport } from '../../view/lead/failsafe-report.ts';
 import { boundInRace } from '../../view/lead/failsafe.ts';
 import { formerLeaderLives } from '../../view/lead/former-leader.ts';
 import { hasLeaseLeft, mayWrite, usualLeaseMs } from '../../view/lead/lease.ts';
+import { replayReport } from '../../view/lead/replay.ts';
 import { configOf, freshLook, holdsLeader, sessionId, timesOf } from '../../view/select.ts';
 import type { View, ConsulView, LocalView } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
@@ -14,6 +16,7 @@ import { hold } from '../intent.ts';
 import { acquireLeader } from '../leadership.ts';
 import { missedShutdown } from './failed-handover.ts';
 import { furthest, requestedCandidate, requestedForMs, unfitBecause, unreadySlots } from './fitness.ts';
+import { hasStreamed, mayHaveMoreData } from './more-data.ts';
 
 /** How long each candidate waits for a better one. */
 const turnMs = 1_000;
@@ -28,6 +31,12 @@ const patroniMs = 5_000;
  * the bid says that its server accepts no writes from earlier terms.
  */
 export function ownBid(view: View): Bid | null {
+  const bid = dataBid(view);
+  return bid === null ? null : { ...bid, awaitsFormer: awaitsFormerLeader(view) !== null, ...failsafeReport(view) };
+}
+
+/** The part of the bid that decides the order. */
+function dataBid(view: View): Bid | null {
   const { vacant } = view.memory.lead;
   if (view.self.ha !== 'manage' || vacant === null || mayWrite(view)) return null;
   const look = freshLook(view.local);
@@ -40,14 +49,15 @@ export function ownBid(view: View): Bid | null {
     unreadySlots: unreadySlots(view),
     priority: view.self.tags.failoverPriority,
     ...reportOf(unfit),
+    ...replayReport(view),
   };
 }
 
 /** What this member publishes instead of a bid while somebody leads; null = it never takes part in elections, or has made a bid. */
 export function ownCandidacy(view: View): Candidacy | null {
-  if (view.self.ha !== 'manage' || ownBid(view) !== null) return null;
+  if (view.self.ha !== 'manage' || dataBid(view) !== null) return null;
   const unfit = holdsLeader(view) ? null : unfitBecause(view);
-  return reportOf(unfit);
+  return { ...reportOf(unfit), ...replayReport(view) };
 }
 
 /**
@@ -82,50 +92,63 @@ function waitsBecause(view: View, own: Bid): Reason | null {
  * cluster starts, the former leader has them, so it gets `ttl` to come back. In synchronous mode the key `sync` decides instead.
  */
 export function awaitsFormerLeader(view: View): Reason | null {
-  const { lastLeader, streamedRun, vacant } = view.memory.lead;
+  const { lastLeader, vacant } = view.memory.lead;
   const { keys } = view.consul;
   const leader = lastLeader?.name ?? keys?.terms?.value?.at(-1)?.leader ?? null;
   if (leader === null || leader === view.self.name) return null;
   const bid = otherMembers(view, vacant?.after ?? 0).get(leader) ?? null;
   // The former leader's server may have to start first.
   if (bid !== null && bid.unfit === null && !bid.isProvisional) return null;
-  const hasStreamed = streamedRun !== null && streamedRun === freshLook(view.local)?.startedAtWallMs;
-  const own = ownBid(view);
+  const own = dataBid(view);
   const hasMissed = own !== null && missedShutdown(view, own);
   const isSynchronous = synchronyIn(keys, configOf(view)).kind !== 'off';
-  if (!hasMissed && (hasStreamed || isSynchronous || requestedCandidate(view) === view.self.name)) return null;
+  if (!hasMissed && (hasStreamed(view) || isSynchronous || requestedCandidate(view) === view.self.name)) return null;
+  if (!hasMissed && own !== null && isAwaitedByWorse(view, own)) return null;
   const isEarly = view.nowMs - (vacant?.openSinceMs ?? view.nowMs) < timesOf(view).ttl * 1_000;
   return isEarly ? { code: hasMissed ? 'shutdown_missed' : 'former_awaited', leader } : null;
 }
 
-/** Why this member must wait for other candidates. Turns are counted from the moment when any member may take the key. */
+/** Whether a worse candidate has stopped waiting for the former leader. Waiting any longer would only let it win. */
+function isAwaitedByWorse(view: View, own: Bid): boolean {
+  return [...otherMembers(view, own.after)].some(
+    ([member, bid]) =>
+      bid?.unfit === null && !bid.isProvisional && bid.awaitsFormer === false && !goesFirst(view, member, bid, own),
+  );
+}
+
+function goesFirst({ consul, self }: View, member: string, bid: Bid, own: Bid): boolean {
+  // A Patroni with the same data that has not taken the key yet will not take it.
+  if (isPatroni(consul, member)) return compareData(bid, own) > 0;
+  const sites = consul.keys === null ? anySite : favouredSites(consul.keys);
+  return isBefore(
+    { name: member, site: siteOf(consul, member), bid },
+    { name: self.name, site: self.site, bid: own },
+    sites,
+  );
+}
+
+/** Why this member must wait for other candidates. Turns are counted from the moment when it could take the key itself. */
 function othersTurn(view: View, own: Bid): Reason | null {
   const { name } = view.self;
-  const sinceMs = view.nowMs - (view.memory.lead.vacant?.openSinceMs ?? view.nowMs);
+  const { vacant } = view.memory.lead;
+  const openMs = view.nowMs - (vacant?.openSinceMs ?? view.nowMs);
+  const sinceMs = Math.min(openMs, Math.max(0, view.nowMs - (vacant?.readySinceMs ?? -Infinity)));
   const candidate = requestedCandidate(view);
   if (candidate === name && !missedShutdown(view, own)) return null;
   const others = otherMembers(view, own.after);
-  const sites = view.consul.keys === null ? anySite : favouredSites(view.consul.keys);
   const named = others.get(candidate ?? '');
   const mayTakeOver = named === null || (named?.unfit === null && !missedShutdown(view, named));
-  if (candidate !== null && mayTakeOver && sinceMs < requestedForMs) {
+  if (candidate !== null && mayTakeOver && openMs < requestedForMs) {
     return { code: 'candidate_asked', member: candidate };
   }
   const missing = [...others].filter(([, bid]) => bid?.isProvisional !== false).map(([member]) => member);
   const awaited = missing.filter((member) => sinceMs < (isPatroni(view.consul, member) ? patroniMs : bidsMs));
   if (awaited.length > 0) return { code: 'bids_awaited', members: awaited.sort() };
-  const before = [...others].flatMap(([member, bid]): readonly string[] => {
-    if (bid?.unfit !== null) return [];
-    // A Patroni with the same data that has not taken the key yet will not take it.
-    const isFirst = isPatroni(view.consul, member)
-      ? compareData(bid, own) > 0
-      : isBefore(
-          { name: member, site: siteOf(view.consul, member), bid },
-          { name, site: view.self.site, bid: own },
-          sites,
-        );
-    return isFirst ? [member] : [];
-  });
+  const ahead = sinceMs < keyDelayMs(view) + timesOf(view).ttl * 1_000 ? mayHaveMoreData(view, own) : [];
+  if (ahead.length > 0) return { code: 'others_first', members: ahead };
+  const before = [...others]
+    .filter(([member, bid]) => bid?.unfit === null && goesFirst(view, member, bid, own))
+    .map(([member]) => member);
   const turnsMs = before.length === 0 ? 0 : keyDelayMs(view) + bidsMs + before.length * turnMs;
   // If Consul refused the key to a Patroni, for example during a lock delay, it tries again after `loop_wait`.
   const patroniTurnMs = before.some((member) => isPatroni(view.consul, member))

@@ -55,8 +55,14 @@ function consulTask({ consul: { contact }, self }: Seen): Task {
   return { isUrgent: true, subject: 'Consul', what: `does not answer: ${why}`, fix, code: 'consul_silent' };
 }
 
-function leaderTasks({ leader, split, isWritable, successor, reason }: Outlook): readonly Task[] {
+function leaderTasks({ leader, split, isWritable, successor, reason, failsafeLeader }: Outlook): readonly Task[] {
   const isUrgent = true;
+  if (failsafeLeader !== undefined && split === null) {
+    const what = 'runs in failsafe mode, without the leader key';
+    return [
+      { isUrgent, subject: failsafeLeader, what, fix: 'restore its connection to Consul', code: 'failsafe_agreed' },
+    ];
+  }
   const several: Task = {
     ...{ isUrgent, subject: listed(split?.primaries ?? []), what: 'are primaries at the same time' },
     ...{ fix: split?.fix ?? null, code: 'two_primaries' },

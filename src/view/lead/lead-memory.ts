@@ -10,12 +10,14 @@ import { servingServer } from '../health.ts';
 import { freshLook, isPaused, sessionId } from '../select.ts';
 import type { ConfiguredMemory, LeadMemory, View, Memory } from '../view.ts';
 import { type DataMemory, newData } from './data-memory.ts';
+import { leaderAddressOf } from './failsafe-report.ts';
 import { failsafeAfterOutcome, failsafeAfterStart, noFailsafe, withoutIdleAgreement } from './failsafe.ts';
 import { replacedSyncAfter, requestAfter, unfinishedHandoverAfter } from './handover.ts';
 import { heldTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs, mayWrite, usualLeaseMs } from './lease.ts';
 import { memberSlotsAfter } from './member-slots.ts';
 import { memberStreamsAfter } from './member-streams.ts';
 import { remoteAfter } from './remote-slots.ts';
+import { backlogAfter } from './replay.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 import { slotAdvantagesAfter } from './slot-advantages.ts';
 import { synchronousAfter } from './synchronous.ts';
@@ -184,6 +186,7 @@ export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number)
   const known = {
     ...before,
     configured,
+    backlog: backlogAfter(view, look),
     memberStreams,
     synchronous: synchronousAfter(view, look, memberStreams),
     slotAdvantages: slotAdvantagesAfter(view, look),
@@ -262,7 +265,12 @@ export function rememberLead(before: View, view: View): View {
   };
   const led = { ...view, memory: { ...view.memory, lead } };
   const failsafe = withoutIdleAgreement(led);
-  return withGuard(withVacancy({ ...led, memory: { ...led.memory, lead: { ...lead, failsafe } } }));
+  return withGuard(
+    withVacancy({
+      ...led,
+      memory: { ...led.memory, lead: { ...lead, failsafe, leaderAddress: leaderAddressOf(led) } },
+    }),
+  );
 }
 
 /** What a jump of the wall clock changes: agreements from before it may end earlier. */

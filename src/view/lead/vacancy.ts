@@ -1,6 +1,6 @@
 import { equal } from '../../base/equal.ts';
 import { leaderName } from '../../domain/cluster.ts';
-import { isPaused } from '../select.ts';
+import { isPaused, sessionId } from '../select.ts';
 import type { Vacancy, View } from '../view.ts';
 import { boundInRace } from './failsafe.ts';
 import { formerLeaderLives } from './former-leader.ts';
@@ -22,12 +22,24 @@ export function withVacancy(view: View): View {
     pausedUntilMs: pausedUntil(view),
     openSinceMs: before?.openSinceMs ?? null,
     isKeyDelayed: before?.isKeyDelayed ?? false,
+    ...readiness(view),
   };
   // The next check needs the vacancy in the view.
   const known = withVacant(view, vacant);
   const isOpen = boundInRace(known) === null && formerLeaderLives(known) === null;
   const openSinceMs = isOpen ? (vacant.openSinceMs ?? view.nowMs) : null;
   return openSinceMs === vacant.openSinceMs ? known : withVacant(view, { ...vacant, openSinceMs });
+}
+
+/** Other members usually meet the same obstacles, so their turns must not run out meanwhile (L3). */
+function readiness(view: View): Pick<Vacancy, 'readySinceMs'> {
+  const session = sessionId(view.session);
+  const own = view.consul.keys?.members.get(view.self.name);
+  const bid = own?.session === session ? (own.value?.extras?.bid ?? null) : null;
+  const isWaiting = bid !== null && (bid.unfit !== null || bid.awaitsFormer === true);
+  if (isWaiting || session === null || view.consul.contact.kind !== 'good') return { readySinceMs: Infinity };
+  const before = view.memory.lead.vacant?.readySinceMs;
+  return before === undefined ? {} : { readySinceMs: Math.min(before, view.nowMs) };
 }
 
 function withVacant(view: View, vacant: Vacancy | null): View {

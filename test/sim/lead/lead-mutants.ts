@@ -35,6 +35,7 @@ import type { LeadSceneName } from './lead-scenes.ts';
 import { leadSlotMutants } from './lead-slot-mutants.ts';
 import type { LeadRule } from './lead-violation.ts';
 import type { LeadSabotage } from './lead-world.ts';
+import { electionMutants } from './election-mutants.ts';
 import { livenessMutants } from './liveness-mutants.ts';
 import { noHarmMutants } from './no-harm-mutants.ts';
 
@@ -400,5 +401,6 @@ export const leadMutants: readonly LeadMutant[] = [
   },
   ...leadSlotMutants,
   ...livenessMutants,
+  ...electionMutants,
   ...noHarmMutants,
 ];

@@ -1,6 +1,7 @@
 import type { Random } from '../random.ts';
 import type { LeadScopeConfig } from './lead-config.ts';
 import type { LeadWorld } from './lead-world.ts';
+import { electionScenes } from './election-scenes.ts';
 import { livenessScenes } from './liveness-scenes.ts';
 import { noHarmScenes } from './no-harm-scenes.ts';
 import { outlookScenes } from './outlook-scenes.ts';
@@ -39,6 +40,7 @@ export const leadScenes = {
   ...siteScenes,
   ...outlookScenes,
   ...livenessScenes,
+  ...electionScenes,
   ...noHarmScenes,
 
   /** Its agent stands still for longer than any lease. */

@@ -59,13 +59,13 @@ describe('L3: the race', () => {
   });
 
   test.each([
-    ['the newest timeline', { timeline: 2, position: 0x4000n }, { timeline: 0, position: 0x6000n }],
-    ['on one timeline the furthest', { position: 0x5001n }, { position: 0x4fffn }],
-    ['among equals the one with more slots ready', { unreadySlots: 0, priority: 9 }, { unreadySlots: 1 }],
-    ['among equals the one with the higher priority', { priority: 2 }, { priority: 0 }],
-  ])('%s goes first, the next best a second after the bids', (_title, better, worse) => {
-    expect(holdOf(beta(withGamma(better), 1_900), 'leader key')).toBe('gamma is before it');
-    expect(acquires(beta(withGamma(better), 2_000))).toBe(true);
+    ['the newest timeline', { timeline: 2, position: 0x4000n }, { timeline: 0, position: 0x6000n }, 30_000],
+    ['on one timeline the furthest', { position: 0x5001n }, { position: 0x4fffn }, 30_000],
+    ['among equals the one with more slots ready', { unreadySlots: 0, priority: 9 }, { unreadySlots: 1 }, 2_000],
+    ['among equals the one with the higher priority', { priority: 2 }, { priority: 0 }, 2_000],
+  ])('%s goes first, the next best after its head start', (_title, better, worse, headMs) => {
+    expect(holdOf(beta(withGamma(better), headMs - 100), 'leader key')).toBe('gamma is before it');
+    expect(acquires(beta(withGamma(better), headMs))).toBe(true);
     expect(acquires(beta(withGamma(worse)))).toBe(true);
   });
 
@@ -107,7 +107,7 @@ describe('L3: the race', () => {
     expect(acquires(later(refused, 100))).toBe(false);
     expect(acquires(later(refused, 200))).toBe(true);
     const next = (agoMs: number): View =>
-      beta(withGamma({ position: 0x5001n }), agoMs, { lead: { vacant: { isKeyDelayed: true } } });
+      beta(withGamma({ priority: 2 }), agoMs, { lead: { vacant: { isKeyDelayed: true } } });
     expect(holdOf(next(11_900), 'leader key')).toBe('gamma is before it');
     expect(acquires(next(12_000))).toBe(true);
   });
@@ -167,8 +167,8 @@ describe('L8: the former leader may still live', () => {
     expect(acquires(beta(alive(stopped)))).toBe(true);
   });
 
-  test('turns begin when it is out of the way: the furthest goes first after any wait', () => {
-    const gamma = bidding('gamma', { position: 0x5001n });
+  test('turns begin when it is out of the way: the best goes first after any wait', () => {
+    const gamma = bidding('gamma', { priority: 2 });
     const members = (alpha: ReturnType<typeof memberKeyOf>): Partial<ClusterKeys> => ({
       members: new Map([['alpha', alpha], ['gamma', gamma], ...membersKey('beta')]),
     });

@@ -1,0 +1,23 @@
+import { mayHaveMoreData } from '../../../src/plan/lead/more-data.ts';
+import { replayReport } from '../../../src/view/lead/replay.ts';
+import { replace } from '../breakable.ts';
+import type { LeadMutant } from './lead-mutants.ts';
+
+export const electionMutants: readonly LeadMutant[] = [
+  {
+    name: 'L3: a member that may have more data gets only one turn',
+    scene: 'blackout',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(mayHaveMoreData, () => () => []);
+    },
+  },
+  {
+    name: 'L3: only received WAL counts',
+    scene: 'replayPaused',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(replayReport, () => () => ({}));
+    },
+  },
+];
