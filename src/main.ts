@@ -1,7 +1,7 @@
 import { constants } from 'node:os';
-import { setFlagsFromString } from 'node:v8';
 import { runCommandLine } from './cli/command-line.ts';
 import { explainFailure } from './cli/failure.ts';
+import { tuneHeap } from './cli/heap.ts';
 import { processTerminal } from './cli/terminal/terminal.ts';
 
 const words = process.argv.slice(2);
@@ -39,13 +39,7 @@ try {
 function prepareProcess(parsed: string): void {
   command = parsed;
   if (command === 'agent') {
-    // Agents run for months on every database host, so they must use little memory: V8 collects young objects more often
-    // instead of growing their space (6 MiB and more).
-    setFlagsFromString('--semi-space-growth-factor=1');
-    // With many slots, garbage reaches the old space, which by default may grow to four times its live size.
-    setFlagsFromString('--heap-growing-percent=50');
-    // There is so little to collect that waking other threads would cost more.
-    setFlagsFromString('--no-parallel-scavenge');
+    tuneHeap();
   } else if (command === 'upgrade') {
     // The database is down until the upgrade ends, so a lost connection must not end it.
     terminal.onHangup(() => undefined);
