@@ -4,6 +4,7 @@ import { leaderReasons } from './reason-words/leader.ts';
 import { serverReasons } from './reason-words/server.ts';
 import { slotReasons } from './reason-words/slots.ts';
 import { standbyReasons } from './reason-words/standbys.ts';
+import { equal } from '../base/equal.ts';
 import { isRepeatedMessage } from '../base/repeated-message.ts';
 
 /**
@@ -54,7 +55,7 @@ export function asTold(reason: Reason): ReasonOf<'told'> {
 export function isSameReason(a: Reason | null, b: Reason | null): boolean {
   if (a?.code === 'told' && b?.code === 'told' && a.as === null && b.as === null)
     return isRepeatedMessage(a.text, b.text);
-  return meaningOf(a) === meaningOf(b);
+  return equal(a, b) || meaningOf(a) === meaningOf(b);
 }
 
 /** Fields with prose or a position in them. They describe a reason, but do not identify it. */

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
+import { withFields } from '../../base/with-fields.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Ledger } from '../../domain/local.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
@@ -101,7 +102,7 @@ export function createMappingCheck({ clock, readLedger, rebuild }: MappingAccess
         await briefly(running);
       }
       const withState = (slot: Slot): Slot =>
-        isHolder(slot) ? { ...slot, mappings: entryOf(slot)?.state ?? { kind: 'checking' } } : slot;
+        isHolder(slot) ? withFields(slot, { mappings: entryOf(slot)?.state ?? { kind: 'checking' } }) : slot;
       return { ...look, slots: look.slots.map(withState) };
     },
     close: async () => {

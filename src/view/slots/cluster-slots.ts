@@ -19,12 +19,22 @@ export function rememberClusterSlots(before: View, view: View): View {
   const look = freshLook(view.local);
   const { ledger } = view;
   if (look === null || ledger === null) return view;
+  if (isListedExactly(view, look, ledger)) return view;
   const known =
     look.role === 'primary' ? onPrimary(before, view, look, ledger) : onStandby(before.local, view, look, ledger);
   if (known === null) return view;
   const names = new Set(known);
   const isSame = ledger.clusterSlots?.length === names.size && ledger.clusterSlots.every((name) => names.has(name));
   return isSame ? view : { ...view, ledger: { ...ledger, clusterSlots: [...names].sort() } };
+}
+
+/** The usual case, checked without building sets: the ledger lists the followed slots, and this server has just these. */
+function isListedExactly(view: View, look: ServerLook, { clusterSlots }: Ledger): boolean {
+  const followed = followedSlots(view);
+  if (clusterSlots === undefined || followed?.length !== clusterSlots.length) return false;
+  const [here, listed] = [slotsOn(look), asSet(clusterSlots)];
+  const isListed = ({ name }: { readonly name: string }): boolean => listed.has(name);
+  return here.length === followed.length && here.every(isListed) && followed.every(isListed);
 }
 
 /** Every slot on a primary, except what a consumer had created here before the promotion. Such a slot joins once it is followed. */

@@ -1,3 +1,4 @@
+import { withFields } from '../../base/with-fields.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import type { Outcome } from '../../domain/action.ts';
 import type { LogicalSlotReport } from '../../domain/cluster.ts';
@@ -101,13 +102,12 @@ function provenBy(look: ServerLook, slot: LogicalSlot, before: LedgerSlot): Ledg
   const starts = slot.snapshotOnDisk === true || slot.startsWithoutSnapshot === true;
   const decodable = before.decodable || look.role === 'primary' || starts || moved;
   const mappingsFrom = before.mappingsFrom ?? (slot.mappings?.kind === 'complete' ? slot.restartLsn : null);
-  return {
-    ...before,
-    ...(mappingsFrom === null ? {} : { mappingsFrom }),
+  return withFields(before, {
     decodable,
     firstRestartLsn: first,
     identity: slot.identity ?? before.identity,
-  };
+    ...(mappingsFrom === null ? {} : { mappingsFrom }),
+  });
 }
 
 /** The ledger after a successful action. */

@@ -67,6 +67,7 @@ function mayBeCascadeAgain(view: View, look: ServerLook): boolean {
  * unusable here.
  */
 function isTooEarlyToTakeOver(view: View, look: ServerLook): boolean {
+  if (followedSlots(view)?.some(({ report }) => report.failover) !== true) return false;
   const here = logicalSlots(look).filter((slot) => invalidationOf(slot) === null && slot.walOnDisk !== false);
   if (here.some((slot) => slot.synced)) return false;
   const names = new Set(here.map((slot) => slot.name));

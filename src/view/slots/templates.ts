@@ -77,21 +77,23 @@ export type TemplateAnswer =
   /** The slot is older than the template, so a copy would begin after changes that the consumer still needs. */
   | { readonly kind: 'newer'; readonly why: ReasonOf<'older_than_template'> };
 
-/** Whether the slot can be copied from a template now, or what it waits for. */
-export function templateFor(look: ServerLook, { position }: FollowedSlot): TemplateAnswer {
+/** `usable` is sorted by position. */
+const templatesToCopy = onceForEach((look: ServerLook) => {
   const templates = templateSlots(look).filter(({ name }) => name !== walHolderName);
-  const [first] = templates;
-  if (first === undefined) return { kind: 'making', why: { code: 'template_missing' } };
   const usable = templates.flatMap((template) => {
     const { confirmedFlushLsn: at } = template;
-    return at === null || templateDamage(template) !== null ? [] : [{ template, position: at }];
+    return at === null || templateDamage(template) !== null ? [] : [{ kind: 'usable', template, position: at } as const];
   });
-  const nearest = usable
-    .filter((one) => one.position <= position)
-    .toSorted(byPosition)
-    .at(-1);
-  if (nearest !== undefined) return { kind: 'usable', ...nearest };
-  const [oldest] = usable.toSorted(byPosition);
+  return { first: templates[0], usable: usable.sort(byPosition) };
+});
+
+/** Whether the slot can be copied from a template now, or what it waits for. */
+export function templateFor(look: ServerLook, { position }: FollowedSlot): TemplateAnswer {
+  const { first, usable } = templatesToCopy(look);
+  if (first === undefined) return { kind: 'making', why: { code: 'template_missing' } };
+  const nearest = usable.findLast((one) => one.position <= position);
+  if (nearest !== undefined) return nearest;
+  const [oldest] = usable;
   if (oldest !== undefined) {
     const positions = { position, templatePosition: oldest.position };
     return { kind: 'newer', why: { code: 'older_than_template', template: oldest.template.name, ...positions } };
