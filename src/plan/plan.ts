@@ -18,10 +18,11 @@ import { planSavedConfig, planScopeRecord } from './lead/saved-config.ts';
 import { planServer } from './lead/server.ts';
 import { isHandingOver } from './lead/switchover.ts';
 import { planLeadership, severalPrimaries } from './leadership.ts';
-import { type LookAgain, lookAgain, standsForMs } from './pace.ts';
+import { type LookAgain, lookAgain } from './pace.ts';
 import { problemsOf } from './problems.ts';
 import { planMember, planPublications, wantedMember } from './publish.ts';
 import { refusalOf, untouchableBecause } from './refusal.ts';
+import { isInRound, standsDespiteAdvances } from './rounds.ts';
 import { planService } from './service.ts';
 import { giveTurn, isDownForCopy, isStartedByCopy, keepTurn } from './slots/copy.ts';
 import { planFeedback } from './slots/feedback.ts';
@@ -77,7 +78,7 @@ export function plan(view: View): Plan {
     ...(view.self.ha === 'manage' ? [...planSavedConfig(view), ...planScopeRecord(view)] : []),
   ];
   const begun = passed(view, intents);
-  const stands = standsForMs(view, begun.actions, begun.holds);
+  const stands = standsDespiteAdvances(view, begun.actions, begun.holds);
   return { ...begun, problems, member, lookAgain: lookAgain(view, stands), standsForMs: stands };
 }
 
@@ -88,9 +89,12 @@ export function plan(view: View): Plan {
 export function planAfter(before: Turn, view: View, learnt: Observation): Plan {
   // After the start of an action there is nothing to plan until it ends or something else is learnt.
   const parts = partsOf(learnt);
-  if (parts.every(({ kind }) => kind === 'started')) return { ...before.plan, actions: [], standsForMs: 0 };
+  if (parts.every(({ kind }) => kind === 'started')) {
+    const stands = isInRound(view) ? standsDespiteAdvances(view, [], before.plan.holds) : 0;
+    return { ...before.plan, actions: [], standsForMs: stands };
+  }
   if (!parts.every(isRoutine) || !isAsExpected(before, view)) return plan(view);
-  const stands = standsForMs(view, [], before.plan.holds);
+  const stands = standsDespiteAdvances(view, [], before.plan.holds);
   return { ...before.plan, lookAgain: lookAgain(view, stands), standsForMs: stands };
 }
 
@@ -175,7 +179,11 @@ function planLedger(view: View): readonly Intent[] {
  * Actions on slots wait for a connection, and must not be outdated when they get one. Advances are exempt: they share
  * statements, and an old target is harmless.
  */
-const mostOfOneKind = 64;
+function mostOfOneKind(kind: ActionKind): number {
+  // These take milliseconds each, less than the turns between two waves.
+  return kind === 'create_logical_slot' || kind === 'copy_from_template' ? 256 : 64;
+}
+
 /** More start only when this few still run. Replaced one by one, they would not form batches, and each would take its own turns. */
 const nextWaveAt = 16;
 
@@ -186,9 +194,11 @@ function passed(view: View, intents: readonly Intent[]): Pick<Plan, 'actions' | 
   let isComplete = true;
   const room = new Map<ActionKind, number>();
   for (const [kind, { length }] of grouped(view.running.values(), ({ action }) => action.kind))
-    room.set(kind, length > nextWaveAt ? 0 : mostOfOneKind - length);
+    room.set(kind, length > nextWaveAt ? 0 : mostOfOneKind(kind) - length);
+  const mayAdvance = !isInRound(view);
   const admit = (action: Action): boolean => {
-    const left = room.get(action.kind) ?? mostOfOneKind;
+    if (action.kind === 'advance_logical_slot') return mayAdvance;
+    const left = room.get(action.kind) ?? mostOfOneKind(action.kind);
     room.set(action.kind, left - 1);
     return left > 0 || isAdvance(action);
   };

@@ -190,7 +190,9 @@ function refillPerSecond({ memory }: View): number {
 /** Writes of `status` that are left now. */
 export function statusTokens(view: View): number {
   const { tokens, atMs } = view.memory.statusBudget;
-  return Math.min(statusBurst, tokens + ((view.nowMs - atMs) / 1_000) * refillPerSecond(view));
+  // Standbys could not follow a burst of writes that each move many slots.
+  const burst = Math.max(1, slotsAtFullRate / (view.memory.lastStatus?.slots.size ?? 0));
+  return Math.min(statusBurst, burst, tokens + ((view.nowMs - atMs) / 1_000) * refillPerSecond(view));
 }
 
 /** Milliseconds until the next write of `status` is allowed; 0 = now. */

@@ -111,13 +111,18 @@ function isFlushedSince(view: View, sinceMs: number): boolean {
  * from which that standby can decode. A direct standby with template copies of marked slots waits, too: PostgreSQL could not take
  * them over earlier (`isTooEarlyToTakeOver`).
  */
-function standbysWaiting(view: View, { name: slot, failover }: LogicalSlot): readonly string[] {
+function standbysWaiting(view: View, { name: slot, failover, confirmedFlushLsn }: LogicalSlot): readonly string[] {
   return [...(view.consul.keys?.members ?? [])]
     .filter(([name, { value, session }]) => {
       const found = value?.slots.get(slot);
       if (name === view.self.name || session === null || found === undefined) return false;
       const isForPostgres = failover && value?.extras?.upstream === view.self.name;
-      return isToCome(found.verdict) || (isForPostgres && found.method === 'template');
+      // The standby only has not got to this slot yet.
+      const canCopy =
+        found.method === 'template' &&
+        found.position === null &&
+        [...(value?.extras?.templates.values() ?? [])].some((template) => template <= (confirmedFlushLsn ?? 0n));
+      return (isToCome(found.verdict) && !canCopy) || (isForPostgres && found.method === 'template');
     })
     .map(([name]) => name)
     .sort();

@@ -1,3 +1,4 @@
+import { grouped } from '../../base/grouped.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Problem } from '../../domain/problem.ts';
@@ -50,7 +51,9 @@ export function planPrimarySlots(view: View): readonly Intent[] {
   const requested = undeclaredRecreations(view, look).map(
     ([name, slot]) => [name, { ...slot, type: 'logical' }] as const,
   );
-  for (const [name, declared] of [...view.config.slots, ...requested]) {
+  // Slots of one database are cheaper to create in the same wave.
+  const byDatabase = grouped([...view.config.slots, ...requested], ([, slot]) => slot.type === 'logical' && slot.database);
+  for (const [name, declared] of [...byDatabase.values()].flat()) {
     if (declared.type !== 'logical') continue;
     const slot = findSlot(look, name);
     if (slot === undefined) intents.push(untilDropConfirmed(view, name) ?? createLogical(view, look, name, declared));
@@ -66,12 +69,20 @@ export function planPrimarySlots(view: View): readonly Intent[] {
       );
     }
   }
+  const isCreation = (intent: Intent): boolean => intent.kind === 'act' && intent.action.kind === 'create_logical_slot';
   return [
-    ...intents,
+    ...(isLedgerBehind(view) ? intents.filter((intent) => !isCreation(intent)) : intents),
     ...dropTemplates(view, look),
     ...keptByFilter(view, view.config, look),
     ...planPrimaryDrops(view),
   ];
+}
+
+const mostUnsaved = 16;
+
+/** `status` waits until the saved ledger lists every slot. Without a pause between waves, it would wait until the last one. */
+function isLedgerBehind({ ledger, savedLedger, failures }: View): boolean {
+  return !failures.has('save_ledger') && (ledger?.slots.size ?? 0) - (savedLedger?.slots.size ?? 0) > mostUnsaved;
 }
 
 function createLogical(

@@ -4,7 +4,6 @@ import { memberSlotIn, serviceNamesReport } from '../../cluster/names.ts';
 import type { LogicalSlotReport, LostSlot, PhysicalSlotReport, Status, StatusExtras } from '../../domain/cluster.ts';
 import { lackedOfSite, otherSiteOf } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import { minLsn } from '../../domain/lsn.ts';
 import type { RemoteReport } from '../../domain/remote-slots.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { furthestOf } from '../../domain/server.ts';
@@ -34,6 +33,7 @@ import { unprotectedSlots } from '../../view/slots/unprotected.ts';
 import type { View } from '../../view/view.ts';
 import { isMade, isWanted, retirementReport, retiringSlots } from './retiring-slots.ts';
 import { gateReport } from './standby-gate.ts';
+import { templateLsn } from './template-limit.ts';
 
 /** How long `status` lists a lost slot that nobody declared. Its record in `slot_history` stays. */
 const lostShownMs = 24 * 60 * 60 * 1_000;
@@ -87,7 +87,7 @@ export function wantedStatus(view: View): Status | null {
     physical: remote === null ? physicalReports(look) : withRemoteLink(physicalReports(look), remote),
     lost: wantedLost(view, look),
     unprotected: new Map(unprotectedSlots(view, look).map((slot) => [slot.name, slot.confirmedFlushLsn ?? 0n])),
-    templateLsn: remote === null ? templateLsn(look, end) : remote.templateLsn,
+    templateLsn: remote === null ? templateLsn(view, look, end) : remote.templateLsn,
     ceiling: remote === null ? wantedCeiling(view, look, end) : remote.ceiling,
     ...(reserve === undefined ? {} : { walReserve: { until: reserve.until, bytes: reserve.bytes } }),
     gate: gateReport(view),
@@ -130,16 +130,6 @@ function physicalPositions(view: View, look: ServerLook, end: Lsn): ReadonlyMap<
   // The standbys keep a slot for this server, which has all WAL.
   if (isOfMembers) positions.set(memberSlotIn(view.consul.keys, view.self.name), end);
   return positions;
-}
-
-/**
- * Every usable slot on this primary that this look does not show starts at or after this position. The look reads the end of the
- * WAL before the slots, and a slot in creation has already reserved its start.
- */
-function templateLsn(look: ServerLook, end: Lsn): Lsn {
-  return logicalSlots(look)
-    .filter((slot) => slot.confirmedFlushLsn === null)
-    .reduce((least, { restartLsn }) => (restartLsn === null ? least : minLsn(least, restartLsn)), end);
 }
 
 /** This server's physical slots as `status` and its member key describe them. */

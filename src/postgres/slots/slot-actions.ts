@@ -1,11 +1,10 @@
 import type { Advancer } from './advance.ts';
+import { slotCreator } from './create.ts';
 import { dropInvalidated } from './drop-invalidated.ts';
 import type { Connection } from '../connection/client.ts';
 import { unless } from '../connection/expected-error.ts';
 import type { Pool } from '../connection/pool.ts';
 import type { LocalServer } from '../port.ts';
-import { type Ask, requireMajor } from '../required-version.ts';
-import { createLogicalSlot, endWithClient } from '../sql/create-logical-slot.ts';
 import { createPhysicalSlot } from '../sql/create-physical-slot.ts';
 import { dropSlot } from '../sql/drop-slot.ts';
 import { endReader } from '../sql/end-reader.ts';
@@ -39,20 +38,7 @@ export interface SlotConnections {
  */
 export function slotActions({ pool, advance, database, patient, connect }: SlotConnections): SlotActions {
   return {
-    createLogicalSlot: async ({ failover = false, ...slot }, signal) => {
-      const connection = await patient(slot.database, signal);
-      try {
-        const ask: Ask = (statement, until) => connection.run(statement, until);
-        if (failover) await requireMajor(ask, 17, `create failover slot ${slot.name}`, signal);
-        // Servers below 14, and some systems, cannot detect a lost client. There the slot is made although nobody waits for it any more.
-        await ask(endWithClient(), signal).catch(() => null);
-        return await ask(createLogicalSlot({ ...slot, failover }), signal).catch(
-          unless(sqlstate.duplicateObject, null),
-        );
-      } finally {
-        await connection.close();
-      }
-    },
+    createLogicalSlot: slotCreator(patient),
     createPhysicalSlot: async ({ name }, signal) => {
       await pool.run(database, createPhysicalSlot(name), signal).catch(unless(sqlstate.duplicateObject, null));
     },

@@ -17,10 +17,12 @@ const obstacles: Readonly<Record<CopyObstacle, string>> = {
 
 /** What templates need: both came with PostgreSQL 16. `ask` goes to any database. */
 export function templateActions(pool: Pool, ask: Ask, advance: Advancer['advance']): TemplateActions {
+  /** Shared by the copies that start together. */
+  let versionCheck: Promise<unknown> | null = null;
   return {
     copyFromTemplate: async (slot, signal) => {
       const what = `copy slot ${slot.template} as ${slot.name}`;
-      await requireMajor(ask, 16, what, signal);
+      await (versionCheck ??= requireMajor(ask, 16, what, signal).finally(() => (versionCheck = null)));
       // If somebody else has just made the slot, it is advanced like any other existing slot.
       const answer = await pool
         .decode(slot.database, (connection) => connection.run(copyFromTemplate(slot), signal), signal)

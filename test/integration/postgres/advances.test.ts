@@ -62,12 +62,35 @@ describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $
 
   test('are all created and copied', async () => {
     const agent = await agentOn(primary);
-    await Promise.all(slots.map((slot) => agent.createLogicalSlot(slot, never)));
+    const starts = await Promise.all(slots.map((slot) => agent.createLogicalSlot(slot, never)));
+    expect(starts).not.toContain(null);
+    // PostgreSQL 11 cannot copy slots.
+    expect(new Set(starts).size).toBeLessThanOrEqual(postgres.major < 12 ? slots.length : databases.length);
     await write();
     const { copied } = await (
       await agentOn(standby)
     ).copySlots({ primaryUrl: primary.connUrl(), slots, replace: [] }, never);
     expect(copied).toHaveLength(slots.length);
+  });
+
+  test('created together, each has its own result, and delivers its changes', async () => {
+    const agent = await agentOn(primary);
+    const extra = `from pg_replication_slots where slot_name like 'extra%'`;
+    onTestFinished(async () => void (await primary.query(`select pg_drop_replication_slot(slot_name) ${extra}`)));
+    const room = 50 - (await primary.query('select from pg_replication_slots')).length;
+    const names = slotNames(room + 2).map((name) => `extra_${name}`).toSpliced(2, 0, 'slot_0000');
+    const results = await Promise.allSettled(
+      names.map((name) => agent.createLogicalSlot({ name, database: 'postgres', plugin: 'test_decoding' }, never)),
+    );
+    expect(results[2]).toEqual({ status: 'fulfilled', value: null });
+    expect(results.filter((result) => result.status === 'fulfilled' && result.value !== null)).toHaveLength(room);
+    expect(results.filter(({ status }) => status === 'rejected')).toHaveLength(2);
+    await write();
+    const delivered = await primary.query(
+      `select from (select slot_name ${extra} offset 0) s, pg_logical_slot_peek_changes(slot_name, null, null)
+       where data like 'message:%'`,
+    );
+    expect(delivered).toHaveLength(room);
   });
 
   test('advance without a line in the server log, and report where they are afterwards', async () => {

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { plan } from '../../../src/plan/plan.ts';
-import { untilTokenMs } from '../../../src/view/memory.ts';
+import { standsDespiteAdvances } from '../../../src/plan/rounds.ts';
+import { wantedStatus } from '../../../src/plan/slots/status.ts';
+import { statusTokens, untilTokenMs } from '../../../src/view/memory.ts';
 import type { View } from '../../../src/view/view.ts';
 import { type ManySlots, withManySlots } from '../../support/many-slots.ts';
 import { actionsOf, after, done, failed, later, type Undated } from '../../support/situations.ts';
@@ -60,15 +62,47 @@ test('a batch gives the same view as its observations one by one', () => {
   expect(after(view, [batch(starts), batch(ends)], 0)).toEqual(after(view, [...starts, ...ends], 0));
 });
 
-test('all advances start at once, other actions in waves of 64', () => {
+test('all advances start at once, creations in waves of 256', () => {
   expect(actionsOf(withManySlots(200, behind), 'advance_logical_slot')).toHaveLength(200);
-  const view = withManySlots(200, { member: 'alpha', present: 'half', published: 'none', versionNum: 150_018 });
+  const view = withManySlots(600, { member: 'alpha', present: 'half', published: 'none', versionNum: 150_018 });
   const creations = actionsOf(view, 'create_logical_slot');
-  expect(creations).toHaveLength(64);
+  expect(creations).toHaveLength(256);
   const busy = (count: number): View =>
     after(view, [batch(creations.slice(0, count).map((action) => ({ kind: 'started', action })))]);
   expect(actionsOf(busy(62), 'create_logical_slot')).toHaveLength(0);
-  expect(actionsOf(busy(16), 'create_logical_slot')).toHaveLength(48);
+  expect(actionsOf(busy(16), 'create_logical_slot')).toHaveLength(240);
+});
+
+test('during a round the plan stands, and further advances wait for at most three seconds', () => {
+  const view = later(withManySlots(40, behind), 0);
+  const first = actionsOf(view, 'advance_logical_slot').slice(0, 20);
+  const busy = after(view, [batch(first.map((action) => ({ kind: 'started', action })))], 0);
+  expect(actionsOf(busy, 'advance_logical_slot')).toHaveLength(0);
+  expect(standsDespiteAdvances(busy, [], [])).toBe(1_000);
+  expect(standsDespiteAdvances({ ...busy, session: { kind: 'none', why: 'expired' } }, [], [])).toBe(0);
+  expect(actionsOf(later(busy, 3_000), 'advance_logical_slot')).toHaveLength(20);
+});
+
+test('the next wave of creations waits for the ledger, so that status is published in between', () => {
+  const view = withManySlots(200, { member: 'alpha', present: 'half', published: 'none', versionNum: 150_018 });
+  const unsaved = { ...view, savedLedger: { ...view.ledger!, slots: new Map() } };
+  expect(actionsOf(unsaved, 'create_logical_slot')).toHaveLength(0);
+  const [save] = actionsOf(unsaved, 'save_ledger');
+  expect(actionsOf(after(unsaved, [failed(save!)]), 'create_logical_slot')).toHaveLength(100);
+});
+
+test('templates stay behind a new slot while others may be copied from it', () => {
+  const view = withManySlots(2, { member: 'alpha', slot: { confirmedFlushLsn: 0x3000n } });
+  const limit = (of: View): unknown => wantedStatus(of)?.extras?.templateLsn;
+  const action = { kind: 'create_logical_slot', slot: 'slot_0000', database: 'shop', plugin: 'pgoutput', failover: false } as const;
+  const running = after(view, [{ kind: 'started', action }]);
+  const ended = after(running, [done(action, 0x3000n)]);
+  const seen = after(ended, [{ kind: 'look', startedAtMs: ended.nowMs, look: view.local.look! }]);
+  expect([running, ended, seen].map(limit)).toEqual([0x3000n, 0x3000n, view.local.look!.currentLsn]);
+});
+
+test.each([[1, 10], [100, 5], [1_000, 1]])('after a rest, %i slots allow a burst of %i writes', (count, writes) => {
+  expect(statusTokens({ ...withManySlots(count, { member: 'alpha' }), nowMs: nowMs + 60_000 })).toBe(writes);
 });
 
 test.each([
