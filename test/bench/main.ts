@@ -2,8 +2,8 @@
 // follow there, what that costs, and beside it, from PostgreSQL 17 on, PostgreSQL's own slot synchronisation; and for how
 // long nobody accepts a write when a leader's server, its agent too, or its whole host is gone, and in a switchover; and what
 // agents that lead a cluster cost their hosts.
-// --parts scale [--slots 1,100,1000 --managers current,8279f3e,patroni --seconds 60]: the cost of many slots, on the first
-// of --versions. A manager is this build, a commit, or Patroni.
+// --parts scale [--slots 1,100,1000 --managers current,8279f3e:1,patroni --seconds 60]: the cost of many slots, on the first
+// of --versions. A manager is this build, a commit, or Patroni; `:N` runs it with N slots instead of --slots.
 // Everything on this machine, one after the other; also in bench-report.json.
 
 import { writeFile } from 'node:fs/promises';
@@ -28,7 +28,7 @@ const { values } = parseArgs({
     versions: { type: 'string', default: '15,17' },
     failovers: { type: 'string', default: '20' },
     slots: { type: 'string', default: '1,100,1000' },
-    managers: { type: 'string', default: 'current,8279f3e,patroni' },
+    managers: { type: 'string', default: 'current,8279f3e:1,patroni' },
     seconds: { type: 'string', default: '60' },
     json: { type: 'boolean', default: false },
   },
@@ -49,6 +49,14 @@ if (!Number.isInteger(samples) || samples < 1) {
 const slotCounts = values.slots.split(',').map(Number);
 if (slotCounts.some((count) => !Number.isInteger(count) || count < 1))
   throw new Error(`--slots is ${JSON.stringify(values.slots)}; it lists numbers of slots, each at least 1`);
+const managers = values.managers.split(',').map((text) => {
+  const [, manager, count] = /^([^:]+)(?::([1-9]\d*))?$/.exec(text) ?? [];
+  if (manager === undefined)
+    throw new Error(
+      `--managers has ${JSON.stringify(text)}; allowed is current, patroni or a commit, with an optional :SLOTS`,
+    );
+  return { manager, counts: count === undefined ? slotCounts : [Number(count)] };
+});
 const seconds = Number(values.seconds);
 if (!Number.isInteger(seconds) || seconds < 10)
   throw new Error(`--seconds is ${JSON.stringify(values.seconds)}; it must be a whole number, at least 10`);
@@ -115,10 +123,13 @@ async function measureManySlots(): Promise<readonly object[]> {
   if (major === null) return [];
   const reports: object[] = [];
   if (!values.json) console.log(`PostgreSQL ${major}; CPU time in seconds per minute\n${scaleHeading}`);
-  for (const manager of values.managers.split(',')) {
+  for (const { manager, counts } of managers) {
     const program = manager === 'patroni' ? null : manager === 'current' ? slotkeeperScript() : await agentOf(manager);
-    for (const slots of slotCounts) {
-      const result = await inSandbox((sandbox) => measureScale(sandbox, { major, slots, program, seconds }));
+    for (const slots of counts) {
+      const endsWithFailover = manager === 'current' && slots === Math.max(...counts);
+      const result = await inSandbox((sandbox) =>
+        measureScale(sandbox, { major, slots, program, seconds, endsWithFailover }),
+      );
       if (!values.json) console.log(scaleLine(manager, slots, result));
       if (manager === 'current' && 'failure' in result) process.exitCode = 1;
       reports.push({ postgres: major, manager, slots, ...result });

@@ -14,7 +14,7 @@ export interface Move {
 }
 
 /**
- * Until `stop`: writes a row in each database and advances its slots, every two seconds on average. The pauses vary, because
+ * Until `stop`: writes a row to `events` in each database and advances its slots, every two seconds on average. The pauses vary, because
  * fixed ones would lock in phase with the agents and decide the lag.
  */
 export async function moveSlots(
@@ -25,7 +25,7 @@ export async function moveSlots(
 ): Promise<void> {
   const moveIn = (database: string, index: number): Promise<void> =>
     primary.withClient(async (client) => {
-      await client.query(`SET log_min_messages = fatal; CREATE TABLE IF NOT EXISTS events (id int)`);
+      await client.query('SET log_min_messages = fatal');
       const firstAtMs = performance.now() + (moveEveryMs * index) / databases.length;
       for (let round = 0; !stop.aborted; round += 1) {
         await delay(Math.max(0, firstAtMs + (round + ((round * Math.SQRT2) % 1)) * moveEveryMs - performance.now()));

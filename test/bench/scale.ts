@@ -13,6 +13,7 @@ import { patroniOf, writeCommonFile } from '../support/patroni/agent.ts';
 import { fetchPatroni } from '../support/patroni/fetch.ts';
 import { type Move, moveSlots, watchCopies } from './moving-slots.ts';
 import { cpuSecondsWithEnded, usageOf } from './process-usage.ts';
+import { failOverWithSlots } from './scale-failover.ts';
 import { stallProbe } from './stall-probe.ts';
 import { describeSeries, round } from './statistics.ts';
 
@@ -21,12 +22,16 @@ export interface ScaleBench {
   readonly slots: number;
   /** The agent's `bin.js`; null = Patroni. */
   readonly program: string | null;
-  /** The length of the measurement. The warm-up before it and the search for stalls after it each take half as long. */
+  /** The length of the measurement. The warm-up before it and the search for stalls after it each take at least half as long. */
   readonly seconds: number;
+  readonly endsWithFailover: boolean;
 }
 
 /** CPU time is in seconds per minute. All but `leaderCpu` concern the standby. */
 export interface ScaleCost {
+  /** From the declaration until the standby has every slot. */
+  readonly setupSeconds: number;
+  readonly failoverSeconds: number | null;
   readonly lagMedianMs: number;
   readonly agentCpu: number;
   /** All processes of the server, those that have ended included. */
@@ -40,12 +45,12 @@ export interface ScaleCost {
 export type ScaleResult = ScaleCost | { readonly failure: string };
 
 const mostDatabases = 20;
-const timeoutMs = 120_000;
+const timeoutMs = 240_000;
 
 /** A managed primary and one standby, with declared slots that all move every two seconds. */
 export async function measureScale(
   sandbox: Sandbox,
-  { major, slots, program, seconds }: ScaleBench,
+  { major, slots, program, seconds, endsWithFailover }: ScaleBench,
 ): Promise<ScaleResult> {
   const config = { postgresql: { parameters: { max_replication_slots: slots + 20, wal_level: 'logical' } } };
   const cluster = await startCluster(sandbox, {
@@ -73,6 +78,11 @@ export async function measureScale(
   };
   const leaderPid = await start(primary);
   const databases = Array.from({ length: Math.min(slots, mostDatabases) }, (_, index) => `db${index}`);
+  await primary.server.query(
+    'CREATE TABLE events (id int); CREATE PUBLICATION everything FOR ALL TABLES',
+    [],
+    'template1',
+  );
   for (const database of databases) await primary.server.query(`CREATE DATABASE ${database}`);
   await primary.server.query('CHECKPOINT');
   const standbyPid = await start(standby);
@@ -80,27 +90,37 @@ export async function measureScale(
     (name, index) =>
       [name, { type: 'logical', database: databases[index % databases.length], plugin: 'pgoutput' }] as const,
   );
+  const session = (await cluster.read()).leader?.session;
+  const declaredAtMs = performance.now();
   await cluster.configure({ ...config, slots: Object.fromEntries(declared) });
 
   const stop = new AbortController();
   const moves: Move[] = [];
   const failures: unknown[] = [];
-  const background = [
-    moveSlots(primary.server, databases, moves, stop.signal).catch((error: unknown) => failures.push(error)),
-  ];
+  const background: Promise<unknown>[] = [];
   try {
     await eventually(async () => (await countSlots(standby.server)) === slots, {
       what: 'all slots to reach the standby',
       timeoutMs,
-      intervalMs: 1_000,
+      intervalMs: 500,
     });
+    const setupSeconds = round((performance.now() - declaredAtMs) / 1_000);
     let samplerPid = 0;
     background.push(
+      moveSlots(primary.server, databases, moves, stop.signal).catch((error: unknown) => failures.push(error)),
       watchCopies(standby.server, moves, (pid) => (samplerPid = pid), stop.signal).catch((error: unknown) =>
         failures.push(error),
       ),
     );
-    await delay(seconds * 500);
+    // Each slot reads the WAL of the setup twice before its restart position has passed it.
+    const areCopied = (sinceMs: number) => (): boolean =>
+      databases.every((name) =>
+        moves.some(({ database, atMs, copiedAtMs }) => database === name && atMs > sinceMs && copiedAtMs !== null),
+      );
+    const warmUp = delay(seconds * 500);
+    for (let pass = 0; pass < 3; pass += 1)
+      await eventually(areCopied(performance.now()), { what: 'the copies to follow', timeoutMs });
+    await warmUp;
     const usage = async (): Promise<Record<'server' | 'agent' | 'leader' | 'atMs', number>> => ({
       server: await serverCpuSeconds(standby.server, samplerPid),
       agent: usageOf(standbyPid).cpuSeconds,
@@ -118,7 +138,8 @@ export async function measureScale(
     const lags = moves
       .filter(({ atMs }) => atMs >= before.atMs && atMs <= after.atMs)
       .map(({ atMs, copiedAtMs }) => (copiedAtMs ?? performance.now()) - atMs);
-    return {
+    const cost = {
+      setupSeconds,
       lagMedianMs: Math.round(describeSeries(lags).median),
       agentCpu: perMinute('agent'),
       serverCpu: perMinute('server'),
@@ -127,6 +148,12 @@ export async function measureScale(
       rssMiB: Math.round(usageOf(standbyPid).rssMiB),
       load: round(loadavg()[0] ?? NaN),
     };
+    stop.abort();
+    await Promise.all(background);
+    if ((await cluster.read()).leader?.session !== session) throw new Error('the leader lost its session');
+    if (!endsWithFailover) return { ...cost, failoverSeconds: null };
+    const failoverMs = await failOverWithSlots(cluster, [primary, standby], databases, slots);
+    return { ...cost, failoverSeconds: round(failoverMs / 1_000) };
   } catch (error) {
     return { failure: describeError(error) };
   } finally {
@@ -156,13 +183,27 @@ export const scaleHeading = line([
   'leader CPU',
   'stall ms',
   'RSS MiB',
+  'setup s',
+  'failover s',
   'load',
 ]);
 
 export function scaleLine(manager: string, slots: number, result: ScaleResult): string {
   if ('failure' in result) return `${line([manager, slots])}  ${result.failure}`;
-  const { lagMedianMs, agentCpu, serverCpu, leaderCpu, stallMs, rssMiB, load } = result;
-  return line([manager, slots, lagMedianMs, agentCpu, serverCpu, leaderCpu, stallMs ?? '-', rssMiB, load]);
+  const { lagMedianMs, agentCpu, serverCpu, leaderCpu, stallMs, rssMiB, setupSeconds, failoverSeconds, load } = result;
+  return line([
+    manager,
+    slots,
+    lagMedianMs,
+    agentCpu,
+    serverCpu,
+    leaderCpu,
+    stallMs ?? '-',
+    rssMiB,
+    setupSeconds,
+    failoverSeconds ?? '-',
+    load,
+  ]);
 }
 
 function line(cells: readonly (string | number)[]): string {

@@ -52,7 +52,10 @@ export function planPrimarySlots(view: View): readonly Intent[] {
     ([name, slot]) => [name, { ...slot, type: 'logical' }] as const,
   );
   // Slots of one database are cheaper to create in the same wave.
-  const byDatabase = grouped([...view.config.slots, ...requested], ([, slot]) => slot.type === 'logical' && slot.database);
+  const byDatabase = grouped(
+    [...view.config.slots, ...requested],
+    ([, slot]) => slot.type === 'logical' && slot.database,
+  );
   for (const [name, declared] of [...byDatabase.values()].flat()) {
     if (declared.type !== 'logical') continue;
     const slot = findSlot(look, name);

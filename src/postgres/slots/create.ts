@@ -40,7 +40,8 @@ export function slotCreator(
       try {
         const position = await create(connection, first);
         created.set(first, position);
-        const copies = position === null || others.length === 0 ? null : await copy(connection, first, position, others);
+        const copies =
+          position === null || others.length === 0 ? null : await copy(connection, first, position, others);
         for (const other of others) {
           const copied = copies?.get(other.name);
           if (copied !== undefined) created.set(other, copied);
@@ -73,7 +74,12 @@ export function slotCreator(
     });
 }
 
-function copy(connection: Connection, { name, signal }: Request, position: Lsn, others: readonly Request[]): Promise<ReadonlyMap<string, Lsn> | null> {
+function copy(
+  connection: Connection,
+  { name, signal }: Request,
+  position: Lsn,
+  others: readonly Request[],
+): Promise<ReadonlyMap<string, Lsn> | null> {
   const names = others.map((other) => other.name);
   return connection
     .run(copyNewSlots(name, position, names), signal)

@@ -6,7 +6,8 @@ import { type Statement, rowsOf } from '../connection/statement.ts';
 type Positions = ReadonlyMap<string, Lsn>;
 
 const readRows = rowsOf(z.object({ name: z.string(), position: z.string().transform(BigInt) }));
-const read: Statement<Positions>['read'] = (rows) => new Map(readRows(rows).map(({ name, position }) => [name, position]));
+const read: Statement<Positions>['read'] = (rows) =>
+  new Map(readRows(rows).map(({ name, position }) => [name, position]));
 
 /**
  * PostgreSQL 12+: creates slots as copies of `source`, unless that is in use or has left `position`. Names that are taken are

@@ -82,7 +82,9 @@ const templatesToCopy = onceForEach((look: ServerLook) => {
   const templates = templateSlots(look).filter(({ name }) => name !== walHolderName);
   const usable = templates.flatMap((template) => {
     const { confirmedFlushLsn: at } = template;
-    return at === null || templateDamage(template) !== null ? [] : [{ kind: 'usable', template, position: at } as const];
+    return at === null || templateDamage(template) !== null
+      ? []
+      : [{ kind: 'usable', template, position: at } as const];
   });
   return { first: templates[0], usable: usable.sort(byPosition) };
 });

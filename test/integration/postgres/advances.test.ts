@@ -78,7 +78,9 @@ describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $
     const extra = `from pg_replication_slots where slot_name like 'extra%'`;
     onTestFinished(async () => void (await primary.query(`select pg_drop_replication_slot(slot_name) ${extra}`)));
     const room = 50 - (await primary.query('select from pg_replication_slots')).length;
-    const names = slotNames(room + 2).map((name) => `extra_${name}`).toSpliced(2, 0, 'slot_0000');
+    const names = slotNames(room + 2)
+      .map((name) => `extra_${name}`)
+      .toSpliced(2, 0, 'slot_0000');
     const results = await Promise.allSettled(
       names.map((name) => agent.createLogicalSlot({ name, database: 'postgres', plugin: 'test_decoding' }, never)),
     );

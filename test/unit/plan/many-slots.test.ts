@@ -94,14 +94,24 @@ test('the next wave of creations waits for the ledger, so that status is publish
 test('templates stay behind a new slot while others may be copied from it', () => {
   const view = withManySlots(2, { member: 'alpha', slot: { confirmedFlushLsn: 0x3000n } });
   const limit = (of: View): unknown => wantedStatus(of)?.extras?.templateLsn;
-  const action = { kind: 'create_logical_slot', slot: 'slot_0000', database: 'shop', plugin: 'pgoutput', failover: false } as const;
+  const action = {
+    kind: 'create_logical_slot',
+    slot: 'slot_0000',
+    database: 'shop',
+    plugin: 'pgoutput',
+    failover: false,
+  } as const;
   const running = after(view, [{ kind: 'started', action }]);
   const ended = after(running, [done(action, 0x3000n)]);
   const seen = after(ended, [{ kind: 'look', startedAtMs: ended.nowMs, look: view.local.look! }]);
   expect([running, ended, seen].map(limit)).toEqual([0x3000n, 0x3000n, view.local.look!.currentLsn]);
 });
 
-test.each([[1, 10], [100, 5], [1_000, 1]])('after a rest, %i slots allow a burst of %i writes', (count, writes) => {
+test.each([
+  [1, 10],
+  [100, 5],
+  [1_000, 1],
+])('after a rest, %i slots allow a burst of %i writes', (count, writes) => {
   expect(statusTokens({ ...withManySlots(count, { member: 'alpha' }), nowMs: nowMs + 60_000 })).toBe(writes);
 });
 
