@@ -1,5 +1,6 @@
 import { type ClusterKeys, type Key, leaderName, type Member, type Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
+import { listedRole } from './quorum.ts';
 import { isSyncStandby } from './sync.ts';
 import { parseUrl, type UrlAddress } from '../domain/url.ts';
 
@@ -56,8 +57,8 @@ export function roleIn(
   config: DynamicConfig | null,
   name: string,
   key: Key<Member> | undefined,
-): 'leader' | 'standby_leader' | 'sync_standby' | 'replica' {
+): 'leader' | 'standby_leader' | 'sync_standby' | 'quorum_standby' | 'replica' {
   if (name === leaderName(keys))
     return config?.lead.standbyCluster != null || key?.value?.role === 'standby_leader' ? 'standby_leader' : 'leader';
-  return config?.lead.synchronousMode !== false && isSyncStandby(keys, name) ? 'sync_standby' : 'replica';
+  return config?.lead.synchronousMode !== false && isSyncStandby(keys, name) ? listedRole(keys, config) : 'replica';
 }

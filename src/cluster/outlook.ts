@@ -12,8 +12,10 @@ import { requestIn } from './handover.ts';
 import { currentStatus, primariesIn } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { slotFix } from './outlook-fixes.ts';
+import { replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
 import { slotRiskOf } from './slot-risk.ts';
 import { splitIn, type Split } from './split.ts';
+import { isSyncStandby } from './sync.ts';
 
 /**
  * What a failover means for a slot's consumer. It goes on, with its last changes twice at most; it gets much of the past again;
@@ -75,6 +77,8 @@ export interface Outlook {
   readonly afterHostLossMs: number | null;
   /** How many bytes of the newest WAL `successor` lacks; null = none, or too few to report. */
   readonly lacks: bigint | null;
+  /** The standbys that have stopped confirming WAL; sorted. */
+  readonly silent: readonly string[];
   /** While nobody leads: how many slots `successor` could not take over; null = not known, or `slots` has them. */
   readonly unreadySlots: number | null;
   /** The worst outcome of each slot among `successor` and `orElse`. */
@@ -162,14 +166,14 @@ export function isHarmless({ outcome }: SlotOutlook): boolean {
 
 /**
  * Critical: no leader, no possible successor, several primaries, or a slot that is already lost. Warning: the next failover would
- * lose a slot or the newest WAL.
+ * lose a slot or the newest WAL, or a standby is silent.
  */
 export function alarmOf(outlook: Outlook, keys: ClusterKeys | null): 'ok' | 'warning' | 'critical' {
   const { leader, split, successor, reason, lacks, slots, slotsUnknown } = outlook;
   const isStuck = successor === null && reason?.code !== 'paused';
   const hasLost = (keys?.status?.value?.extras?.lost.size ?? 0) > 0;
   if (leader === null || split !== null || isStuck || hasLost) return 'critical';
-  const isSafe = successor !== null && lacks === null && slotsUnknown === null && slots.every(isHarmless);
+  const isSafe = successor !== null && lacks === null && outlook.silent.length === 0 && slotsUnknown === null && slots.every(isHarmless);
   return isSafe ? 'ok' : 'warning';
 }
 
@@ -179,6 +183,7 @@ function nobody(keys: ClusterKeys | null, reason: Reason | null): Outlook {
   return {
     leader: keys === null ? null : leaderName(keys),
     isStandbyCluster: (keys?.config?.value?.lead.standbyCluster ?? null) !== null,
+    silent: keys === null ? [] : [...silentStandbysIn(keys).keys()].sort(),
     split: keys === null ? null : splitIn(keys),
     isWritable: keys === null || !promotesItself(keys) || leaderName(keys) !== null || primariesIn(keys).length > 0,
     promotes: keys !== null && promotesItself(keys) ? 'slotkeeper' : 'others',
@@ -222,6 +227,8 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
   const furthest = positions.reduce((most, lsn) => (lsn > most ? lsn : most));
   const lead = configIn(keys)?.lead;
   const lacks = status.optime - furthest;
+  const unconfirmed = silentStandbysIn(keys).get(name);
+  if (unconfirmed !== undefined && !isSyncStandby(keys, name)) return lacks > unconfirmed ? lacks : unconfirmed;
   // Commits that a synchronous standby lacks were never acknowledged. A standby that lacks more than is allowed does not take
   // over.
   const most =
@@ -234,8 +241,8 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
 
 function rivalOf(keys: ClusterKeys, name: string, member: Member): Rival {
   const known = member.receiveLsn ?? member.xlogLocation ?? 0n;
-  const hasAll = member.replicationState === 'streaming' && lackingOn(keys, name) === null;
   const replay = (member.extras?.bid ?? member.extras?.candidacy)?.replay;
+  const hasAll = replicationStateIn(keys, name) === 'streaming' && lackingOn(keys, name) === null;
   const bid: Bid = {
     ...(replay === undefined ? {} : { replay }),
     after: 0,

@@ -1,4 +1,5 @@
 import type { ClusterKeys } from '../domain/cluster.ts';
+import { type CommitRule, noRule, promiseOf } from '../domain/commit-rule.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import type { SyncState } from '../domain/lead.ts';
 import type { Reason } from '../domain/reason.ts';
@@ -11,8 +12,8 @@ export type Synchrony =
   | { readonly kind: 'off' }
   /** The leader and each of the standbys have all of them. */
   | { readonly kind: 'listed'; readonly leader: string; readonly standbys: readonly string[] }
-  /** Patroni's quorum commit: any single standby may lack some. */
-  | { readonly kind: 'quorum'; readonly leader: string; readonly standbys: readonly string[] }
+  /** Quorum commit: each of them is on all but `quorum` of the standbys. */
+  | { readonly kind: 'quorum'; readonly leader: string; readonly standbys: readonly string[]; readonly quorum: number }
   /** The key, or a part of it, cannot be read. */
   | { readonly kind: 'unknown' };
 
@@ -24,7 +25,7 @@ export function synchronyIn(keys: Keys, config: DynamicConfig | null = null): Sy
   if (state === null) return { kind: 'unknown' };
   const { leader, standbys, quorum = 0 } = state;
   if (leader === null) return { kind: standbys.length === 0 ? 'off' : 'unknown' };
-  return { kind: quorum > 0 ? 'quorum' : 'listed', leader, standbys };
+  return quorum > 0 ? { kind: 'quorum', leader, standbys, quorum } : { kind: 'listed', leader, standbys };
 }
 
 /** The leader that wrote the key; null = none, or unknown. */
@@ -38,15 +39,21 @@ export function standbysUnder(keys: Keys, leader: string | null): readonly strin
   return leader !== null && state?.leader === leader ? state.standbys : [];
 }
 
+/** What the key is known to promise about the commits of this leader. */
+export function promiseUnder(keys: Keys, leader: string | null): CommitRule {
+  const state = stateIn(keys);
+  return leader !== null && state?.leader === leader ? promiseOf(state) : noRule;
+}
+
 /** PostgreSQL compares the names of synchronous standbys without case. */
 export function isSyncStandby(keys: Keys, name: string): boolean {
   return standbysUnder(keys, syncLeaderIn(keys)).some((standby) => standby.toLowerCase() === name.toLowerCase());
 }
 
-/** Whether the key is readable and names exactly these members. */
-export function syncSays(keys: Keys, { leader, standbys }: SyncState): boolean {
+/** Whether the key is readable and has exactly this value. */
+export function syncSays(keys: Keys, { leader, standbys, quorum = 0 }: SyncState): boolean {
   const state = stateIn(keys);
-  return state?.leader === leader && state.standbys.toSorted().join() === standbys.toSorted().join();
+  return state?.leader === leader && (state.quorum ?? 0) === quorum && state.standbys.toSorted().join() === standbys.toSorted().join();
 }
 
 /** Whether others may rely on this member to have every acknowledged commit. */
@@ -54,7 +61,7 @@ export function mayBeReliedOn(keys: Keys, name: string): boolean {
   return synchronyIn(keys).kind === 'unknown' || syncLeaderIn(keys) === name || isSyncStandby(keys, name);
 }
 
-/** Why electing this member could lose a synchronous commit; null = it could not. */
+/** Why electing this member could lose a synchronous commit; null = it could not. After quorum commit it also needs votes. */
 export function mayLackCommits(keys: ClusterKeys | null, config: DynamicConfig | null, name: string): Reason | null {
   // In synchronous mode every leader writes the key. If the list of terms is gone as well, Consul has lost everything.
   const isDeleted =
@@ -67,7 +74,6 @@ export function mayLackCommits(keys: ClusterKeys | null, config: DynamicConfig |
       // The last leader has everything that it acknowledged.
       return keys?.terms?.value?.at(-1)?.leader === name ? null : { code: 'sync_unreadable' };
     case 'quorum':
-      return { code: 'quorum_commit', leader: synchrony.leader };
     case 'listed':
       return synchrony.leader === name || synchrony.standbys.includes(name) ? null : { code: 'not_synchronous' };
   }

@@ -1,3 +1,4 @@
+import { truthOf } from '../base/truth.ts';
 import type { ClusterPostgresConfig, LeadConfig, StandbyClusterConfig } from '../domain/config.ts';
 import { defaultConfig } from '../domain/default-config.ts';
 import { slotNamePattern } from '../domain/slot.ts';
@@ -38,10 +39,10 @@ const duration: Field<number> = parsed('seconds, or a time with a unit: ms, s, m
   return number !== '' && read <= mostSeconds ? read : undefined;
 });
 
-const synchronousMode: Field<boolean> = (value, place) =>
+const synchronousMode: Field<boolean | 'quorum'> = (value, place) =>
   typeof value === 'string' && value.toLowerCase() === 'quorum'
-    ? refuse(place, 'unsupported', value, 'slotkeeper does not have quorum commit; allowed: on, off')
-    : bool(value, place);
+    ? 'quorum'
+    : (truthOf(value) ?? refuse(place, 'value', value, 'true or false (also on/off, yes/no, 1/0), or quorum'));
 
 /** An unquoted `off` in YAML may have been read as a truth value. */
 const promotionGuard: Field<LeadConfig['promotionGuard']> = (value, place) =>
@@ -209,16 +210,16 @@ const leadFields = object(
       flag(defaults.failsafeMode),
     ),
     synchronous_mode: setting(
-      'no acknowledged commit is lost by a failover',
+      'no acknowledged commit is lost by a failover; with `quorum`, commits wait for the fastest standbys',
       optional(synchronousMode, defaults.synchronousMode),
-      { allowed: 'true or false' },
+      { allowed: 'true, false or quorum' },
     ),
     synchronous_mode_strict: setting(
       'no commit is acknowledged while there is no synchronous standby',
       flag(defaults.synchronousModeStrict),
     ),
     synchronous_node_count: setting(
-      'how many standbys are synchronous',
+      'how many standbys must confirm each commit',
       optional(integer(1, 1_000), defaults.synchronousNodeCount),
     ),
     maximum_lag_on_syncnode: setting(
@@ -247,7 +248,8 @@ export const leadSettings: Field<LeadConfig> = described((document, place) => {
     failsafeMode: read.failsafe_mode,
     checkTimeline: read.check_timeline,
     // A standby cluster accepts no commits that could be lost.
-    synchronousMode: read.synchronous_mode && read.standby_cluster === null,
+    synchronousMode: read.synchronous_mode !== false && read.standby_cluster === null,
+    ...(read.synchronous_mode === 'quorum' && read.standby_cluster === null ? { quorumCommit: true } : {}),
     synchronousModeStrict: read.synchronous_mode_strict,
     synchronousNodeCount: read.synchronous_node_count,
     maximumLagOnSyncnodeBytes: read.maximum_lag_on_syncnode,

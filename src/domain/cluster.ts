@@ -1,6 +1,6 @@
 import type { DynamicConfig, Tags } from './config.ts';
 import type { FormerPrimaryReport, Unverified } from './former-primary.ts';
-import type { Bid, Candidacy, FailoverRequest, RestartRequest, SyncState, Term } from './lead.ts';
+import type { Bid, Candidacy, FailoverRequest, RestartRequest, SyncState, Term, Vote } from './lead.ts';
 import type { LeaseRecord } from './lease.ts';
 import type { Lsn } from './lsn.ts';
 import type { PendingRestart } from './managed.ts';
@@ -178,6 +178,12 @@ export interface MemberExtras {
   readonly leaseConsent?: number;
   /** The agent runs with `ha: observe`, so it never promotes its server. Older agents do not say so. */
   readonly observes?: true;
+  /** The agent manages its server and supports quorum commit. */
+  readonly knowsQuorum?: true;
+  /** Present while the holder of the leader key needs votes. */
+  readonly vote?: Vote;
+  /** Leader: the standbys that have stopped confirming WAL, each with the bytes that it lacks; absent = none. */
+  readonly silentStandbys?: ReadonlyMap<string, bigint>;
   /** Present while `slot_history` lacks what this member knows from its time as the primary. */
   readonly formerPrimary?: FormerPrimaryReport;
   readonly problems: readonly string[];

@@ -98,6 +98,8 @@ export interface LeadConfig {
   readonly failsafeMode: boolean;
   readonly checkTimeline: boolean;
   readonly synchronousMode: boolean;
+  /** `synchronous_mode: quorum`; `synchronousMode` is true then. */
+  readonly quorumCommit?: true;
   readonly synchronousModeStrict: boolean;
   readonly synchronousNodeCount: number;
   /** -1 = any lag. */

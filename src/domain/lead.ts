@@ -65,6 +65,17 @@ export interface MemberAddress {
   readonly connUrl: string | null;
 }
 
+/** Where the WAL of a standby ends. */
+export interface WalEnd {
+  readonly timeline: number;
+  readonly position: Lsn;
+}
+
+/** Quorum commit: the end of a member's WAL, read after the leader key was taken for `term`. */
+export interface Vote extends WalEnd {
+  readonly term: number;
+}
+
 /** What a member publishes about itself while another one leads. */
 export interface Candidacy {
   /** Why it could not take over; null = it could, or leads. */
@@ -91,7 +102,7 @@ export interface FailoverRequest {
 export interface SyncState {
   readonly leader: string | null;
   readonly standbys: readonly string[];
-  /** Patroni's quorum commit: how many of the standbys must be asked to find every acknowledged commit. Absent = each has all. */
+  /** Quorum commit: how many of the standbys may lack any one acknowledged commit. Absent = each has all. */
   readonly quorum?: number;
 }
 

@@ -27,6 +27,12 @@ export interface ReplicationClient {
   /** The position in a consumer's `START_REPLICATION`; absent = it is no consumer, or its command is not visible. */
   readonly startLsn?: Lsn;
   readonly replayLsn: Lsn | null;
+  /** The end of the WAL that it has confirmed as durable; absent = it has not replied yet, or is a consumer. */
+  readonly flushLsn?: Lsn;
+  /** How much WAL beyond `flushLsn` this server has for it. */
+  readonly unconfirmedBytes?: bigint;
+  /** When it sent its last reply, by its own clock. */
+  readonly replyAtWallMs?: number;
   readonly slotName: string | null;
   /** When it began, by this server's clock; null = the agent's role may not see it. */
   readonly sinceWallMs: number | null;
@@ -174,6 +180,8 @@ export interface ServerLook {
    * new synchronous standbys only after it has reacted, but `pg_stat_replication` shows them as synchronous before.
    */
   readonly checkpointerListens: boolean;
+  /** A restarted standby may have WAL in `pg_wal` beyond `receivedLsn`, because replay has not reached its end yet. */
+  readonly replaysOwnWal?: true;
   /**
    * Primary: the oldest open transaction, if it is older than some seconds. The creation of logical slots waits for it, on
    * standbys too.

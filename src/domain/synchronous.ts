@@ -1,28 +1,28 @@
+import { parseCommitRule } from './commit-rule.ts';
 import type { ServerLook } from './server.ts';
 
 /**
- * No standby can have this name, because PostgreSQL removes tabs from application names. `*` would let any WAL receiver, such as
- * a backup's, acknowledge commits.
+ * The name that Patroni reserves for strict mode without a standby. `*` would let any WAL receiver, such as a backup's,
+ * acknowledge commits.
  */
-const nobody = 'no standby is synchronous\t';
+export const strictPlaceholder = '__patroni_strict_sync_replica_placeholder__';
 
 /**
  * The value of `synchronous_standby_names` with which each commit waits for all of these standbys. Without any, commits wait
  * forever.
  */
-export function namesToWaitFor(standbys: readonly string[]): string {
-  const names = standbys.length === 0 ? [nobody] : standbys;
+export function namesToWaitFor(names: readonly string[]): string {
+  if (names.length === 0) return strictPlaceholder;
   return `${names.length} (${names.map((name) => `"${name.replaceAll('"', '""')}"`).join(',')})`;
 }
 
 /**
- * The standbys that every commit waits for, connected or not, by the setting in force. Empty also if slotkeeper has not written
- * the setting. With `ANY 1 (a,b)`, for example, neither standby has every commit.
+ * The standbys that every commit waits for, connected or not, by the setting in force.
+ * With `ANY 1 (a,b)`, for example, neither standby has every commit.
  */
 export function namesWaitedFor({ settings }: ServerLook): readonly string[] {
-  const said = /^(\d+) \((".*")\)$/s.exec(settings.synchronousStandbyNames);
-  const names = [...(said?.[2] ?? '').matchAll(/"((?:[^"]|"")*)"/g)].map(([, name = '']) => name.replaceAll('""', '"'));
-  return Number(said?.[1] ?? 0) === names.length ? names : [];
+  const { count, names } = parseCommitRule(settings.synchronousStandbyNames);
+  return count === names.length ? names : [];
 }
 
 /** The ones of these that confirm now, by PostgreSQL's own view. */
@@ -31,7 +31,7 @@ export function synchronousStandbys(look: ServerLook): ReadonlySet<string> {
     namesWaitedFor(look).filter((name) => {
       // PostgreSQL ignores case here. A second server with this name, for example a copied machine, could confirm in its place.
       const rows = look.replication.filter((row) => row.applicationName.toLowerCase() === name.toLowerCase());
-      return rows.length > 0 && rows.every(({ state, syncState }) => state === 'streaming' && syncState === 'sync');
+      return rows.length > 0 && rows.every(({ state, syncState }) => state === 'streaming' && ['sync', 'quorum'].includes(syncState));
     }),
   );
 }

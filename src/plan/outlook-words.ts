@@ -20,7 +20,7 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
     return printable(
       `${failsafeLeader} cannot reach Consul and remains the primary in failsafe mode. ${writingWords.agreement(failsafeLeader)}.`,
     );
-  const parts = [whoIn(outlook), ...slotsIn(outlook), ...othersIn(outlook)];
+  const parts = [whoIn(outlook), ...silenceIn(outlook), ...slotsIn(outlook), ...othersIn(outlook)];
   const writes = writing === null ? '' : ` ${writingWords[writing](leader ?? 'the primary')}.`;
   return printable(`${whenIn(outlook)}: ${parts.join('; ')}.${writes}`);
 });
@@ -58,6 +58,10 @@ function whoIn({ leader, promotes, successor, orElse, reason, lacks, ...times }:
   const { takesOverMs, afterHostLossMs } = times;
   const hostLoss = afterHostLossMs === null ? '' : ` (${seconds(afterHostLossMs)} if the host is gone)`;
   return `${successor}${others} takes over in about ${seconds(takesOverMs ?? 0)}${hostLoss}${without}`;
+}
+
+function silenceIn({ silent }: Outlook): readonly string[] {
+  return silent.length === 0 ? [] : [`${listed(silent)} ${silent.length === 1 ? 'has' : 'have'} stopped confirming WAL`];
 }
 
 function seconds(ms: number): string {

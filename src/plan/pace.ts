@@ -4,6 +4,7 @@ import { hasPatroni, leaderName } from '../domain/cluster.ts';
 import { maxLsn } from '../domain/lsn.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import { leasedTerm } from '../view/lead/lease.ts';
+import { awaitsReply } from '../view/lead/replies.ts';
 import { untilTokenMs } from '../view/memory.ts';
 import { holdsLeader, membersWaiting, reportsPromptly } from '../view/select.ts';
 import type { View } from '../view/view.ts';
@@ -82,12 +83,15 @@ function nextLook(view: View): number | Pick<LookAgain, 'afterMs' | 'glance'> {
   // PostgreSQL logs every refused login.
   if (view.nowMs - (view.local.health.lockedOutSinceMs ?? Infinity) >= emptyMs) return emptyMs;
   if (contact.kind !== 'good') return look === null ? quietMs : settlingMs;
-  if (look?.role === 'standby') return standbyMs(view);
+  const { ballot, replies } = view.memory.lead;
+  if (ballot !== null) return leaderlessMs;
+  if (look?.role === 'standby') return awaitsReply(replies) ? settlingMs : standbyMs(view);
   const { movedAtMs, walMovedAtMs, membersIndex } = view.memory;
   // A handover waits for the candidate's confirmation.
   if (view.nowMs - (view.memory.lead.request?.rollCall?.atMs ?? -Infinity) < quickForMs) return quickMs;
   // Standbys wait for proof that every link protects their slots. The next look gives it.
   if (membersIndex.proven !== membersIndex.next) return quickMs;
+  if (awaitsReply(replies)) return settlingMs;
   if (movedAtMs !== null && view.nowMs - movedAtMs < quickForMs) return whileWriting(view, quickMs);
   if (membersWaiting(view).length > 0) return Math.min(snapshotEveryMs(view), quietMs);
   if (walMovedAtMs !== null && view.nowMs - walMovedAtMs < loadedForMs) return whileWriting(view, loadedMs);
@@ -174,7 +178,7 @@ function isSettled({ consul, session, local, running, unconfirmed, failures, mem
   const { scheduled, restart, reload, reinitialize } = requests;
   if ((scheduled ?? restart ?? reload ?? reinitialize ?? restored ?? promotion) !== null) return false;
   const { agreement, acceptance } = lead.failsafe;
-  if ((agreement ?? acceptance ?? lead.streamless) !== null) return false;
+  if ((agreement ?? acceptance ?? lead.streamless ?? lead.ballot) !== null) return false;
   // A failed action may no longer be wanted when its next attempt is due.
   const begunAtMs = [...copies.values(), ...failures.values()].map(({ lastAtMs }) => lastAtMs);
   if (missing.names !== '') begunAtMs.push(missing.sinceMs);
@@ -187,6 +191,7 @@ function isLeaderSettled(view: View): boolean {
   const { gate, lead, membersIndex } = view.memory;
   const isOwed = [...(gate.slots?.values() ?? [])].some(({ owes, out }) => owes !== null || out !== null);
   const isCatchingUp = [...(lead.synchronous?.values() ?? [])].some((from) => from !== 0n);
+  if (awaitsReply(lead.replies) || lead.quorum.proof?.isComplete === false) return false;
   const isLeading = view.self.ha === 'observe' || leasedTerm(view) !== null;
   const isProven = membersIndex.proven === membersIndex.next;
   return isLeading && !isOwed && !isCatchingUp && isProven && membersWaiting(view).length === 0;

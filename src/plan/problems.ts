@@ -35,6 +35,7 @@ import type { View, Memory } from '../view/view.ts';
 import { durabilityProblems } from './durability-problems.ts';
 import { leadProblems } from './lead/problems.ts';
 import { isTakenByAnother, severalPrimaries } from './leadership.ts';
+import { replicationProblems } from './replication-problems.ts';
 import { hasRoom, retentionProblems, roomProblem } from './slots/budget.ts';
 import { isDownForCopy } from './slots/copy.ts';
 import { isFeedbackOverruled } from './slots/feedback.ts';
@@ -157,7 +158,7 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
     });
   }
   problems.push(...privilegeProblems(view, look), ...retentionProblems(look), ...pluginProblems(view, look));
-  problems.push(...durabilityProblems(view, look), ...retainedWalProblems(view, look));
+  problems.push(...durabilityProblems(view, look), ...replicationProblems(view), ...retainedWalProblems(view, look));
   problems.push(...waitProblems(view, look), ...unprotectedProblems(view, look));
   if (look.role === 'standby')
     problems.push(...standbyProblems(view, look), ...idleSlotProblems(view, look), ...ownSlotProblems(view, look));

@@ -8,6 +8,7 @@ import type { SlotVerdict } from '../domain/slot.ts';
 import { patroniFormatVersion } from '../domain/version.ts';
 import { answeringServer } from '../view/health.ts';
 import { ownRollCall } from '../view/lead/handover.ts';
+import { silentStandbys } from '../view/lead/replies.ts';
 import { statusTokens } from '../view/memory.ts';
 import { isOutdated } from '../view/restored.ts';
 import { freshLook, holdsLeader, isPaused, ownUpstream, sessionId, timesOf } from '../view/select.ts';
@@ -20,6 +21,7 @@ import type { Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
 import { isFormerRunOver } from './lead/former-run.ts';
 import { answeringState, memberRole, managedState } from './lead/member-state.ts';
+import { ownVote } from './lead/quorum-votes.ts';
 import { ownBid, ownCandidacy } from './lead/race.ts';
 import { handoverWaits } from './lead/switchover.ts';
 import { isTakenByAnother, mayPublish, severalPrimaries } from './leadership.ts';
@@ -43,6 +45,8 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const role = memberRole(view);
   const waits = handoverWaits(view);
   const formerPrimary = formerPrimaryReport(view);
+  const vote = ownVote(view);
+  const silent = silentStandbys(view.memory.lead.replies);
   return {
     connUrl: self.connUrl,
     apiUrl: self.apiUrl,
@@ -77,8 +81,10 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       bid: ownBid(view),
       candidacy: ownCandidacy(view),
       handoverWaits: waits === null ? null : sentenceOf(waits),
-      ...(self.ha === 'manage' ? { rollCall: ownRollCall(view) } : { observes: true }),
+      ...(self.ha === 'manage' ? { rollCall: ownRollCall(view), knowsQuorum: true } : { observes: true }),
       ...(formerPrimary === null ? {} : { formerPrimary }),
+      ...(vote === null ? {} : { vote }),
+      ...(silent.size === 0 ? {} : { silentStandbys: silent }),
       wantsSnapshot: waitsForSnapshot(view) || nativeWantsSnapshot(view),
       problems,
     },
@@ -177,6 +183,7 @@ function withoutDetails(member: Member): unknown {
             ...member.extras,
             candidacy: member.extras.candidacy?.unfitCode ?? member.extras.candidacy?.unfit != null,
             replay: member.extras.candidacy?.replay ?? null,
+            silentStandbys: [...(member.extras.silentStandbys?.keys() ?? [])].sort(),
             templates: [...member.extras.templates.keys()].sort(),
             physical: new Map(
               [...member.extras.physical].map(([name, slot]) => [name, [slot.active, slot.catalogXmin === null]]),

@@ -5,7 +5,7 @@ import { currentStatus, downstreamOf } from '../cluster/members.ts';
 import { memberSlotIn } from '../cluster/names.ts';
 import { isHarmless, outlookOf } from '../cluster/outlook.ts';
 import { splitIn } from '../cluster/split.ts';
-import { standbysUnder, syncLeaderIn } from '../cluster/sync.ts';
+import { standbysUnder, syncLeaderIn, synchronyIn } from '../cluster/sync.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import type { View } from '../view/view.ts';
@@ -63,6 +63,7 @@ function commitsWait(keys: ClusterKeys, name: string): readonly string[] {
   const lead = configIn(keys)?.lead;
   const standbys = standbysUnder(keys, syncLeaderIn(keys));
   if (lead?.synchronousMode === false || !standbys.includes(name)) return [];
+  if (synchronyIn(keys).kind === 'quorum') return [];
   if (lead === undefined) return ['commits may wait until it is back'];
   return [
     lead.synchronousModeStrict && standbys.length === 1 ? 'nobody can commit meanwhile' : 'commits wait for a moment',

@@ -21,6 +21,7 @@ export function outlookToJson(outlook: Outlook): Readonly<Record<string, unknown
     takes_over_ms: takesOverMs,
     after_host_loss_ms: afterHostLossMs,
     lost_bytes: lacks === null ? 0 : Number(lacks),
+    ...(outlook.silent.length === 0 ? {} : { silent_standbys: outlook.silent }),
     slots: outlook.slots.map(slotToJson),
     slots_unknown: slotsUnknown === null ? null : sentenceOf(slotsUnknown),
     standbys: standbys.map(({ member, unfit, slots }) => ({

@@ -4,6 +4,7 @@ import type { ReplicationClient, ServerLook } from '../domain/server.ts';
 import type { Slot } from '../domain/slot.ts';
 import { withGuard } from './lead/lead-memory.ts';
 import { leaseDeadlineMs } from './lead/lease.ts';
+import { awaitsReply, repliesAfter, silentStandbys } from './lead/replies.ts';
 import { statusTokens } from './memory.ts';
 import type { Observation } from './observation.ts';
 import { followedSlots, logicalSlots } from './select.ts';
@@ -37,11 +38,19 @@ export function confirmed(view: View, observation: Observation): View | null {
         : null;
     case 'look':
       return view.local.contact.kind === 'good' && isSameLook(timed, view.local.look, observation.look)
-        ? { ...timed, local: { ...view.local, contact: { kind: 'good', atMs } } }
+        ? withReplies({ ...timed, local: { ...view.local, contact: { kind: 'good', atMs } } }, observation.look)
         : null;
     default:
       return null;
   }
+}
+
+/** Replies are compared from poll to poll. A missed one is news, and so is the end of a silence. */
+function withReplies(view: View, look: ServerLook): View | null {
+  const { memory } = view;
+  const replies = repliesAfter(view, look);
+  if (awaitsReply(replies) || silentStandbys(replies).size !== silentStandbys(memory.lead.replies).size) return null;
+  return { ...view, memory: { ...memory, lead: { ...memory.lead, replies } } };
 }
 
 function isRenewal(before: SessionState, now: SessionState): boolean {
@@ -73,7 +82,7 @@ function withoutPositions(look: ServerLook): object {
     ...{ currentLsn: null, receivedLsn: null, replayedLsn: null, replayedAtWallMs: null },
     oldestTransaction: oldestTransaction === null ? null : { ...oldestTransaction, ageMs: 0 },
     slots: look.slots.map(withoutPosition),
-    replication: look.replication.map((client): ReplicationClient => ({ ...client, sentLsn: null, replayLsn: null })),
+    replication: look.replication.map((client): ReplicationClient => ({ ...client, ...{ sentLsn: null, replayLsn: null, flushLsn: 0n, unconfirmedBytes: 0n, replyAtWallMs: 0 } })),
   };
 }
 

@@ -1,5 +1,6 @@
 import type { Action } from '../domain/action.ts';
 import type { ClusterKeys, Key, Member, SlotHistoryEntry, Status } from '../domain/cluster.ts';
+import type { CommitRule } from '../domain/commit-rule.ts';
 import type { DynamicConfig, Tags } from '../domain/config.ts';
 import type { Arrivals, AsPrimary } from '../domain/consumer-memory.ts';
 import type { DiskState } from '../domain/disk.ts';
@@ -21,6 +22,9 @@ import type { SlotVerdict } from '../domain/slot.ts';
 import type { Xid } from '../domain/xid.ts';
 import type { DataMemory } from './lead/data-memory.ts';
 import type { ReplacedSync, SeenRequest } from './lead/handover-memory.ts';
+import type { Replies } from './lead/sync-memory.ts';
+import type { QuorumMemory } from './lead/sync-memory.ts';
+import type { Ballot } from './lead/sync-memory.ts';
 
 /** This member, as the agent's configuration file describes it. A reload changes only the tags, the site and `managed`. */
 export interface Self {
@@ -310,12 +314,16 @@ export interface LeadMemory {
    * Leader: standbys that the key `sync` may list by now, because a write to its version `index` was sent. Null = no such write
    * is open.
    */
-  readonly syncAttempted: { readonly index: number; readonly standbys: readonly string[] } | null;
+  readonly syncAttempted: { readonly index: number; readonly standbys: readonly string[]; readonly promises: readonly CommitRule[] } | null;
   /**
    * Primary: the standbys that commits wait for, each with the WAL position that it must still reach. 0 = it has everything, null
    * = not known.
    */
   readonly synchronous: ReadonlyMap<string, Lsn | null> | null;
+  readonly quorum: QuorumMemory;
+  readonly ballot: Ballot | null;
+  /** Leader, also with `ha: observe`: whether each standby still confirms WAL. */
+  readonly replies: ReadonlyMap<string, Replies>;
   /** Primary in synchronous mode: for each standby, those with fewer ready slots, and since when. */
   readonly slotAdvantages: ReadonlyMap<string, ReadonlyMap<string, number>>;
   /** Primary: whether a stream under a member's name really goes to that member. */

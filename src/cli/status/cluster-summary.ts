@@ -1,5 +1,6 @@
 import { configIn, isPausedIn } from '../../cluster/config.ts';
 import { roleIn } from '../../cluster/members.ts';
+import { replicationStateIn } from '../../cluster/silent-standbys.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
 import { describeVerdict } from '../../domain/check.ts';
@@ -14,7 +15,7 @@ export interface MemberSummary {
   readonly name: string;
   /** The name as `topology` shows it; absent = `name`. */
   readonly label?: string;
-  readonly role: 'leader' | 'standby_leader' | 'sync_standby' | 'replica';
+  readonly role: 'leader' | 'standby_leader' | 'sync_standby' | 'quorum_standby' | 'replica';
   readonly state: string;
   readonly api_url: string | null;
   readonly host: string | null;
@@ -63,7 +64,7 @@ export function summarize(scope: string, keys: ClusterKeys, configProblems: read
     pause: isPausedIn(keys),
     ...scheduledSwitchover(keys),
     members: byName(keys).map(([name, key]) =>
-      summarizeMember(name, key.value, roleIn(keys, config, name, key), name === leader ? null : { optime }),
+      summarizeMember(keys, name, roleIn(keys, config, name, key), name === leader ? null : { optime }),
     ),
     problems: [...configProblems.map(({ what }) => what), ...problemsOf(keys)],
   };
@@ -75,11 +76,12 @@ function byName(keys: ClusterKeys): readonly (readonly [string, Key<Member>])[] 
 
 /** `behind`: the leader's position; null = the member is the leader. */
 function summarizeMember(
+  keys: ClusterKeys,
   name: string,
-  member: Member | null,
   role: MemberSummary['role'],
   behind: { readonly optime: Lsn | null } | null,
 ): MemberSummary {
+  const member = keys.members.get(name)?.value ?? null;
   const address = member?.connUrl == null ? undefined : parseUrl(member.connUrl);
   const slots: Partial<Record<VerdictKind, number>> = {};
   for (const { verdict } of member?.slots.values() ?? []) slots[verdict.kind] = (slots[verdict.kind] ?? 0) + 1;
@@ -87,7 +89,7 @@ function summarizeMember(
     name,
     role,
     // As in patronictl, a streaming standby shows that instead of `running`.
-    state: (role === 'leader' ? null : member?.replicationState) ?? member?.state ?? 'unknown',
+    state: (role === 'leader' ? null : replicationStateIn(keys, name)) ?? member?.state ?? 'unknown',
     api_url: member?.apiUrl ?? null,
     host: address?.host ?? null,
     port: address?.port ?? null,

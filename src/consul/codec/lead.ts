@@ -77,8 +77,8 @@ export function decodeSync(raw: string, complain: Complain): SyncState | null {
  * `settles`: the version of the key that must be replaced in any case. It makes the text differ, because Consul ignores
  * a write of an equal value (FACTS 5).
  */
-export function encodeSync({ leader, standbys }: SyncState, settles: number | null = null): string {
-  const value = { leader, sync_standby: standbys.length === 0 ? null : standbys.join(',') };
+export function encodeSync({ leader, standbys, quorum }: SyncState, settles: number | null = null): string {
+  const value = { leader, sync_standby: standbys.length === 0 ? null : standbys.join(','), quorum };
   return JSON.stringify(settles === null ? value : { ...value, slotkeeper: { settles } });
 }
 

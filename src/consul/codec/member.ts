@@ -6,6 +6,7 @@ import { splitLegacyUrl, withoutCredentials } from './connection-url.ts';
 import { formerPrimaryToJson, readFormerPrimary } from './former-primary.ts';
 import { bidToJson, candidacyToJson, readBid, readCandidacy } from './lead.ts';
 import { packedText, unpacked } from './packed.ts';
+import { readReplicationExtras, replicationExtrasToJson } from './replication.ts';
 import { readScheduledRestart, scheduledRestartToJson } from './restart.ts';
 import { pendingRestartToJson, readPendingRestart } from './pending-restart.ts';
 import {
@@ -204,6 +205,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
     ...(leaseConsent === null ? {} : { leaseConsent }),
     ...(flagField(object, 'observes', complain, place) === true ? { observes: true } : {}),
     ...(formerPrimary === null ? {} : { formerPrimary }),
+    ...readReplicationExtras(object, complain),
     problems: readProblems(object, complain),
   };
 }
@@ -236,6 +238,7 @@ function extrasToJson(extras: MemberExtras): JsonObject {
     lease_consent: extras.leaseConsent ?? null,
     observes: extras.observes ?? null,
     former_primary: extras.formerPrimary === undefined ? null : formerPrimaryToJson(extras.formerPrimary),
+    ...replicationExtrasToJson(extras),
     problems: extras.problems,
   });
 }

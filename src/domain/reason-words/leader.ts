@@ -97,8 +97,8 @@ export const leaderReasons = {
     `it is ${sizeText(bytes)} behind, and maximum_lag_on_failover allows ${sizeText(allowed)}`,
   old_timeline: ({ timeline, newest }: { readonly timeline: number; readonly newest: number }) =>
     `it is on timeline ${timeline}, the newest is ${newest}`,
-  quorum_commit: ({ leader }: { readonly leader: string | null }) =>
-    `${leader ?? '?'} led with quorum commit: this member may lack what was acknowledged`,
+  quorum_commit: ({ leader, missing }: { readonly leader: string; readonly missing: readonly string[] }) =>
+    `too few votes after quorum commit: ${[...missing, leader].join(' or ')} may have acknowledged commits that it lacks`,
   not_synchronous: () => 'it is not synchronous',
   sync_unreadable: () => 'the key sync is missing or invalid, so it may lack acknowledged commits',
   watchdog_required: ({ message }: Message) => message,

@@ -176,8 +176,9 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     byItself: noNeed,
   },
   quorum_commit: {
-    means: 'A Patroni led with quorum commit. This member may lack commits that were acknowledged.',
-    toDo: 'Start a member that Patroni manages.',
+    means: 'With quorum commit, too few members have shown that they have no more WAL than this one.',
+    byItself: 'The standby with the most WAL takes over once enough members of the key `sync` have voted.',
+    toDo: 'Start one of the named members. If they are lost: `slotkeeper failover --candidate <member>`, which may lose commits.',
   },
   not_synchronous: {
     means: 'Synchronous mode is on, and this member may lack commits that were acknowledged.',

@@ -78,6 +78,18 @@ export const serverProblems = {
     toDo: 'See with `slotkeeper list` which standby does not stream, and start it.',
     over: '`slotkeeper list` shows a synchronous standby.',
   },
+  standby_silent: {
+    means: 'A standby has WAL to confirm and has not replied for several seconds, even if PostgreSQL still shows it as `streaming`.',
+    byItself: 'Commits stop waiting for it, unless it is the last standby in strict mode. It is used again when it has caught up.',
+    toDo: 'Check its host, its storage and the network. `slotkeeper status` shows what a failover would lose.',
+    over: '`slotkeeper list` shows it as streaming.',
+  },
+  quorum_unsupported: {
+    means: 'A member runs a release that cannot read `synchronous_mode: quorum`. It may take over without checking for missing commits.',
+    byItself: 'Every commit waits for that member while it streams. Quorum commit begins when all agents support it.',
+    toDo: 'Upgrade slotkeeper on that member, or run `slotkeeper edit-config --set synchronous_mode=true`.',
+    over: '`slotkeeper list` shows quorum standbys.',
+  },
   not_rewindable: {
     means: 'After a failover this server can not be rewound. It is copied anew, or stays down.',
     toDo: '`slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`, then `slotkeeper restart`.',

@@ -42,7 +42,7 @@ export function abdicatesBecause(view: View): Reason | null {
 export function hasSuccessor({ consul: { keys }, config }: View): boolean {
   if (keys === null) return false;
   // Neither an observing agent nor a Patroni reports that it would not lead.
-  const isListed = synchronyIn(keys, config).kind === 'listed';
+  const isListed = 'standbys' in synchronyIn(keys, config);
   return candidatesFor(keys, { kind: 'election' }).some(
     (name) =>
       keys.members.get(name)?.value?.extras?.observes !== true &&

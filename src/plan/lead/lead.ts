@@ -8,6 +8,7 @@ import { planPrimaryAcquires } from './acquire.ts';
 import { planFailsafeKey } from './failsafe.ts';
 import { planFormerRun } from './former-run.ts';
 import { planPromotion } from './promote.ts';
+import { lacksQuorumOfVotes } from './quorum-votes.ts';
 import { planRace } from './race.ts';
 import { planRelease } from './release.ts';
 import { planResume } from './resume.ts';
@@ -68,6 +69,8 @@ function planCandidacy(view: View): readonly Intent[] {
 function planLeading(view: View, session: string): readonly Intent[] {
   const release = planRelease(view);
   if (release.length > 0) return release;
+  const unelected = lacksQuorumOfVotes(view);
+  if (unelected !== null) return [hold('promotion', unelected)];
   const config = configOf(view);
   return [
     ...planTerms(view),

@@ -1,4 +1,5 @@
-import { standbysUnder } from '../../cluster/sync.ts';
+import { promiseUnder, standbysUnder } from '../../cluster/sync.ts';
+import { restrictedTo, syncStateOf } from '../../domain/commit-rule.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { SyncState } from '../../domain/lead.ts';
 import type { Problem } from '../../domain/problem.ts';
@@ -14,12 +15,12 @@ import type { View } from '../../view/view.ts';
 export function lockedOutSync(view: View, config: DynamicConfig): SyncState | null {
   if (!leadsLockedOut(view) || config.lead.synchronousModeStrict || view.consul.contact.kind !== 'good') return null;
   const { keys } = view.consul;
-  const listed = standbysUnder(keys, view.self.name);
-  const standbys = listed.filter((name) => {
+  const promise = promiseUnder(keys, view.self.name);
+  const standbys = promise.names.filter((name) => {
     const key = keys?.members.get(name);
     return key !== undefined && key.value?.state !== 'stopped';
   });
-  return standbys.length < listed.length ? { leader: view.self.name, standbys } : null;
+  return standbys.length < promise.count ? syncStateOf(view.self.name, restrictedTo(promise, standbys)) : null;
 }
 
 /** Reports what a missing synchronous standby means for commits while the leader cannot replace it. */

@@ -1,5 +1,4 @@
 import { shell, typed } from '../../base/command.ts';
-import { synchronyIn } from '../../cluster/sync.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import type { Problem } from '../../domain/problem.ts';
@@ -211,11 +210,6 @@ function mixedProblems(view: View): readonly Problem[] {
   );
   if (others.length === 0) return [];
   const names = others.map(([name]) => name).sort();
-  if (synchronyIn(view.consul.keys).kind === 'quorum') {
-    const what = `${names.join(', ')} of this cluster: managed by Patroni with quorum commit, in which this member can not be elected`;
-    const fix = 'first `patronictl edit-config -s synchronous_mode=on`';
-    return [{ code: 'mixed_managers', severity: 'error', what, fix }];
-  }
   const what = `${names.join(', ')} of this cluster: managed by Patroni; elections take longer`;
   const fix = 'change the others over, too, the leader last and by a switchover, each once all standbys stream';
   return [{ code: 'mixed_managers', severity: 'warning', what, fix }];

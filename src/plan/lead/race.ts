@@ -17,6 +17,7 @@ import { acquireLeader } from '../leadership.ts';
 import { missedShutdown } from './failed-handover.ts';
 import { furthest, requestedCandidate, requestedForMs, unfitBecause, unreadySlots } from './fitness.ts';
 import { hasStreamed, mayHaveMoreData } from './more-data.ts';
+import { lacksQuorumOfBids } from './quorum-votes.ts';
 
 /** How long each candidate waits for a better one. */
 const turnMs = 1_000;
@@ -84,7 +85,7 @@ function waitsBecause(view: View, own: Bid): Reason | null {
   const former = boundInRace(view) ?? formerLeaderLives(view);
   if (former !== null) return former;
   if (own.isProvisional) return { code: 'position_provisional' };
-  return awaitsFormerLeader(view) ?? othersTurn(view, own);
+  return lacksQuorumOfBids(view, own) ?? awaitsFormerLeader(view) ?? othersTurn(view, own);
 }
 
 /**

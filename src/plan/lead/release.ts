@@ -12,6 +12,7 @@ import { abdicatesBecause, hasSuccessor } from './broken.ts';
 import { leadsAloneBesideRemote } from './empty.ts';
 import { planSyncRestore } from './failed-handover.ts';
 import { behindOffer, failedPromotion, lacksBecause } from './fitness.ts';
+import { lostBallot } from './quorum-votes.ts';
 import { planFinalPosition } from './switchover.ts';
 
 /** After this many failed starts, another member should lead. */
@@ -33,7 +34,7 @@ export function planRelease(view: View): readonly Intent[] {
 export function releaseBecause(view: View): Reason | null {
   const term = leadingTerm(view);
   if (term === null) return { code: 'term_over' };
-  const refusal = refusalOf(view) ?? abdicatesBecause(view);
+  const refusal = refusalOf(view) ?? abdicatesBecause(view) ?? lostBallot(view);
   if (refusal !== null) return refusal;
   const look = freshLook(view.local);
   if (look?.role === 'standby') return failedPromotion(view) ?? lostTimeline(view) ?? lacking(view, look);

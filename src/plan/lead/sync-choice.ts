@@ -1,10 +1,13 @@
 import { isNeverElected } from '../../cluster/candidates.ts';
+import { membersWithoutQuorum } from '../../cluster/quorum.ts';
 import { slotRiskOf } from '../../cluster/slot-risk.ts';
 import { standbysUnder } from '../../cluster/sync.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isOwnStream } from '../../view/lead/member-streams.ts';
+import { strangersNamed } from '../../view/lead/quorum-proof.ts';
+import { isOvertaken, isSilent } from '../../view/lead/replies.ts';
 import { hasLastingAdvantage } from '../../view/lead/slot-advantages.ts';
 import type { View } from '../../view/view.ts';
 
@@ -15,6 +18,8 @@ interface Standby {
   readonly name: string;
   readonly position: Lsn;
   readonly nofailover: boolean;
+  /** It has stopped replying, while another standby has not. */
+  readonly isLate: boolean;
   readonly priority: number;
   /** In the key `sync`. */
   readonly isListed: boolean;
@@ -26,7 +31,7 @@ interface Standby {
 }
 
 /**
- * The standbys that should be synchronous, never more than configured. One that already is stays so, until another has had more
+ * The standbys that should be synchronous. One that already is stays so, until another has had more
  * ready slots for some time. `planSync` keeps it listed until that successor has every commit.
  */
 export function wantedStandbys(view: View, config: DynamicConfig, look: ServerLook): readonly string[] {
@@ -36,12 +41,32 @@ export function wantedStandbys(view: View, config: DynamicConfig, look: ServerLo
     const index = chosen.findLastIndex((standby) => replaces(view, config, spare, standby));
     if (index !== -1) chosen[index] = spare;
   }
-  return chosen.map(({ name }) => name);
+  // An agent that cannot read `synchronous_mode: quorum` may ignore the key `sync`, so its server must have every commit.
+  const old = config.lead.quorumCommit === true ? membersWithoutQuorum(view.consul.keys) : [];
+  const added = ranked.filter((standby) => old.includes(standby.name) && !chosen.includes(standby));
+  return [...chosen, ...added].map(({ name }) => name);
+}
+
+/**
+ * The standbys that may acknowledge a quorum commit. One that cannot be promoted would block the election whenever it has the
+ * most WAL, so it is used only to reach `synchronous_node_count`.
+ */
+export function wantedVoters(view: View, config: DynamicConfig, look: ServerLook): readonly string[] {
+  const { synchronousNodeCount, promotionGuard } = config.lead;
+  const ranked = eligibleStandbys(view, config, look)
+    .filter(({ name }) => strangersNamed(look, view.memory.lead.memberStreams, name) === 0)
+    .toSorted(byPreference);
+  const electable = ranked.filter(({ isElectable }) => isElectable);
+  const lacksSlots = ({ name }: Standby): boolean => electable.some((other) => hasLastingAdvantage(view, other.name, name));
+  const fit = electable.filter((standby) => promotionGuard !== 'require' || !lacksSlots(standby));
+  const voters = [...new Set([...fit, ...electable, ...ranked])];
+  return voters.slice(0, Math.max(fit.length, synchronousNodeCount)).map(({ name }) => name);
 }
 
 function byPreference(a: Standby, b: Standby): number {
   return (
     Number(a.nofailover) - Number(b.nofailover) ||
+    Number(a.isLate) - Number(b.isLate) ||
     b.priority - a.priority ||
     Number(b.isSynchronous) - Number(a.isSynchronous) ||
     Number(b.isElectable) - Number(a.isElectable) ||
@@ -55,7 +80,7 @@ function byPreference(a: Standby, b: Standby): number {
 /** `sync_priority` outranks slots, except where `promotion_guard: require` would leave nobody to elect. */
 function replaces(view: View, config: DynamicConfig, spare: Standby, standby: Standby): boolean {
   const isRequired = config.lead.promotionGuard === 'require' && spare.slotRisk === 0;
-  if (!spare.isElectable || (spare.priority < standby.priority && !isRequired)) return false;
+  if (!spare.isElectable || spare.isLate || (spare.priority < standby.priority && !isRequired)) return false;
   const isNear = spare.isSynchronous || standby.position - spare.position <= mostLagBytes;
   return isNear && hasLastingAdvantage(view, spare.name, standby.name);
 }
@@ -70,12 +95,13 @@ function eligibleStandbys(view: View, config: DynamicConfig, look: ServerLook): 
     const name = row.applicationName;
     const key = keys.members.get(name);
     if (key?.session == null || key.value === null || key.value.tags.nosync) return [];
-    if (row.state !== 'streaming' || !isOwnStream(memberStreams, row)) return [];
+    if (row.state !== 'streaming' || !isOwnStream(memberStreams, row) || isSilent(view.memory.lead, name)) return [];
     return [
       {
         name,
         position: row.replayLsn ?? 0n,
         nofailover: key.value.tags.nofailover,
+        isLate: isOvertaken(view.memory.lead, name),
         priority: key.value.tags.syncPriority,
         isListed: listed.includes(name),
         isSynchronous: listed.includes(name) || synchronous?.has(name) === true,

@@ -1,15 +1,18 @@
 import { standbysUnder, synchronyIn, syncLeaderIn, syncSays } from '../../cluster/sync.ts';
+import { implies, parseCommitRule, promiseOf, syncStateOf } from '../../domain/commit-rule.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { SyncState } from '../../domain/lead.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { namesToWaitFor, synchronousStandbys } from '../../domain/synchronous.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
+import { isSilent } from '../../view/lead/replies.ts';
 import { isOutdated } from '../../view/restored.ts';
 import { freshLook, sessionId } from '../../view/select.ts';
 import type { View, Memory } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act } from '../intent.ts';
 import { lockedOutSync } from './locked-out-sync.ts';
+import { nextPromise, plansQuorum, quorumNames } from './quorum-mode.ts';
 import { wantedStandbys } from './sync-choice.ts';
 
 /**
@@ -25,8 +28,17 @@ export function planSync(view: View, config: DynamicConfig): readonly Intent[] {
   const isSaid = wanted !== null && syncSays(view.consul.keys, wanted);
   // A new write over the same version makes sure that no earlier one can still succeed.
   const isSettled = view.memory.lead.syncAttempted === null && !isOutdated(view, 'sync');
-  if (wanted === null || (isSaid && isSettled)) return [];
-  return [act({ kind: 'publish_sync', session, sync: wanted, index, settles: isSaid })];
+  if (wanted === null || (isSaid && isSettled) || isBeingWeakened(view.running, wanted)) return [];
+  // With quorum commit Patroni writes the field also when it is 0.
+  const sync = config.lead.quorumCommit === true ? { quorum: 0, ...wanted } : wanted;
+  return [act({ kind: 'publish_sync', session, sync, index, settles: isSaid })];
+}
+
+/** Whether a setting that does not keep this promise is on its way to the server. */
+function isBeingWeakened(running: View['running'], sync: SyncState): boolean {
+  return [...running.values()].some(
+    ({ action }) => action.kind === 'configure_server' && !implies(parseCommitRule(action.plan.synchronousStandbyNames ?? ''), promiseOf(sync)),
+  );
 }
 
 /** Whether this leader may be promoted: the key must name it alone. Nobody else has its commits until standbys are synchronous. */
@@ -48,11 +60,12 @@ function wantedSync(view: View, config: DynamicConfig): SyncState | null {
   const look = freshLook(view.local);
   if (look === null) return isOurs ? lockedOutSync(view, config) : alone;
   if (look.role === 'standby' || !isOurs) return alone;
+  if (plansQuorum(view, config)) return syncStateOf(view.self.name, nextPromise(view, config));
   const wanted = wantedStandbys(view, config, look);
   const isReady = (name: string): boolean => hasEveryCommit(view, look, name);
   const ready = wanted.filter(isReady);
   // A standby that will be replaced but still streams stays listed until its successor has all acknowledged changes.
-  const kept = listedStandbys(view).filter((name) => !wanted.includes(name) && isReady(name));
+  const kept = listedStandbys(view).filter((name) => !wanted.includes(name) && isReady(name) && !isSilent(view.memory.lead, name));
   const standbys = [...ready, ...kept.slice(0, wanted.length - ready.length)];
   // In strict mode commits wait for the last listed standby. It still has every commit when it comes back, and may lead.
   const isToStay = (name: string): boolean =>
@@ -79,6 +92,7 @@ function hasCaughtUp(memory: Memory, name: string): boolean {
  * strict mode a promoted server waits from its first commit on.
  */
 export function synchronousNames(view: View, config: DynamicConfig): string | null {
+  if (plansQuorum(view, config)) return quorumNames(view, config);
   const { synchronousMode, synchronousModeStrict } = config.lead;
   const listed = [...listedStandbys(view), ...(view.memory.lead.syncAttempted?.standbys ?? [])];
   if (!synchronousMode && listed.length === 0) return null;

@@ -49,6 +49,7 @@ export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): Se
     missingPlugins: seen.missingPlugins,
     replication: row.replication.map(clientOf),
     checkpointerListens: row.checkpointerListens,
+    ...(row.replaysOwnWal === true ? { replaysOwnWal: true } : {}),
     oldestTransaction: openTransaction(row.oldestTransaction),
     databases: row.databases,
   };
@@ -164,6 +165,8 @@ function invalidationOf(row: SlotRow): string | null {
 
 function clientOf(row: LookRow['replication'][number]): ReplicationClient {
   const startLsn = lsn(row.startLsn ?? null);
+  const { reply } = row;
+  const flushLsn = lsn(reply?.flushLsn ?? null);
   return {
     applicationName: row.applicationName ?? '',
     clientAddress: row.clientAddress,
@@ -172,6 +175,8 @@ function clientOf(row: LookRow['replication'][number]): ReplicationClient {
     sentLsn: lsn(row.sentLsn),
     ...(startLsn === null ? {} : { startLsn }),
     replayLsn: lsn(row.replayLsn),
+    ...(reply == null || flushLsn === null ? {} : { flushLsn, unconfirmedBytes: BigInt(reply.unconfirmedBytes) }),
+    ...(reply?.atMs == null ? {} : { replyAtWallMs: reply.atMs }),
     slotName: row.slotName,
     sinceWallMs: row.sinceWallMs,
   };

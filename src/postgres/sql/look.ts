@@ -97,11 +97,13 @@ const lookRow = z.object({
       sentLsn: lsnText.nullable(),
       startLsn: lsnText.nullish(),
       replayLsn: lsnText.nullable(),
+      reply: z.object({ flushLsn: lsnText, unconfirmedBytes: z.number(), atMs: z.number().nullable() }).nullish(),
       slotName: z.string().nullable(),
       sinceWallMs: z.number().nullable(),
     }),
   ),
   checkpointerListens: z.boolean(),
+  replaysOwnWal: z.boolean().optional(),
   oldestTransaction: z
     .object({
       pid: z.number().nullable(),
@@ -217,6 +219,20 @@ function checkpointerListens(major: number): string {
   return since(14, major, `coalesce(${idle}, false)`, `a.wait_event_type IS DISTINCT FROM 'IO'`);
 }
 
+/** Recovery asks for a stream, or waits for more WAL, only at the end of the WAL in `pg_wal`. */
+const replaysOwnWal = `in_recovery AND pg_catalog.pg_last_wal_receive_lsn() IS NULL AND NOT EXISTS (
+    SELECT FROM pg_catalog.pg_stat_activity a WHERE a.backend_type = 'startup'
+      AND a.wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream', 'RecoveryWalAll'))`;
+
+/** A standby's last reply. A primary sends only WAL that it has flushed, so its own slow disk is not counted against the standby. */
+function standbyReply(major: number): string {
+  return `CASE WHEN c.flush_lsn IS NOT NULL AND s.slot_type IS DISTINCT FROM 'logical' THEN pg_catalog.json_build_object(
+        'flushLsn', c.flush_lsn,
+        'unconfirmedBytes', greatest(0,
+          CASE WHEN in_recovery THEN c.sent_lsn ELSE pg_catalog.pg_current_wal_flush_lsn() END - c.flush_lsn),
+        'atMs', ${since(12, major, 'pg_catalog.floor(extract(epoch FROM c.reply_time) * 1000)', 'NULL')}) END`;
+}
+
 /** Only a walsender's command shows the position that its consumer asked for. */
 const startPattern = '[[:space:]]LOGICAL[[:space:]]+([0-9A-Fa-f]+/[0-9A-Fa-f]+)';
 
@@ -229,7 +245,8 @@ function lookText(major: number): string {
   // condition that is always true, but needs the row of `server` first.
   return `
 WITH server AS ${since(12, major, 'MATERIALIZED ', '')}(
-  SELECT in_recovery, CASE WHEN NOT in_recovery THEN pg_catalog.pg_current_wal_lsn() END AS current_lsn
+  SELECT in_recovery, CASE WHEN NOT in_recovery THEN pg_catalog.pg_current_wal_lsn() END AS current_lsn,
+    ${replaysOwnWal} AS replays_own_wal
   FROM (SELECT pg_catalog.pg_is_in_recovery() AS in_recovery) role)
 SELECT (pg_catalog.json_build_object(
   'systemIdentifier', (SELECT system_identifier::text FROM pg_catalog.pg_control_system()),
@@ -242,6 +259,7 @@ SELECT (pg_catalog.json_build_object(
   'receivedLsn', CASE WHEN in_recovery
     THEN greatest(pg_catalog.pg_last_wal_receive_lsn(), pg_catalog.pg_last_wal_replay_lsn()) END,
   'replayedLsn', CASE WHEN in_recovery THEN pg_catalog.pg_last_wal_replay_lsn() END,
+  'replaysOwnWal', replays_own_wal,
   'replayPaused', CASE WHEN in_recovery THEN pg_catalog.pg_is_wal_replay_paused() ELSE false END,
   'replayedAtMs', CASE WHEN in_recovery
     THEN pg_catalog.floor(extract(epoch FROM pg_catalog.pg_last_xact_replay_timestamp()) * 1000) END,
@@ -309,6 +327,7 @@ SELECT (pg_catalog.json_build_object(
         SELECT pg_catalog.upper(pg_catalog.substring(a.query, '${startPattern}'))
         FROM pg_catalog.pg_stat_get_activity(c.pid) a) END,
       'replayLsn', c.replay_lsn,
+      'reply', ${standbyReply(major)},
       'slotName', s.slot_name,
       'sinceWallMs', pg_catalog.floor(extract(epoch FROM c.backend_start) * 1000)))
     FROM pg_catalog.pg_stat_replication c

@@ -2,7 +2,7 @@ import { leaderName } from '../../domain/cluster.ts';
 import { isFailsafeActive } from '../../view/lead/failsafe.ts';
 import { freshLook, isPaused } from '../../view/select.ts';
 import { ageMs } from '../rest/member-status.ts';
-import { isPrimary, isStandbyLeader, isSynchronous, replicationState } from '../rest/health-answers.ts';
+import { isInQuorum, isPrimary, isStandbyLeader, isSynchronous, replicationState } from '../rest/health-answers.ts';
 import { single, type Metric } from './metric.ts';
 
 /** Patroni's numbers for the states of a server (`PostgresqlState`); -1 = none of them. */
@@ -68,7 +68,7 @@ export const patroniMetrics: readonly Metric[] = [
     '1 while this member is a synchronous standby by name.',
     ({ view, moment }) => freshLook(view.local)?.role === 'standby' && isSynchronous(moment).kind === 'yes',
   ),
-  single('gauge', 'patroni_quorum_standby', '1 while this member is a synchronous standby by quorum.', () => 0),
+  single('gauge', 'patroni_quorum_standby', '1 while this member is a synchronous standby by quorum.', ({ view, moment }) => freshLook(view.local)?.role === 'standby' && isInQuorum(moment).kind === 'yes'),
   single(
     'counter',
     'patroni_xlog_received_location',

@@ -1,6 +1,7 @@
 import { sizeText } from '../../base/size.ts';
 import { configIn } from '../../cluster/config.ts';
 import { roleIn } from '../../cluster/members.ts';
+import { silentStandbysIn } from '../../cluster/silent-standbys.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
 import { versionText } from '../../domain/version.ts';
 import { restartAdviceNow, sayRestart, type RestartAdvice } from '../../plan/restart-advice.ts';
@@ -60,6 +61,7 @@ export function troubleOf(
   const timeline = keys.members.get(leader ?? '')?.value?.timeline ?? null;
   if (timeline !== null && value.timeline !== null && value.timeline !== timeline)
     return { text: `on timeline ${value.timeline}, the leader on ${timeline}`, isGrave: false };
+  if (silentStandbysIn(keys).has(name)) return { text: 'does not confirm WAL', isGrave: false };
   const isStill = value.role === 'replica' && value.replicationState !== 'streaming' && value.extras !== null;
   return isStill ? { text: value.replicationState ?? 'does not stream', isGrave: false } : null;
 }
@@ -145,6 +147,7 @@ const roleWords = {
   leader: 'leader',
   standby_leader: 'standby leader',
   sync_standby: 'sync standby',
+  quorum_standby: 'quorum standby',
   replica: 'standby',
 };
 

@@ -1,7 +1,8 @@
 import { roleIn } from '../../cluster/members.ts';
+import { replicationStateIn } from '../../cluster/silent-standbys.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
-import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
+import { leaderName, type ClusterKeys, type Member } from '../../domain/cluster.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { configOf, isPaused } from '../../view/select.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
@@ -19,7 +20,7 @@ export function answerCluster({ turn: { view }, nowMs }: AnswerContext): Answer 
   return json(200, {
     members: names.map((name) => {
       const key = keys.members.get(name);
-      return memberToJson(name, key, roleIn(keys, config, name, key), name === leader ? null : optime);
+      return memberToJson(keys, name, roleIn(keys, config, name, key), name === leader ? null : optime);
     }),
     ...(isPaused(view) ? { pause: true } : {}),
     ...scheduledSwitchover(keys),
@@ -53,11 +54,12 @@ export function scheduledSwitchover({ failover }: ClusterKeys): {
  * either.
  */
 function memberToJson(
+  keys: ClusterKeys,
   name: string,
-  key: Key<Member> | undefined,
   role: string,
   optime: Lsn | null,
 ): Readonly<Record<string, unknown>> {
+  const key = keys.members.get(name);
   const member = key?.value ?? null;
   if (member === null) {
     const problem = key?.problem ?? 'the key cannot be read';
@@ -67,7 +69,7 @@ function memberToJson(
     name,
     role,
     // As in Patroni, a streaming standby shows that instead of `running`.
-    state: (role === 'leader' ? null : member.replicationState) ?? member.state,
+    state: (role === 'leader' ? null : replicationStateIn(keys, name)) ?? member.state,
     api_url: member.apiUrl,
     ...addressOf(member.connUrl),
     timeline: member.timeline ?? 0,

@@ -1,3 +1,4 @@
+import { listedRole } from '../../cluster/quorum.ts';
 import { isSyncStandby } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { sentenceOf } from '../../domain/reason.ts';
@@ -109,7 +110,20 @@ export function isReplica(moment: AnswerContext, query: URLSearchParams): Health
 }
 
 /** Whether this standby is a synchronous one by the key `sync`, so that it has every transaction that was acknowledged. */
-export function isSynchronous({ turn: { view } }: AnswerContext): HealthAnswer {
+export function isSynchronous(moment: AnswerContext): HealthAnswer {
+  const { view } = moment.turn;
+  const isQuorum = listedRole(view.consul.keys, configOf(view)) === 'quorum_standby';
+  return isQuorum ? no('the cluster uses quorum commit') : isInSyncKey(moment);
+}
+
+/** Whether this standby is one of those that acknowledge quorum commits. */
+export function isInQuorum(moment: AnswerContext): HealthAnswer {
+  const { view } = moment.turn;
+  const isQuorum = listedRole(view.consul.keys, configOf(view)) === 'quorum_standby';
+  return isQuorum ? isInSyncKey(moment) : no('the cluster does not use quorum commit');
+}
+
+export function isInSyncKey({ turn: { view } }: AnswerContext): HealthAnswer {
   if (configOf(view)?.lead.synchronousMode === false) return no('synchronous_mode is off');
   if (view.consul.contact.kind !== 'good') return no('Consul does not answer: who is synchronous is not known');
   return isSyncStandby(view.consul.keys, view.self.name)

@@ -1,18 +1,6 @@
 import { json, type Answer, type AnswerContext } from './answer.ts';
 import { memberStatus } from './member-status.ts';
-import {
-  hasTags,
-  isAlive,
-  isPrimary,
-  isReady,
-  isReplica,
-  isStandbyLeader,
-  isSynchronous,
-  no,
-  runs,
-  yes,
-  type HealthAnswer,
-} from './health-answers.ts';
+import { hasTags, isAlive, isInQuorum, isInSyncKey, isPrimary, isReady, isReplica, isStandbyLeader, isSynchronous, no, runs, type HealthAnswer, yes } from './health-answers.ts';
 
 /** A health check: 200 or 503 by what it finds, with the member's status as the body. */
 export type HealthCheck = (moment: AnswerContext, query: URLSearchParams) => HealthAnswer;
@@ -40,10 +28,12 @@ const synchronous: HealthCheck = (moment, query) => {
 const asynchronous: HealthCheck = (moment, query) => {
   if (moment.turn.view.consul.contact.kind !== 'good')
     return no('Consul does not answer: who is synchronous is not known');
-  return isSynchronous(moment).kind === 'yes' ? no('this member is a synchronous standby') : isReplica(moment, query);
+  return isInSyncKey(moment).kind === 'yes' ? no('this member is a synchronous standby') : isReplica(moment, query);
 };
-/** `synchronous_mode: quorum` is refused as a configuration, so nobody is a member of a quorum. */
-const noQuorum: HealthCheck = () => no('synchronous_mode: quorum is not supported');
+const quorum: HealthCheck = (moment, query) => {
+  const standing = isInQuorum(moment);
+  return standing.kind === 'no' ? standing : isReplica(moment, query);
+};
 
 /** Patroni's paths (`docs/rest_api` of Patroni 4), with every alias that its router takes. */
 export const healthChecks: Readonly<Record<string, HealthCheck>> = {
@@ -58,12 +48,12 @@ export const healthChecks: Readonly<Record<string, HealthCheck>> = {
   '/read-only': tagged(either(leader, isReplica)),
   '/sync': tagged(synchronous),
   '/synchronous': tagged(synchronous),
-  '/quorum': noQuorum,
+  '/quorum': tagged(quorum),
   '/async': tagged(asynchronous),
   '/asynchronous': tagged(asynchronous),
   '/read-only-sync': tagged(either(leader, synchronous)),
   '/read-only-synchronous': tagged(either(leader, synchronous)),
-  '/read-only-quorum': tagged(leader),
+  '/read-only-quorum': tagged(either(leader, quorum)),
   '/health': tagged(runs),
 };
 

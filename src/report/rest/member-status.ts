@@ -11,7 +11,7 @@ import type { Contact, LocalView, SessionState } from '../../view/view.ts';
 import { plain } from '../plain.ts';
 import { redact } from '../redact.ts';
 import type { AnswerContext } from './answer.ts';
-import { isSynchronous, replicationState } from './health-answers.ts';
+import { isInQuorum, isSynchronous, replicationState } from './health-answers.ts';
 
 /**
  * What `/patroni` and every health check report about this member, under Patroni's names; positions are numbers of
@@ -28,6 +28,7 @@ export function memberStatus(moment: AnswerContext): Readonly<Record<string, unk
     ...(look === null ? {} : serverStatus(view.local, look)),
     role: plan.member.role,
     ...(isSynchronous(moment).kind === 'yes' && look?.role === 'standby' ? { sync_standby: true } : {}),
+    ...(isInQuorum(moment).kind === 'yes' && look?.role === 'standby' ? { quorum_standby: true } : {}),
     ...(isPaused(view) ? { pause: true } : {}),
     ...(keys === null || leaderName(keys) === null ? { cluster_unlocked: true } : {}),
     ...(isFailsafeActive(view) ? { failsafe_mode_is_active: true } : {}),

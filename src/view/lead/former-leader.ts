@@ -1,3 +1,4 @@
+import { synchronyIn } from '../../cluster/sync.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { configOf, freshLook, hasBidSinceVacant, isPaused, ownUpstream } from '../select.ts';
 import type { View } from '../view.ts';
@@ -37,9 +38,10 @@ export function formerLeaderLives(view: View): Reason | null {
   const fromMs = Math.max(vacant?.sinceMs ?? view.nowMs, pausedUntilMs ?? -Infinity);
   const isEarly = view.nowMs - fromMs < usualLeaseMs(view);
   // During a pause, or if its Patroni is dead, nothing stops the former leader when its lease ends. It may accept writes for any
-  // time. In synchronous mode it acknowledges none of them once its standbys have left it.
+  // time. In synchronous mode it acknowledges none of them once its standbys have left it. With quorum commit, a standby
+  // that has voted could still acknowledge them.
   const isUnstopped = pausedUntilMs !== null || lastLeader?.isPatroni === true;
-  const isUnending = isUnstopped && configOf(view)?.lead.synchronousMode !== true;
+  const isUnending = isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
   if (isStreaming && isUnending && lastLeader?.isPatroni === true)
     return { code: 'former_streams_without_patroni', leader: former };
   if (isStreaming && (isEarly || isUnending)) return { code: 'former_streams', leader: former };

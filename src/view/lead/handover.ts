@@ -56,9 +56,10 @@ function newRollCall({ local, memory, nowMs }: View, { sinceMs, rollCall }: Seen
 export function replacedSyncAfter(view: View): ReplacedSync | null {
   const [synchrony, look, term] = [synchronyIn(view.consul.keys), freshLook(view.local), heldTerm(view)];
   if (look?.role !== 'standby' || term === null) return null;
-  if (synchrony.kind !== 'listed' || synchrony.leader === view.self.name) return view.memory.lead.replacedSync;
+  if (!('leader' in synchrony) || synchrony.leader === view.self.name) return view.memory.lead.replacedSync;
   const { leader, standbys } = synchrony;
-  return { term, startedAtWallMs: look.startedAtWallMs, state: { leader, standbys } };
+  const state = { leader, standbys, ...(synchrony.kind === 'quorum' ? { quorum: synchrony.quorum } : {}) };
+  return { term, startedAtWallMs: look.startedAtWallMs, state };
 }
 
 /** A handover is over when another primary runs, or when a new leader has no request left to complete. */

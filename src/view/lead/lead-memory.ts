@@ -1,6 +1,8 @@
 import { wallJumpMs } from '../../base/clock.ts';
+import { equal } from '../../base/equal.ts';
 import { type Action, type ActionOf, type Done, isDone, letsWrite, type Outcome } from '../../domain/action.ts';
 import { leaderName } from '../../domain/cluster.ts';
+import { promiseOf } from '../../domain/commit-rule.ts';
 import type { DiskState, NotesOnDisk } from '../../domain/disk.ts';
 import type { Probe } from '../../domain/health.ts';
 import { deadlineAfterJump, lifelineGraceMs, noTerm } from '../../domain/lead.ts';
@@ -9,6 +11,7 @@ import type { ServerLook } from '../../domain/server.ts';
 import { servingServer } from '../health.ts';
 import { freshLook, isPaused, sessionId } from '../select.ts';
 import type { ConfiguredMemory, LeadMemory, View, Memory } from '../view.ts';
+import { ballotAfter } from './ballot.ts';
 import { type DataMemory, newData } from './data-memory.ts';
 import { leaderAddressOf } from './failsafe-report.ts';
 import { failsafeAfterOutcome, failsafeAfterStart, noFailsafe, withoutIdleAgreement } from './failsafe.ts';
@@ -16,8 +19,10 @@ import { replacedSyncAfter, requestAfter, unfinishedHandoverAfter } from './hand
 import { heldTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs, mayWrite, usualLeaseMs } from './lease.ts';
 import { memberSlotsAfter } from './member-slots.ts';
 import { memberStreamsAfter } from './member-streams.ts';
+import { quorumAfter } from './quorum-proof.ts';
 import { remoteAfter } from './remote-slots.ts';
 import { backlogAfter } from './replay.ts';
+import { repliesAfter } from './replies.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 import { slotAdvantagesAfter } from './slot-advantages.ts';
 import { synchronousAfter } from './synchronous.ts';
@@ -47,6 +52,9 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     checkpointedAtMs: null,
     syncAttempted: null,
     synchronous: null,
+    quorum: { proof: null, isBreached: false },
+    ballot: null,
+    replies: new Map(),
     slotAdvantages: new Map(),
     memberStreams: new Map(),
     memberSlots: new Map(),
@@ -89,6 +97,10 @@ export function leadAfterOutcome(view: View, outcome: Outcome): LeadMemory {
   const next = letsWrite(action) ? { ...lead, mayWriteSinceMs: view.nowMs } : lead;
   if (action.kind === 'checkpoint') return { ...next, checkpointedAtMs: view.nowMs };
   if (outcome.kind === 'failed') {
+    const { configured } = next;
+    // The files may hold either value now, and any reload would apply it.
+    if (action.kind === 'configure_server' && action.plan.synchronousStandbyNames !== configured.plan?.synchronousStandbyNames)
+      return { ...next, configured: { ...configured, plan: null } };
     const isDelayed = action.kind === 'acquire_leader' && outcome.failure.refused;
     return isDelayed && next.vacant !== null ? { ...next, vacant: { ...next.vacant, isKeyDelayed: true } } : next;
   }
@@ -189,6 +201,8 @@ export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number)
     backlog: backlogAfter(view, look),
     memberStreams,
     synchronous: synchronousAfter(view, look, memberStreams),
+    quorum: quorumAfter(view, look, startedAtMs, memberStreams),
+    replies: repliesAfter(view, look),
     slotAdvantages: slotAdvantagesAfter(view, look),
   };
   // A server that streams has the same cluster as its upstream, so its data is not a new cluster of its own.
@@ -261,6 +275,7 @@ export function rememberLead(before: View, view: View): View {
     unfinishedHandover: unfinishedHandoverAfter(view),
     syncAttempted: syncAttemptedAfter(view),
     synchronous: freshLook(view.local) === null ? null : view.memory.lead.synchronous,
+    ballot: ballotAfter(view),
     memberSlots: memberSlotsAfter(view),
   };
   const led = { ...view, memory: { ...view.memory, lead } };
@@ -364,7 +379,9 @@ function streamlessAfter(view: View): LeadMemory['streamless'] {
 /** From now on Consul may contain this value, even if the answer is lost: an abandoned write can still arrive. */
 function withAttempt(before: LeadMemory['syncAttempted'], { index, sync }: ActionOf<'publish_sync'>) {
   const earlier = before?.index === index ? before.standbys : [];
-  return { index, standbys: [...new Set([...earlier, ...sync.standbys])].sort() };
+  const promise = promiseOf(sync);
+  const others = before?.index === index ? before.promises.filter((each) => !equal(each, promise)) : [];
+  return { index, standbys: [...new Set([...earlier, ...sync.standbys])].sort(), promises: [...others, promise] };
 }
 
 /** Each of those writes replaces one version of the key (check-and-set). None can succeed once there is a newer version. */

@@ -1,9 +1,10 @@
-import { standbysUnder } from '../../cluster/sync.ts';
+import { promiseUnder } from '../../cluster/sync.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { namesWaitedFor, synchronousStandbys } from '../../domain/synchronous.ts';
 import type { LeadMemory, View } from '../view.ts';
 import { isOwnStream } from './member-streams.ts';
+import { provenRule } from './quorum-proof.ts';
 
 /**
  * A standby that has just become synchronous may still lack commits that were acknowledged before. So the position at that moment
@@ -12,14 +13,16 @@ import { isOwnStream } from './member-streams.ts';
  * status while commits wait for them, even when disconnected.
  */
 export function synchronousAfter(
-  { consul: { keys }, self, memory }: View,
+  view: View,
   look: ServerLook,
   memberStreams: LeadMemory['memberStreams'],
 ): LeadMemory['synchronous'] {
+  const { consul: { keys }, self, memory } = view;
   if (look.role !== 'primary' || keys === null) return null;
   const before = memory.lead.synchronous;
-  const listed = before === null ? standbysUnder(keys, self.name) : [];
-  const known = before ?? new Map(listed.map((name) => [name, 0n]));
+  const known = new Map(before);
+  const proven = before === null ? promiseUnder(keys, self.name) : provenRule(view);
+  if (proven !== null && proven.count === proven.names.length) for (const name of proven.names) known.set(name, 0n);
   const confirming = synchronousStandbys(look);
   const after = new Map<string, Lsn | null>();
   for (const name of namesWaitedFor(look)) {

@@ -30,7 +30,7 @@ function misspelled(word: string, random: Random): string {
 function invalidConfig(world: LeadWorld, random: Random): string {
   const error = random.pick<object>([
     { maximum_lag_on_failover: '16MB' },
-    { synchronous_mode: 'quorum' },
+    { synchronous_mode: 'majority' },
     { ttl: 'soon' },
   ]);
   return JSON.stringify({ ...goodConfig(world), ...error });

@@ -52,7 +52,7 @@ test('known, last good, absent and unreadable are distinct', () => {
 describe('without a good configuration', () => {
   const unknown = (name: string, document: unknown = invalid) => put(saved(started(name), null), document);
 
-  test.each([invalid, { synchronous_mode: 'quorum' }, { synchronus_mode: true }, '{', '', '[]'])(
+  test.each([invalid, { synchronous_mode: 'majority' }, { synchronus_mode: true }, '{', '', '[]'])(
     'no server is changed: %j',
     (document) => {
       for (const view of [unknown('alpha', document), unknown('beta', document)]) {

@@ -149,7 +149,7 @@ describe('what counts where slotkeeper leads', () => {
   });
 
   it.each([
-    [{ synchronous_mode: 'quorum' }, 'synchronous_mode is "quorum"; slotkeeper does not have quorum commit'],
+    [{ synchronous_mode: 'majority' }, 'synchronous_mode is "majority"; allowed: true or false (also on/off, yes/no, 1/0), or quorum'],
     [{ synchronous_mode: 'perhaps' }, 'synchronous_mode is "perhaps"; allowed: true or false'],
     [{ synchronous_node_count: 0 }, 'synchronous_node_count is 0; allowed: a whole number from 1'],
     [{ maximum_lag_on_failover: -1 }, 'maximum_lag_on_failover is -1'],
@@ -223,7 +223,7 @@ describe('what counts where slotkeeper leads', () => {
 });
 
 describe('who reads it', () => {
-  const foreign = { pause: true, synchronous_mode: 'quorum', postgresql: { parameters: { max_connections: 'x' } } };
+  const foreign = { pause: true, synchronous_mode: 'majority', postgresql: { parameters: { max_connections: 'x' } } };
 
   it('does not matter to an agent that observes: another tool has its own rules', () => {
     const { config, problems } = decode(foreign, 'observe');
@@ -235,7 +235,7 @@ describe('who reads it', () => {
     const { config, problems } = decode(foreign, null);
     expect(config).toEqual({ ...defaultConfig, pause: true });
     expect(problems.map(({ severity }) => severity)).toEqual(['warning', 'warning']);
-    expect(whats(foreign, null)[0]).toMatch(/^synchronous_mode is "quorum"; .* \(with ha: manage\)$/);
+    expect(whats(foreign, null)[0]).toMatch(/^synchronous_mode is "majority"; .* \(with ha: manage\)$/);
   });
 
   it('is refused by an agent that leads', () => {

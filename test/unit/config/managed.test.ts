@@ -325,7 +325,7 @@ describe('a file for ha: manage', () => {
     ['bootstrap', 'initdb: [{pgdata: x}]', 'slotkeeper gives initdb its --pgdata itself'],
     ['bootstrap', 'initdb: [{a: b, c: d}]', 'bootstrap.initdb.0 (line 7) is an object'],
     ['bootstrap', 'users: {a: {options: ["createdb; drop"]}}', 'bootstrap.users.a.options.0 (line 7)'],
-    ['bootstrap', 'dcs: {synchronous_mode: quorum}', 'slotkeeper does not have quorum commit'],
+    ['bootstrap', 'dcs: {synchronous_mode: majority}', 'or quorum'],
     ['bootstrap', 'dcs: {ttl: soon}', 'bootstrap.dcs.ttl (line 7) is "soon"'],
     ['', 'watchdog: {mode: perhaps}', 'watchdog.mode (line 6) is "perhaps"'],
     ['', 'citus: {group: 0}', 'slotkeeper does not know Citus'],

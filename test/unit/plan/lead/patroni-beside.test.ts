@@ -115,12 +115,11 @@ describe('a cluster that is changed over from Patroni host by host', () => {
     expect(holdOf(began('beta'), 'leader key')).toBe('gamma has led since');
   });
 
-  test('with quorum commit a standby may lack what was acknowledged: it is not elected, and says so before', () => {
+  test('with quorum commit a standby may lack what was acknowledged: it is not elected without votes', () => {
     const sync = aKey({ leader: 'alpha', standbys: ['beta', 'gamma'], quorum: 1 });
-    // That mode is refused, so there is no configuration.
     const view = { config: null };
     expect(holdOf(beta({ sync }, 60_000, { view }), 'leader key')).toMatch(
-      /^alpha led with quorum commit: this member may/,
+      /^too few votes after quorum commit: gamma or alpha/,
     );
     const each = aKey({ leader: 'alpha', standbys: ['gamma'] });
     expect(holdOf(beta({ sync: each }, 60_000, { view }), 'leader key')).toMatch(/^it is not synchronous/);
@@ -128,7 +127,7 @@ describe('a cluster that is changed over from Patroni host by host', () => {
     const [problem] = problemsOf(managed('beta', { keys: managedKeys({ members, sync }) })).filter(
       ({ code }) => code === 'mixed_managers',
     );
-    expect(problem).toMatchObject({ severity: 'error', fix: 'first `patronictl edit-config -s synchronous_mode=on`' });
+    expect(problem).toMatchObject({ severity: 'warning' });
   });
 
   test('right after a promotion by Patroni its line is not known: nobody is rewound to it', () => {

@@ -1,0 +1,20 @@
+import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
+
+/**
+ * The members that have stopped confirming the leader's WAL, and those that stream through them, each with the bytes that it
+ * lacks. Their own keys can say `streaming` until `wal_receiver_timeout`.
+ */
+export function silentStandbysIn(keys: ClusterKeys): ReadonlyMap<string, bigint> {
+  const silent = new Map(keys.members.get(leaderName(keys) ?? '')?.value?.extras?.silentStandbys);
+  // The loop also visits the entries that it adds.
+  for (const [upstream, bytes] of silent)
+    for (const [name, { value }] of keys.members)
+      if (value?.extras?.upstream === upstream && !silent.has(name)) silent.set(name, bytes);
+  return silent;
+}
+
+/** How a member gets its WAL, unless the leader contradicts it; null = it gets none, or that is unknown. */
+export function replicationStateIn(keys: ClusterKeys, name: string): string | null {
+  const state = keys.members.get(name)?.value?.replicationState ?? null;
+  return state === 'streaming' && silentStandbysIn(keys).has(name) ? null : state;
+}

@@ -1,0 +1,36 @@
+import type { MemberExtras } from '../../domain/cluster.ts';
+import type { Vote } from '../../domain/lead.ts';
+import { type Complain, countField, flagField, type JsonObject, lsnField, objectField, readLsn, readMap, timelineField } from './reading.ts';
+import { lsnToJson, mapToJson } from './writing.ts';
+
+type ReplicationExtras = Pick<MemberExtras, 'knowsQuorum' | 'vote' | 'silentStandbys'>;
+
+/** The fields of a member key's `slotkeeper` object for quorum commit and silent standbys. */
+export function readReplicationExtras(object: JsonObject, complain: Complain): ReplicationExtras {
+  const place = 'slotkeeper';
+  const vote = readVote(objectField(object, 'vote', complain, place), complain);
+  const silent = objectField(object, 'silent_standbys', complain, place);
+  const silentStandbys = readMap(silent, `${place}.silent_standbys`, (bytes, _name, at) => readLsn(bytes, complain, at));
+  return {
+    ...(flagField(object, 'knows_quorum', complain, place) === true ? { knowsQuorum: true } : {}),
+    ...(vote === null ? {} : { vote }),
+    ...(silentStandbys.size === 0 ? {} : { silentStandbys }),
+  };
+}
+
+export function replicationExtrasToJson({ knowsQuorum, vote, silentStandbys }: ReplicationExtras): JsonObject {
+  return {
+    knows_quorum: knowsQuorum ?? null,
+    vote: vote === undefined ? null : { term: vote.term, timeline: vote.timeline, position: lsnToJson(vote.position) },
+    silent_standbys: silentStandbys === undefined ? null : mapToJson(silentStandbys, lsnToJson),
+  };
+}
+
+function readVote(object: JsonObject | null, complain: Complain): Vote | null {
+  if (object === null) return null;
+  const place = 'slotkeeper.vote';
+  const term = countField(object, 'term', [0, Number.MAX_SAFE_INTEGER], complain, place);
+  const timeline = timelineField(object, 'timeline', complain, place);
+  const position = lsnField(object, 'position', complain, place);
+  return term === null || timeline === null || position === null ? null : { term, timeline, position };
+}
