@@ -31,7 +31,9 @@ export function whyNot(keys: ClusterKeys, name: string, occasion: Occasion): Rea
   const key = keys.members.get(name);
   if (key?.session == null) return { code: 'candidate_absent', member: name };
   if (key.value === null) return { code: 'candidate_unreadable', member: name };
-  return occasion.kind === 'election' ? (notElected(name, key.value) ?? lacksExpectedVotes(keys, name)) : notHandedTo(keys, name, key.value, occasion);
+  return occasion.kind === 'election'
+    ? (notElected(name, key.value) ?? lacksExpectedVotes(keys, name))
+    : notHandedTo(keys, name, key.value, occasion);
 }
 
 /** The members other than the leader that can take over; sorted. */

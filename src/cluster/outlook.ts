@@ -173,7 +173,12 @@ export function alarmOf(outlook: Outlook, keys: ClusterKeys | null): 'ok' | 'war
   const isStuck = successor === null && reason?.code !== 'paused';
   const hasLost = (keys?.status?.value?.extras?.lost.size ?? 0) > 0;
   if (leader === null || split !== null || isStuck || hasLost) return 'critical';
-  const isSafe = successor !== null && lacks === null && outlook.silent.length === 0 && slotsUnknown === null && slots.every(isHarmless);
+  const isSafe =
+    successor !== null &&
+    lacks === null &&
+    outlook.silent.length === 0 &&
+    slotsUnknown === null &&
+    slots.every(isHarmless);
   return isSafe ? 'ok' : 'warning';
 }
 

@@ -63,7 +63,8 @@ export function lacksExpectedVotes(keys: ClusterKeys, candidate: string): Reason
 
 /** The live members whose agent is from a release without quorum commit; sorted. */
 export function membersWithoutQuorum(keys: ClusterKeys | null): readonly string[] {
-  const isOld = ({ extras }: Member): boolean => extras !== null && extras.knowsQuorum !== true && extras.observes !== true;
+  const isOld = ({ extras }: Member): boolean =>
+    extras !== null && extras.knowsQuorum !== true && extras.observes !== true;
   return [...(keys?.members ?? [])]
     .flatMap(([name, { session, value }]) => (session !== null && value !== null && isOld(value) ? [name] : []))
     .sort();

@@ -53,7 +53,11 @@ export function isSyncStandby(keys: Keys, name: string): boolean {
 /** Whether the key is readable and has exactly this value. */
 export function syncSays(keys: Keys, { leader, standbys, quorum = 0 }: SyncState): boolean {
   const state = stateIn(keys);
-  return state?.leader === leader && (state.quorum ?? 0) === quorum && state.standbys.toSorted().join() === standbys.toSorted().join();
+  return (
+    state?.leader === leader &&
+    (state.quorum ?? 0) === quorum &&
+    state.standbys.toSorted().join() === standbys.toSorted().join()
+  );
 }
 
 /** Whether others may rely on this member to have every acknowledged commit. */

@@ -39,7 +39,9 @@ export function implies(rule: CommitRule, promise: CommitRule): boolean {
 /** Parses a valid `synchronous_standby_names`. `FIRST n` guarantees no more than `ANY n`, and `*` guarantees nothing. */
 export function parseCommitRule(setting: string): CommitRule {
   const [, count = '1', list = setting] = /^\s*(?:(?:any|first)\s+)?(\d+)\s*\((.*)\)\s*$/is.exec(setting) ?? [];
-  const names = [...list.matchAll(/"((?:[^"]|"")*)"|[^\s,]+/g)].map(([bare, quoted]) => quoted?.replaceAll('""', '"') ?? bare);
+  const names = [...list.matchAll(/"((?:[^"]|"")*)"|[^\s,]+/g)].map(
+    ([bare, quoted]) => quoted?.replaceAll('""', '"') ?? bare,
+  );
   return names.includes('*') ? noRule : commitRule(Number(count), names);
 }
 

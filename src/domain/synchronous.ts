@@ -31,7 +31,10 @@ export function synchronousStandbys(look: ServerLook): ReadonlySet<string> {
     namesWaitedFor(look).filter((name) => {
       // PostgreSQL ignores case here. A second server with this name, for example a copied machine, could confirm in its place.
       const rows = look.replication.filter((row) => row.applicationName.toLowerCase() === name.toLowerCase());
-      return rows.length > 0 && rows.every(({ state, syncState }) => state === 'streaming' && ['sync', 'quorum'].includes(syncState));
+      return (
+        rows.length > 0 &&
+        rows.every(({ state, syncState }) => state === 'streaming' && ['sync', 'quorum'].includes(syncState))
+      );
     }),
   );
 }

@@ -61,7 +61,9 @@ function whoIn({ leader, promotes, successor, orElse, reason, lacks, ...times }:
 }
 
 function silenceIn({ silent }: Outlook): readonly string[] {
-  return silent.length === 0 ? [] : [`${listed(silent)} ${silent.length === 1 ? 'has' : 'have'} stopped confirming WAL`];
+  return silent.length === 0
+    ? []
+    : [`${listed(silent)} ${silent.length === 1 ? 'has' : 'have'} stopped confirming WAL`];
 }
 
 function seconds(ms: number): string {

@@ -8,15 +8,13 @@ import type { View } from '../view/view.ts';
 /** What the leader reports about its standbys. */
 export function replicationProblems(view: View): readonly Problem[] {
   if (!holdsLeader(view)) return [];
-  const silent = [...silentStandbys(view.memory.lead.replies)].map(
-    ([name, bytes]): Problem => ({
-      code: 'standby_silent',
-      subject: name,
-      severity: 'warning',
-      what: `${name} has stopped confirming WAL, and lacks the last ${sizeText(bytes)}`,
-      fix: `check the host of ${name}, its storage, and the network between it and ${view.self.name}`,
-    }),
-  );
+  const silent = [...silentStandbys(view.memory.lead.replies)].map(([name, bytes]): Problem => ({
+    code: 'standby_silent',
+    subject: name,
+    severity: 'warning',
+    what: `${name} has stopped confirming WAL, and lacks the last ${sizeText(bytes)}`,
+    fix: `check the host of ${name}, its storage, and the network between it and ${view.self.name}`,
+  }));
   return [...silent, ...oldAgentProblems(view)];
 }
 

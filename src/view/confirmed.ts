@@ -82,7 +82,10 @@ function withoutPositions(look: ServerLook): object {
     ...{ currentLsn: null, receivedLsn: null, replayedLsn: null, replayedAtWallMs: null },
     oldestTransaction: oldestTransaction === null ? null : { ...oldestTransaction, ageMs: 0 },
     slots: look.slots.map(withoutPosition),
-    replication: look.replication.map((client): ReplicationClient => ({ ...client, ...{ sentLsn: null, replayLsn: null, flushLsn: 0n, unconfirmedBytes: 0n, replyAtWallMs: 0 } })),
+    replication: look.replication.map((client): ReplicationClient => ({
+      ...client,
+      ...{ sentLsn: null, replayLsn: null, flushLsn: 0n, unconfirmedBytes: 0n, replyAtWallMs: 0 },
+    })),
   };
 }
 

@@ -314,7 +314,11 @@ export interface LeadMemory {
    * Leader: standbys that the key `sync` may list by now, because a write to its version `index` was sent. Null = no such write
    * is open.
    */
-  readonly syncAttempted: { readonly index: number; readonly standbys: readonly string[]; readonly promises: readonly CommitRule[] } | null;
+  readonly syncAttempted: {
+    readonly index: number;
+    readonly standbys: readonly string[];
+    readonly promises: readonly CommitRule[];
+  } | null;
   /**
    * Primary: the standbys that commits wait for, each with the WAL position that it must still reach. 0 = it has everything, null
    * = not known.

@@ -1,6 +1,16 @@
 import type { MemberExtras } from '../../domain/cluster.ts';
 import type { Vote } from '../../domain/lead.ts';
-import { type Complain, countField, flagField, type JsonObject, lsnField, objectField, readLsn, readMap, timelineField } from './reading.ts';
+import {
+  type Complain,
+  countField,
+  flagField,
+  type JsonObject,
+  lsnField,
+  objectField,
+  readLsn,
+  readMap,
+  timelineField,
+} from './reading.ts';
 import { lsnToJson, mapToJson } from './writing.ts';
 
 type ReplicationExtras = Pick<MemberExtras, 'knowsQuorum' | 'vote' | 'silentStandbys'>;
@@ -10,7 +20,9 @@ export function readReplicationExtras(object: JsonObject, complain: Complain): R
   const place = 'slotkeeper';
   const vote = readVote(objectField(object, 'vote', complain, place), complain);
   const silent = objectField(object, 'silent_standbys', complain, place);
-  const silentStandbys = readMap(silent, `${place}.silent_standbys`, (bytes, _name, at) => readLsn(bytes, complain, at));
+  const silentStandbys = readMap(silent, `${place}.silent_standbys`, (bytes, _name, at) =>
+    readLsn(bytes, complain, at),
+  );
   return {
     ...(flagField(object, 'knows_quorum', complain, place) === true ? { knowsQuorum: true } : {}),
     ...(vote === null ? {} : { vote }),

@@ -79,13 +79,16 @@ export const serverProblems = {
     over: '`slotkeeper list` shows a synchronous standby.',
   },
   standby_silent: {
-    means: 'A standby has WAL to confirm and has not replied for several seconds, even if PostgreSQL still shows it as `streaming`.',
-    byItself: 'Commits stop waiting for it, unless it is the last standby in strict mode. It is used again when it has caught up.',
+    means:
+      'A standby has WAL to confirm and has not replied for several seconds, even if PostgreSQL still shows it as `streaming`.',
+    byItself:
+      'Commits stop waiting for it, unless it is the last standby in strict mode. It is used again when it has caught up.',
     toDo: 'Check its host, its storage and the network. `slotkeeper status` shows what a failover would lose.',
     over: '`slotkeeper list` shows it as streaming.',
   },
   quorum_unsupported: {
-    means: 'A member runs a release that cannot read `synchronous_mode: quorum`. It may take over without checking for missing commits.',
+    means:
+      'A member runs a release that cannot read `synchronous_mode: quorum`. It may take over without checking for missing commits.',
     byItself: 'Every commit waits for that member while it streams. Quorum commit begins when all agents support it.',
     toDo: 'Upgrade slotkeeper on that member, or run `slotkeeper edit-config --set synchronous_mode=true`.',
     over: '`slotkeeper list` shows quorum standbys.',

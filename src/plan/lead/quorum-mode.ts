@@ -12,7 +12,9 @@ import { wantedStandbys, wantedVoters } from './sync-choice.ts';
 
 /** Whether this file plans the key `sync` and the setting: with quorum commit, and until the key has no quorum after it. */
 export function plansQuorum(view: View, config: DynamicConfig): boolean {
-  return usesQuorum(view.consul.keys, config) || possiblePromises(view).some(({ count, names }) => count < names.length);
+  return (
+    usesQuorum(view.consul.keys, config) || possiblePromises(view).some(({ count, names }) => count < names.length)
+  );
 }
 
 /**

@@ -57,7 +57,8 @@ export function wantedVoters(view: View, config: DynamicConfig, look: ServerLook
     .filter(({ name }) => strangersNamed(look, view.memory.lead.memberStreams, name) === 0)
     .toSorted(byPreference);
   const electable = ranked.filter(({ isElectable }) => isElectable);
-  const lacksSlots = ({ name }: Standby): boolean => electable.some((other) => hasLastingAdvantage(view, other.name, name));
+  const lacksSlots = ({ name }: Standby): boolean =>
+    electable.some((other) => hasLastingAdvantage(view, other.name, name));
   const fit = electable.filter((standby) => promotionGuard !== 'require' || !lacksSlots(standby));
   const voters = [...new Set([...fit, ...electable, ...ranked])];
   return voters.slice(0, Math.max(fit.length, synchronousNodeCount)).map(({ name }) => name);

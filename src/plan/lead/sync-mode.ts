@@ -37,7 +37,9 @@ export function planSync(view: View, config: DynamicConfig): readonly Intent[] {
 /** Whether a setting that does not keep this promise is on its way to the server. */
 function isBeingWeakened(running: View['running'], sync: SyncState): boolean {
   return [...running.values()].some(
-    ({ action }) => action.kind === 'configure_server' && !implies(parseCommitRule(action.plan.synchronousStandbyNames ?? ''), promiseOf(sync)),
+    ({ action }) =>
+      action.kind === 'configure_server' &&
+      !implies(parseCommitRule(action.plan.synchronousStandbyNames ?? ''), promiseOf(sync)),
   );
 }
 
@@ -65,7 +67,9 @@ function wantedSync(view: View, config: DynamicConfig): SyncState | null {
   const isReady = (name: string): boolean => hasEveryCommit(view, look, name);
   const ready = wanted.filter(isReady);
   // A standby that will be replaced but still streams stays listed until its successor has all acknowledged changes.
-  const kept = listedStandbys(view).filter((name) => !wanted.includes(name) && isReady(name) && !isSilent(view.memory.lead, name));
+  const kept = listedStandbys(view).filter(
+    (name) => !wanted.includes(name) && isReady(name) && !isSilent(view.memory.lead, name),
+  );
   const standbys = [...ready, ...kept.slice(0, wanted.length - ready.length)];
   // In strict mode commits wait for the last listed standby. It still has every commit when it comes back, and may lead.
   const isToStay = (name: string): boolean =>

@@ -68,7 +68,12 @@ export const patroniMetrics: readonly Metric[] = [
     '1 while this member is a synchronous standby by name.',
     ({ view, moment }) => freshLook(view.local)?.role === 'standby' && isSynchronous(moment).kind === 'yes',
   ),
-  single('gauge', 'patroni_quorum_standby', '1 while this member is a synchronous standby by quorum.', ({ view, moment }) => freshLook(view.local)?.role === 'standby' && isInQuorum(moment).kind === 'yes'),
+  single(
+    'gauge',
+    'patroni_quorum_standby',
+    '1 while this member is a synchronous standby by quorum.',
+    ({ view, moment }) => freshLook(view.local)?.role === 'standby' && isInQuorum(moment).kind === 'yes',
+  ),
   single(
     'counter',
     'patroni_xlog_received_location',

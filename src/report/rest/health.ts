@@ -1,6 +1,20 @@
 import { json, type Answer, type AnswerContext } from './answer.ts';
 import { memberStatus } from './member-status.ts';
-import { hasTags, isAlive, isInQuorum, isInSyncKey, isPrimary, isReady, isReplica, isStandbyLeader, isSynchronous, no, runs, type HealthAnswer, yes } from './health-answers.ts';
+import {
+  hasTags,
+  isAlive,
+  isInQuorum,
+  isInSyncKey,
+  isPrimary,
+  isReady,
+  isReplica,
+  isStandbyLeader,
+  isSynchronous,
+  no,
+  runs,
+  type HealthAnswer,
+  yes,
+} from './health-answers.ts';
 
 /** A health check: 200 or 503 by what it finds, with the member's status as the body. */
 export type HealthCheck = (moment: AnswerContext, query: URLSearchParams) => HealthAnswer;

@@ -41,7 +41,8 @@ export function formerLeaderLives(view: View): Reason | null {
   // time. In synchronous mode it acknowledges none of them once its standbys have left it. With quorum commit, a standby
   // that has voted could still acknowledge them.
   const isUnstopped = pausedUntilMs !== null || lastLeader?.isPatroni === true;
-  const isUnending = isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
+  const isUnending =
+    isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
   if (isStreaming && isUnending && lastLeader?.isPatroni === true)
     return { code: 'former_streams_without_patroni', leader: former };
   if (isStreaming && (isEarly || isUnending)) return { code: 'former_streams', leader: former };

@@ -99,7 +99,10 @@ export function leadAfterOutcome(view: View, outcome: Outcome): LeadMemory {
   if (outcome.kind === 'failed') {
     const { configured } = next;
     // The files may hold either value now, and any reload would apply it.
-    if (action.kind === 'configure_server' && action.plan.synchronousStandbyNames !== configured.plan?.synchronousStandbyNames)
+    if (
+      action.kind === 'configure_server' &&
+      action.plan.synchronousStandbyNames !== configured.plan?.synchronousStandbyNames
+    )
       return { ...next, configured: { ...configured, plan: null } };
     const isDelayed = action.kind === 'acquire_leader' && outcome.failure.refused;
     return isDelayed && next.vacant !== null ? { ...next, vacant: { ...next.vacant, isKeyDelayed: true } } : next;

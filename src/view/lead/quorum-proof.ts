@@ -18,7 +18,9 @@ export function provenRule(view: View): CommitRule | null {
   const look = freshLook(view.local);
   const { quorum, configured } = view.memory.lead;
   const isProven = quorum.proof?.isComplete === true && quorum.proof.configuredAtMs === configured.atMs;
-  return isProven && look !== null && isSettled(view, look) ? parseCommitRule(look.settings.synchronousStandbyNames) : null;
+  return isProven && look !== null && isSettled(view, look)
+    ? parseCommitRule(look.settings.synchronousStandbyNames)
+    : null;
 }
 
 /** The memory after a poll that began at `startedAtMs`. */
@@ -50,7 +52,11 @@ function isSettled({ memory, running }: View, { settings }: ServerLook): boolean
 }
 
 /** The position comes from the second poll, since walsenders and the checkpointer each reload in their own time. */
-function proofAfter({ quorum: { proof }, configured }: LeadMemory, look: ServerLook, rule: CommitRule): RuleProof | null {
+function proofAfter(
+  { quorum: { proof }, configured }: LeadMemory,
+  look: ServerLook,
+  rule: CommitRule,
+): RuleProof | null {
   const confirming = look.replication.filter((row) => rule.names.includes(row.applicationName) && isConfirming(row));
   if (proof?.configuredAtMs !== configured.atMs) {
     const isInForce = look.checkpointerListens && confirming.length >= rule.count;

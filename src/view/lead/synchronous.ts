@@ -17,7 +17,11 @@ export function synchronousAfter(
   look: ServerLook,
   memberStreams: LeadMemory['memberStreams'],
 ): LeadMemory['synchronous'] {
-  const { consul: { keys }, self, memory } = view;
+  const {
+    consul: { keys },
+    self,
+    memory,
+  } = view;
   if (look.role !== 'primary' || keys === null) return null;
   const before = memory.lead.synchronous;
   const known = new Map(before);

@@ -11,6 +11,7 @@ import type { Host } from './host.ts';
 import { traceLead } from './lead-trace.ts';
 import { type LeadRule, LeadViolation } from './lead-violation.ts';
 import type { LeadWitness, LeadWorld } from './lead-world.ts';
+import { brokenOverlap } from './quorum-overlap.ts';
 
 /** Between two looks at every slot; what an agent has just planned is looked at at once. */
 const sampleMs = 250;
@@ -83,6 +84,8 @@ export class LeadChecks {
     const writable = members.filter(({ host }) => host.isWritable);
     if (writable.length > 1)
       this.fail('two primaries', `${writable.map(({ name }) => name).join(' and ')} accept writes`);
+    const overlap = brokenOverlap(this.#world);
+    if (overlap !== null) this.fail('overlap', overlap);
     const mixed = members.find(({ host }) => host.isMixed && host.server.state === 'up');
     if (mixed !== undefined) this.fail('divergence', `the data of ${mixed.name} is of two lines`);
   }

@@ -1,3 +1,4 @@
+import type { ReplicationClient } from '../../../src/domain/server.ts';
 import { PgCluster } from '../pg-cluster.ts';
 import type { PgServer } from '../pg-server.ts';
 import type { Random } from '../random.ts';
@@ -8,6 +9,8 @@ import { Pairs } from './pairs.ts';
 
 /** The streams between servers that slotkeeper manages. They go by timeline numbers, as PostgreSQL's do. */
 export class LeadCluster extends PgCluster {
+  /** For each host, the rows of `pg_stat_replication` whose connections have died unnoticed. */
+  readonly deadClients = new Map<string, readonly ReplicationClient[]>();
   readonly hosts = new Map<string, Host>();
   /** Servers that do not reach each other. */
   readonly apart = new Pairs();

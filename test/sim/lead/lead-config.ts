@@ -5,6 +5,8 @@ export interface LeadScopeConfig {
   readonly ttl: number;
   readonly pause: boolean;
   readonly synchronousMode: 'off' | 'on' | 'strict';
+  /** Has no effect while `synchronousMode` is off. */
+  readonly quorumCommit: boolean;
   readonly synchronousNodeCount: number;
   readonly primaryStartTimeout: number;
   readonly promotionGuard: 'prefer' | 'require' | 'off';
@@ -35,6 +37,7 @@ export function someConfig(random: Random): LeadScopeConfig {
     recreateLost: false,
     failsafeMode: random.chance(0.4),
     otherSite: null,
+    quorumCommit: random.chance(0.4),
   };
 }
 
@@ -49,7 +52,7 @@ export function configJson(config: LeadScopeConfig): string {
     pause: config.pause,
     maximum_lag_on_failover: 1_048_576,
     primary_start_timeout: config.primaryStartTimeout,
-    synchronous_mode: config.synchronousMode !== 'off',
+    synchronous_mode: config.synchronousMode !== 'off' && (config.quorumCommit ? 'quorum' : true),
     synchronous_mode_strict: config.synchronousMode === 'strict',
     synchronous_node_count: config.synchronousNodeCount,
     check_timeline: config.checkTimeline,

@@ -128,7 +128,7 @@ export async function wholeHistory(world: LeadWorld, random: Random, checks: Lea
 
 /** What such a world does when nothing goes wrong any more is not what is looked for. */
 export async function play(world: LeadWorld, random: Random, scene: LeadScene, checks: LeadChecks, run: RunUntil) {
-  world.writeConfig({ ...world.config, failsafeMode: false, ...scene.config });
+  world.writeConfig({ ...world.config, failsafeMode: false, quorumCommit: false, ...scene.config });
   if (scene.prepare === undefined) {
     await calm(world, checks, run);
     await run(world.time.nowMs() + random.int(0, 1_500));

@@ -13,7 +13,7 @@ export function withClients(look: ServerLook, host: Host, cluster: LeadCluster):
   return { ...look, settings, systemIdentifier: host.systemIdentifier, replication: clientsOf(host, cluster) };
 }
 
-function clientsOf(host: Host, cluster: LeadCluster): readonly ReplicationClient[] {
+export function clientsOf(host: Host, cluster: LeadCluster): readonly ReplicationClient[] {
   const text = host.synchronousStandbyNames ?? '';
   const { count, names } = parsedNames(text);
   const isQuorum = /^\s*any\b/i.test(text);
@@ -21,7 +21,7 @@ function clientsOf(host: Host, cluster: LeadCluster): readonly ReplicationClient
   const streaming = [...cluster.hosts.values()].filter(
     ({ server }) => server.streaming && server.upstream === host.server,
   );
-  return streaming.map(({ name, server }) => {
+  const live = streaming.map(({ name, server }): ReplicationClient => {
     const isNamed = names.includes('*') || names.includes(name);
     const isChosen = isNamed && (isQuorum || chosen < count);
     if (isChosen) chosen += 1;
@@ -32,8 +32,16 @@ function clientsOf(host: Host, cluster: LeadCluster): readonly ReplicationClient
       syncState: isChosen ? (isQuorum ? 'quorum' : 'sync') : isNamed ? 'potential' : 'async',
       sentLsn: server.received,
       replayLsn: server.replayed,
+      flushLsn: server.received,
       slotName: server.primarySlotName === '' ? null : server.primarySlotName,
       sinceWallMs: null,
     };
+  });
+  const dead = (cluster.deadClients.get(host.name) ?? []).filter(
+    (row) => !streaming.some(({ name }) => name === row.applicationName),
+  );
+  return [...live, ...dead].map((row) => {
+    const flushed = row.flushLsn ?? 0n;
+    return { ...row, unconfirmedBytes: host.server.position > flushed ? host.server.position - flushed : 0n };
   });
 }

@@ -38,6 +38,7 @@ import type { LeadSabotage } from './lead-world.ts';
 import { electionMutants } from './election-mutants.ts';
 import { livenessMutants } from './liveness-mutants.ts';
 import { noHarmMutants } from './no-harm-mutants.ts';
+import { quorumMutants } from './quorum-mutants.ts';
 
 /** A rule that is broken on purpose: `finds` = what the checks then may find, in histories of the scene. */
 export interface LeadMutant {
@@ -403,4 +404,5 @@ export const leadMutants: readonly LeadMutant[] = [
   ...livenessMutants,
   ...electionMutants,
   ...noHarmMutants,
+  ...quorumMutants,
 ];

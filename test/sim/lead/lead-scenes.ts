@@ -5,6 +5,7 @@ import { electionScenes } from './election-scenes.ts';
 import { livenessScenes } from './liveness-scenes.ts';
 import { noHarmScenes } from './no-harm-scenes.ts';
 import { outlookScenes } from './outlook-scenes.ts';
+import { quorumScenes } from './quorum-scenes.ts';
 import { returnScenes } from './return-scenes.ts';
 import { ruleScenes } from './rule-scenes.ts';
 import { endSessions, leaderOf, once, othersThan, remove, setStream, synchronousStandbys } from './scene-moves.ts';
@@ -23,6 +24,8 @@ export interface LeadScene {
   readonly happens: (world: LeadWorld, random: Random) => void;
   /** Whether slots are declared, written for and read from. */
   readonly hasSlots?: boolean;
+  /** Three by default, five at most. */
+  readonly memberCount?: number;
   /** From its beginning to the end of the history. */
   readonly lastsMs: number;
   /** Asked right before it begins for what is to be looked at in the end, besides what is always checked. */
@@ -42,6 +45,7 @@ export const leadScenes = {
   ...livenessScenes,
   ...electionScenes,
   ...noHarmScenes,
+  ...quorumScenes,
 
   /** Its agent stands still for longer than any lease. */
   leaderFrozen: {

@@ -132,6 +132,7 @@ export class LeadWorld {
     sabotage: LeadSabotage,
     keepLines: number,
     hasSlots: boolean | null = null,
+    memberCount = 3,
   ) {
     this.random = new Random(seed);
     const { time, random } = this;
@@ -160,9 +161,9 @@ export class LeadWorld {
     const isMade = random.chance(0.7);
     // Not where it might be the one that makes the cluster: nobody else would have its data then.
     const lastTags = isMade && random.chance(0.15) ? { nofailover: true } : {};
-    this.members = ['node-a', 'node-b', 'node-c'].map((name) =>
-      this.#member(name, name === 'node-c' ? lastTags : {}, versionNum),
-    );
+    this.members = ['node-a', 'node-b', 'node-c', 'node-d', 'node-e']
+      .slice(0, memberCount)
+      .map((name) => this.#member(name, name === 'node-c' ? lastTags : {}, versionNum));
     this.writers = new Writers(time, random.fork(), this.cluster, () => this.#isKept(), this.tally.count);
     const major = majorOf(versionNum);
     if (major >= 17 && random.chance(0.5)) this.config = { ...this.config, failoverMark: true };

@@ -52,7 +52,7 @@ describe('the log of a cluster', () => {
   });
 
   test('a cluster that is started has nothing for anybody to do', async () => {
-    world.writeConfig({ ...world.config, ttl: 30, failsafeMode: false, synchronousMode: 'on' });
+    world.writeConfig({ ...world.config, ttl: 30, failsafeMode: false, synchronousMode: 'on', quorumCommit: false });
     for (const member of world.members) world.startAgent(member);
     await saidIn(30);
     expect(loud()).toEqual([]);

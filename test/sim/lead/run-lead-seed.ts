@@ -41,6 +41,7 @@ export async function runLeadSeed(
     sabotage,
     keepLines,
     scene?.hasSlots ?? null,
+    scene?.memberCount,
   );
   const checks = holder.checks!;
   const random = world.random.fork();
@@ -64,7 +65,7 @@ export async function runLeadSeed(
   const { config } = world;
   return {
     seed,
-    cluster: `synchronous mode ${config.synchronousMode}, ttl ${config.ttl}`,
+    cluster: `synchronous mode ${config.synchronousMode}${config.quorumCommit ? ' (quorum)' : ''}, ttl ${config.ttl}`,
     violation: checks.violation,
     events,
     virtualMs: world.time.nowMs(),

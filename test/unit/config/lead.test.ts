@@ -149,7 +149,10 @@ describe('what counts where slotkeeper leads', () => {
   });
 
   it.each([
-    [{ synchronous_mode: 'majority' }, 'synchronous_mode is "majority"; allowed: true or false (also on/off, yes/no, 1/0), or quorum'],
+    [
+      { synchronous_mode: 'majority' },
+      'synchronous_mode is "majority"; allowed: true or false (also on/off, yes/no, 1/0), or quorum',
+    ],
     [{ synchronous_mode: 'perhaps' }, 'synchronous_mode is "perhaps"; allowed: true or false'],
     [{ synchronous_node_count: 0 }, 'synchronous_node_count is 0; allowed: a whole number from 1'],
     [{ maximum_lag_on_failover: -1 }, 'maximum_lag_on_failover is -1'],

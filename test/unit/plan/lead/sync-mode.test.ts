@@ -186,7 +186,9 @@ describe('a standby is synchronous no longer', () => {
   test('in strict mode commits then wait for a name that nobody can have', () => {
     const strict = leadConfig({ synchronousMode: true, synchronousModeStrict: true });
     // Not `*`, by which any WAL receiver confirms.
-    expect(withConfig(synchronousNames, alpha({ rows: [], config: strict }))).toBe('__patroni_strict_sync_replica_placeholder__');
+    expect(withConfig(synchronousNames, alpha({ rows: [], config: strict }))).toBe(
+      '__patroni_strict_sync_replica_placeholder__',
+    );
   });
 
   test('in strict mode the last one stays in the key, for which commits wait: it may lead when it is back', () => {

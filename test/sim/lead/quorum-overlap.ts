@@ -1,0 +1,38 @@
+import { decodeSync } from '../../../src/consul/codec/lead.ts';
+import { simKeys } from '../sim-agent.ts';
+import type { LeadWorld } from './lead-world.ts';
+import { parsedNames } from './writers.ts';
+
+export function subsets<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
+  if (size === 0) return [[]];
+  return items.flatMap((first, index) => subsets(items.slice(index + 1), size - 1).map((rest) => [first, ...rest]));
+}
+
+/**
+ * Checks quorum commit by enumeration, without the agent's arithmetic; null = it holds. Each set of standbys that can elect a
+ * leader must overlap each set that can acknowledge a commit now, and must have every commit that was acknowledged before.
+ */
+export function brokenOverlap(world: LeadWorld): string | null {
+  const text = world.consul.state.keys.get(simKeys.sync)?.value ?? '';
+  const primary = world.members.find(({ host }) => host.isWritable)?.host;
+  const setting = primary?.synchronousStandbyNames ?? '';
+  if (!text.includes('"quorum"') && !setting.startsWith('ANY')) return null;
+  const sync = decodeSync(text, () => undefined);
+  if (sync === null || primary?.name !== sync.leader || world.time.nowMs() < world.switchedOffUntilMs) return null;
+  const { count, names } = parsedNames(setting);
+  const lacksCommits = (name: string): boolean => {
+    const { directory, server } = world.member(name).host;
+    const commits = [...world.writers.acknowledged];
+    return (
+      directory === 'cluster' &&
+      commits.some(([branch, lsn]) => server.received < lsn || !server.branch.contains(branch, lsn))
+    );
+  };
+  for (const voters of subsets(sync.standbys, (sync.quorum ?? 0) + 1)) {
+    const apart = subsets(names, count).find((confirming) => !confirming.some((name) => voters.includes(name)));
+    if (apart !== undefined)
+      return `[${voters.join()}] can elect, and [${apart.join()}] can acknowledge by '${setting}'`;
+    if (voters.every(lacksCommits)) return `[${voters.join()}] can elect, and none has all acknowledged commits`;
+  }
+  return null;
+}

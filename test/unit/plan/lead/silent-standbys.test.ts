@@ -1,0 +1,83 @@
+import { expect, test } from 'vitest';
+import { alarmOf, outlookOf } from '../../../../src/cluster/outlook.ts';
+import { replicationStateIn } from '../../../../src/cluster/silent-standbys.ts';
+import type { ReplicationClient } from '../../../../src/domain/server.ts';
+import { wantedStandbys } from '../../../../src/plan/lead/sync-choice.ts';
+import { sayOutlook } from '../../../../src/plan/outlook-words.ts';
+import { wantedMember } from '../../../../src/plan/publish.ts';
+import { isSilent, repliesAfter } from '../../../../src/view/lead/replies.ts';
+import type { View } from '../../../../src/view/view.ts';
+import { leadConfig, managed, managedKeys, memberKeyOf, membersKey, withLead } from '../../../support/lead.ts';
+import { aKey, aPrimaryLook } from '../../../support/turns.ts';
+
+const config = leadConfig({ synchronousMode: true });
+const keys = managedKeys({
+  sync: aKey({ leader: 'alpha', standbys: ['beta'] }),
+  members: membersKey('alpha', 'beta', 'gamma'),
+});
+const start = managed('alpha', { config, keys });
+
+/** A standby's row at a time; null = it has no connection. */
+type Behaviour = (nowMs: number) => Partial<ReplicationClient> | null;
+const cut: Behaviour = () => ({ flushLsn: 0x5000n, unconfirmedBytes: 0x4000n, replyAtWallMs: 1 });
+const idle: Behaviour = () => ({ flushLsn: 0x9000n, unconfirmedBytes: 0n, replyAtWallMs: 1 });
+const slow: Behaviour = (nowMs) => ({ ...cut(nowMs), replyAtWallMs: Math.floor(nowMs / 2_000) });
+
+function run(from: View, forMs: number, beta: Behaviour, gamma = beta, stepMs = 250): View {
+  let view = from;
+  for (let nowMs = from.nowMs + stepMs; nowMs <= from.nowMs + forMs; nowMs += stepMs) {
+    const replication = Object.entries({ beta: beta(nowMs), gamma: gamma(nowMs) }).flatMap(([name, row]) =>
+      row === null ? [] : [{ ...aPrimaryLook().replication[0]!, applicationName: name, slotName: name, ...row }],
+    );
+    const look = { ...aPrimaryLook(), currentLsn: 0x9000n, replication };
+    const polled = { ...view, nowMs, local: { ...view.local, look } };
+    view = withLead(polled, { replies: repliesAfter(polled, look) });
+  }
+  return view;
+}
+
+const wanted = (view: View): readonly string[] => wantedStandbys(view, config, view.local.look!);
+
+test('a silent standby is replaced sooner than it is dropped', () => {
+  expect(wanted(run(start, 2_000, cut, idle))).toEqual(['beta']);
+  expect(wanted(run(start, 3_000, cut, idle))).toEqual(['gamma']);
+  expect(wanted(run(start, 6_500, cut))).toEqual(['beta']);
+  expect(wanted(run(start, 7_500, cut))).toEqual([]);
+});
+
+test('an idle or slow standby stays, also after a stall of the leader', () => {
+  expect(wanted(run(run(start, 60_000, idle), 1_000, cut, idle))).toEqual(['beta']);
+  expect(wanted(run(start, 60_000, slow, idle))).toEqual(['beta']);
+  expect(wanted(run(start, 20_000, cut, idle, 10_000))).toEqual(['beta']);
+});
+
+test('a standby that stalls repeatedly gets more time', () => {
+  const stalled = (view: View): View => run(run(view, 1_000, idle), 4_000, cut, idle);
+  const third = stalled(stalled(stalled(start)));
+  expect(wanted(third)).toEqual(['beta']);
+  expect(wanted(stalled(run(third, 310_000, idle)))).toEqual(['gamma']);
+});
+
+test('silence outlasts the connection, and ends when the standby has caught up', () => {
+  const timedOut = run(run(start, 8_000, cut), 60_000, () => null);
+  const states = [timedOut, run(timedOut, 4_000, slow), run(timedOut, 250, idle)];
+  expect(states.map(({ memory }) => isSilent(memory.lead, 'beta'))).toEqual([true, true, false]);
+});
+
+test('status says how much a failover would lose', () => {
+  const published = (view: View): typeof keys => ({
+    ...keys,
+    sync: null,
+    members: new Map([...keys.members, ['alpha', memberKeyOf('alpha', wantedMember(view, []))]]),
+  });
+  const allCut = published(run(start, 8_000, cut));
+  expect(outlookOf(allCut).lacks).toBe(0x4000n);
+  expect(sayOutlook(outlookOf(allCut))).toMatch(/without the last 16.*beta and gamma have stopped confirming WAL/);
+  expect(alarmOf(outlookOf(allCut), allCut)).toBe('warning');
+  expect(replicationStateIn(allCut, 'beta')).toBeNull();
+  expect(outlookOf(published(run(start, 8_000, cut, idle)))).toMatchObject({
+    successor: 'gamma',
+    orElse: [],
+    lacks: null,
+  });
+});
