@@ -42,18 +42,20 @@ import { delayWhile } from './rx/delay-while.ts';
 import { lanes } from './rx/lanes.ts';
 import { confirmed } from './view/confirmed.ts';
 import { fold, initialView } from './view/fold.ts';
-import { guardOf, leadingTerm, leaseDeadlineMs, fenceMarginMs, usualLeaseMs } from './view/lead/lease.ts';
+import { guardOf, leadingTerm, leaseDeadlineMs, leasedTerm, longestLeaseMs, fenceMarginMs, usualLeaseMs } from './view/lead/lease.ts';
 import { type Observation, partsOf } from './view/observation.ts';
 import { isAdvance } from './view/slots/advances.ts';
 import { movedSlot } from './view/slots/moved-slots.ts';
 import { reportsPromptly } from './view/select.ts';
 import type { Self, View } from './view/view.ts';
+import { keepLease } from './watch/lease.ts';
 import { watchLocal } from './watch/local.ts';
 import { watchPrefix } from './watch/prefix.ts';
 import { watchRecovery } from './watch/recovery.ts';
 import { sessionSpec, type SessionTies } from './watch/session-spec.ts';
 import { keepSession } from './watch/session.ts';
 import { watchWatchdog } from './watch/watchdog.ts';
+import { silenceToConfirm } from './watch/witness.ts';
 
 /** Everything outside the agent. The simulator passes its own implementations. */
 export interface AgentPorts {
@@ -110,6 +112,8 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
     );
     const first = initialView(self, clock.monotonicMs(), clock.wallMs());
     const turns$ = new Subject<Turn>();
+    // Unlike `turns$`, this also emits after observations that leave the plan unchanged.
+    const views$ = new Subject<View>();
     const silenceMs$ = new BehaviorSubject(longestSilenceMs);
     const running$ = turns$.pipe(takeUntil(stop$));
     const executors = createExecutors({
@@ -143,6 +147,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         // A Consul server can also die without any other request noticing it.
         ...{ recovered$, waitMs: 10_000, overdueMs: 1_000 },
         doubt$: merge(
+          silenceToConfirm(views$),
           // The refusal shows a change that the running blocking query should have returned.
           outcomes$.pipe(filter(({ outcome }) => outcome.kind === 'failed' && outcome.failure.refused)),
           // What ended the session may also have broken the blocking query.
@@ -157,6 +162,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         clock,
         random,
         renewalsInTtl: () => (guardOf(last.view.memory).kind === 'leader' ? leaderRenewals : usualRenewals),
+        heldForMs: () => (leasedTerm(last.view) === null ? 0 : longestLeaseMs(last.view)),
         spec$: running$.pipe(
           // The cluster's configuration must be read first, because a session with another `ttl` would be replaced at once. A
           // leader keeps its session, since the key is bound to it.
@@ -182,6 +188,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         pace$: running$.pipe(map((turn) => turn.plan.lookAgain)),
         nudge$: outcomes$.pipe(filter((event) => touchesServer(event, last.view))),
       }),
+      keepLease(views$, { consul, managed, lifeline: ports.lifeline, keys, clock, latest: () => last.view }),
       watchWatchdog(ports.lifeline, () => usualLeaseMs(last.view) - fenceMarginMs + lifelineGraceMs, clock),
       ports.requests$.pipe(map((request): Observation => ({ kind: 'request', request, ...now() }))),
       ports.reloads$.pipe(map((reloaded): Observation => ({ kind: 'reloaded', ...reloaded, ...now() }))),
@@ -211,8 +218,9 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         map((learnt) => {
           const { plan: before } = last;
           last = turnAfter(learnt);
+          views$.next(last.view);
           silenceMs$.next(silenceMsAfter(last));
-          return { learnt, ...last, isNews: last.plan !== before || learnt.kind === 'session' };
+          return { learnt, ...last, isNews: last.plan !== before || learnt.kind === 'session' || learnt.kind === 'lease' };
         }),
         filter(({ isNews }) => isNews),
         tap((turn) => {

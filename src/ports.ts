@@ -7,6 +7,7 @@ import { roleOf, settingsPrefix, type RoleName } from './config/roles.ts';
 import { plainBootstrap } from './config/sections/bootstrap.ts';
 import { createConsulClient, type ConsulClient } from './consul/client.ts';
 import { memberKey, scopeKeys } from './consul/keys.ts';
+import { releasedRecord } from './consul/lease-writes.ts';
 import type { ConsulSecrets } from './consul/request.ts';
 import { combined, type Credential } from './credentials/credential.ts';
 import { formerServiceName } from './domain/former-names.ts';
@@ -155,6 +156,7 @@ export function openLifeline(
   return createLifeline({
     dataDir: postgresql.dataDir,
     leaderKey: keys.leader,
+    withRelease: [releasedRecord(keys)],
     memberKey: memberKey(keys, config.name),
     consul: { ...consul, inUse },
     fastFailover: consul.fastFailover,

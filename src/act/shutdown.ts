@@ -1,11 +1,12 @@
 import type { Clock } from '../base/clock.ts';
 import { memberKey, type ScopeKeys } from '../consul/keys.ts';
+import { leaseReleased } from '../consul/lease-writes.ts';
 import type { ConsulPort } from '../consul/port.ts';
 import { lifelineGraceMs, type Leaving, type ServerLeft } from '../domain/lead.ts';
 import type { Lifeline, ManagedServer } from '../postgres/managed-port.ts';
 import type { LocalServer } from '../postgres/port.ts';
 import { answerWithin, within } from '../watch/timeout.ts';
-import { leaseDeadlineMs, mayWrite } from '../view/lead/lease.ts';
+import { leaseDeadlineMs, leaseToRelease, mayWrite } from '../view/lead/lease.ts';
 import { holdsLeader, isPaused, sessionId } from '../view/select.ts';
 import type { Self, View } from '../view/view.ts';
 import { handBack } from './executors.ts';
@@ -67,7 +68,8 @@ export async function shutDown(
   const steps: ((signal: AbortSignal) => Promise<unknown>)[] = [];
   // A server that could not be stopped may still accept writes, so the key stays locked until its lease is over.
   if (session !== null && holdsLeader(view) && !isGuarded) {
-    steps.push((signal) => consul.transact(handBack(keys.leader, session), signal));
+    const released = leaseReleased(keys, leaseToRelease(view).term);
+    steps.push((signal) => consul.transact([...released, ...handBack(keys.leader, session)], signal));
   }
   if (session !== null) {
     // Released before the session ends. Otherwise the lock delay would keep the next run from this key.

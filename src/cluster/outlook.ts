@@ -5,10 +5,11 @@ import type { Lsn } from '../domain/lsn.ts';
 import { type Reason } from '../domain/reason.ts';
 import { type SlotVerdict } from '../domain/slot.ts';
 import { whyNot } from './candidates.ts';
-import { configIn, isPausedIn, timesIn } from './config.ts';
+import { configIn, isPausedIn } from './config.ts';
 import { bidsMs, favouredSites, guardMs, isBefore, type Rival } from './election.ts';
 import { failsafeLeaderIn } from './failsafe-leader.ts';
 import { requestIn } from './handover.ts';
+import { afterHostLossMsIn } from './lease.ts';
 import { currentStatus, primariesIn } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { slotFix } from './outlook-fixes.ts';
@@ -133,7 +134,7 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   const first = asked ?? rivals[0];
   const returning = isManaged ? standbys.filter(({ key }) => isRestarting(key)).map(({ name }) => name) : [];
   // If nobody leads, the time has already begun.
-  const afterHostLossMs = leader === null ? null : timesIn(keys).ttl * 1_000;
+  const afterHostLossMs = leader === null ? null : afterHostLossMsIn(keys);
   const times = isManaged ? { takesOverMs: bidsMs, afterHostLossMs } : {};
   if (first === undefined) {
     const [successor = null, ...orElse] = returning;

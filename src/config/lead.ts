@@ -205,6 +205,10 @@ const leadFields = object(
       { fallback: defaults.primaryStopTimeout },
     ),
     master_stop_timeout: setting('the older name of `primary_stop_timeout`', time, { fallback: null }),
+    failover_timeout: setting(
+      "seconds from the loss of the leader's host to a new primary; by default 14 at `ttl: 30`",
+      optional(integer(5, 3_600), null),
+    ),
     failsafe_mode: setting(
       'without Consul the leader goes on as long as every other member agrees',
       flag(defaults.failsafeMode),
@@ -245,6 +249,7 @@ export const leadSettings: Field<LeadConfig> = described((document, place) => {
     maximumLagOnFailoverBytes: read.maximum_lag_on_failover,
     primaryStartTimeout: read.primary_start_timeout ?? read.master_start_timeout ?? defaults.primaryStartTimeout,
     primaryStopTimeout: read.primary_stop_timeout ?? read.master_stop_timeout ?? defaults.primaryStopTimeout,
+    ...(read.failover_timeout === null ? {} : { failoverTimeout: read.failover_timeout }),
     failsafeMode: read.failsafe_mode,
     checkTimeline: read.check_timeline,
     // A standby cluster accepts no commits that could be lost.

@@ -94,6 +94,8 @@ export interface LeadConfig {
    * the lease allows.
    */
   readonly primaryStopTimeout: number;
+  /** Seconds from the loss of the leader's host to a new primary (L16); absent = derived from `ttl`. */
+  readonly failoverTimeout?: number;
   /** Whether the primary goes on without Consul while every other member agrees (L11). */
   readonly failsafeMode: boolean;
   readonly checkTimeline: boolean;

@@ -9,6 +9,7 @@ import { partsOf, type Observation } from '../view/observation.ts';
 import { isAdvance } from '../view/slots/advances.ts';
 import { movedSlot } from '../view/slots/moved-slots.ts';
 import type { View } from '../view/view.ts';
+import { planEviction, planLease } from './lead/lease.ts';
 import { mayStart } from './may-start.ts';
 import type { Hold, Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
@@ -116,7 +117,7 @@ function isAsExpected(before: Turn, view: View): boolean {
 /** Plans who leads, and what the server must do for it. */
 function planRole(view: View): readonly Intent[] {
   return view.self.ha === 'manage'
-    ? [...planFailsafe(view), ...planLead(view), ...planServer(view)]
+    ? [...planFailsafe(view), ...planLead(view), ...planLease(view), ...planEviction(view), ...planServer(view)]
     : [...((refusalOf(view) ?? severalPrimaries(view)) === null ? planPositions(view) : []), ...planLeadership(view)];
 }
 

@@ -9,6 +9,7 @@ import { patroniFormatVersion } from '../domain/version.ts';
 import { answeringServer } from '../view/health.ts';
 import { ownRollCall } from '../view/lead/handover.ts';
 import { silentStandbys } from '../view/lead/replies.ts';
+import { ownConsent } from '../view/lead/seen-lease.ts';
 import { statusTokens } from '../view/memory.ts';
 import { isOutdated } from '../view/restored.ts';
 import { freshLook, holdsLeader, isPaused, ownUpstream, sessionId, timesOf } from '../view/select.ts';
@@ -81,7 +82,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       bid: ownBid(view),
       candidacy: ownCandidacy(view),
       handoverWaits: waits === null ? null : sentenceOf(waits),
-      ...(self.ha === 'manage' ? { rollCall: ownRollCall(view), knowsQuorum: true } : { observes: true }),
+      ...(self.ha === 'manage' ? { rollCall: ownRollCall(view), knowsQuorum: true, leaseConsent: ownConsent(view) } : { observes: true }),
       ...(formerPrimary === null ? {} : { formerPrimary }),
       ...(vote === null ? {} : { vote }),
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),

@@ -1,10 +1,13 @@
 import { wallJumpMs } from '../base/clock.ts';
 import { equal } from '../base/equal.ts';
+import type { ClusterKeys } from '../domain/cluster.ts';
 import type { ReplicationClient, ServerLook } from '../domain/server.ts';
 import type { Slot } from '../domain/slot.ts';
 import { withGuard } from './lead/lead-memory.ts';
+import { rememberLease, withLeaseEvent } from './lead/lease-memory.ts';
 import { leaseDeadlineMs } from './lead/lease.ts';
 import { awaitsReply, repliesAfter, silentStandbys } from './lead/replies.ts';
+import { ownConsent } from './lead/seen-lease.ts';
 import { statusTokens } from './memory.ts';
 import type { Observation } from './observation.ts';
 import { followedSlots, logicalSlots } from './select.ts';
@@ -36,6 +39,13 @@ export function confirmed(view: View, observation: Observation): View | null {
       return isRenewal(view.session, observation.session)
         ? withGuard({ ...timed, session: observation.session })
         : null;
+    case 'lease':
+      return observation.event.kind === 'beat' ? withGuard(withLeaseEvent(timed, observation.event)) : null;
+    case 'keys': {
+      const { keys } = observation;
+      if (view.consul.contact.kind !== 'good' || ownConsent(view) !== 0 || !isHeartbeat(view.consul.keys, keys)) return null;
+      return rememberLease(view, { ...timed, consul: { contact: { kind: 'good', atMs }, keys } });
+    }
     case 'look':
       return view.local.contact.kind === 'good' && isSameLook(timed, view.local.look, observation.look)
         ? withReplies({ ...timed, local: { ...view.local, contact: { kind: 'good', atMs } } }, observation.look)
@@ -51,6 +61,12 @@ function withReplies(view: View, look: ServerLook): View | null {
   const replies = repliesAfter(view, look);
   if (awaitsReply(replies) || silentStandbys(replies).size !== silentStandbys(memory.lead.replies).size) return null;
   return { ...view, memory: { ...memory, lead: { ...memory.lead, replies } } };
+}
+
+/** Whether only the leader's heartbeat has advanced. Unchanged keys keep their objects, so the comparison is cheap. */
+function isHeartbeat(before: ClusterKeys | null, keys: ClusterKeys): boolean {
+  if (before === null || (keys.beat?.modifyIndex ?? 0) <= before.index) return false;
+  return equal(before, { ...keys, index: before.index, beat: before.beat });
 }
 
 function isRenewal(before: SessionState, now: SessionState): boolean {

@@ -19,6 +19,7 @@ import {
   leadAfterStart,
   rememberLead,
 } from './lead/lead-memory.ts';
+import { rememberLease, withLeaseEvent } from './lead/lease-memory.ts';
 import { rememberRequests, requestsAfterOutcome, requestsAfterReload, requestsAfterRequest } from './lead/requests.ts';
 import {
   memoryAfterKeys,
@@ -88,7 +89,7 @@ export function fold(view: View, observation: Observation, decodeConfig: ConfigD
   // Both clocks must be of one moment, otherwise they would seem to drift apart.
   const { atMs, wallMs } = observation;
   const timed: View = atMs < view.nowMs ? view : { ...view, nowMs: atMs, nowWallMs: wallMs };
-  const led = rememberLead(view, learn(timed, observation, decodeConfig));
+  const led = rememberLead(view, rememberLease(view, learn(timed, observation, decodeConfig)));
   // The start of an advance says nothing new about any slot.
   if (partsOf(observation).every((part) => part.kind === 'started' && isAdvance(part.action))) return led;
   const known = rememberClusterSlots(view, led);
@@ -115,6 +116,8 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
       return withLook(view, observation.look, observation.startedAtMs);
     case 'server_trouble':
       return withTrouble(view, observation);
+    case 'lease':
+      return withLeaseEvent(view, observation.event);
     case 'vitals':
       return { ...view, local: { ...view.local, health: healthAfterVitals(view, observation.vitals) } };
     case 'timeline_history':

@@ -3,6 +3,7 @@ import type { ClusterKeys } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import type { DiskState, NotesOnDisk } from '../domain/disk.ts';
 import type { Probe, Vitals } from '../domain/health.ts';
+import type { LeaseEvent } from '../domain/lease.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { AgentRequest } from '../domain/request.ts';
@@ -26,6 +27,7 @@ export type Observation = { readonly atMs: number; readonly wallMs: number } & (
       /** Absent = the server could not be probed. */
       readonly probed?: { readonly probe: Probe; readonly startedAtMs: number };
     }
+  | { readonly kind: 'lease'; readonly event: LeaseEvent }
   | { readonly kind: 'vitals'; readonly vitals: Vitals }
   | { readonly kind: 'timeline_history'; readonly timeline: number; readonly switches: readonly TimelineSwitch[] }
   | { readonly kind: 'ledger'; readonly ledger: Ledger }

@@ -7,6 +7,7 @@ import type { DiskState } from '../domain/disk.ts';
 import type { FailsafeMemory } from '../domain/failsafe.ts';
 import type { Health } from '../domain/health.ts';
 import type { ClockJump, RestartRequest, Upstream, MemberAddress } from '../domain/lead.ts';
+import type { LeaseMemory } from '../domain/lease.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { ManagedSelf, PendingRestart, ServerPlan, SettingsReview } from '../domain/managed.ts';
@@ -61,6 +62,8 @@ export type SessionState =
       readonly clampedFrom: number | null;
       /** Read just before the last successful renewal was sent: the lease counts from here. */
       readonly renewedAtMs: number;
+      /** A health check, or a Consul agent that leaves, can end the session before it expires. */
+      readonly mayEndEarly?: true;
     };
 
 export interface ConsulView {
@@ -335,6 +338,7 @@ export interface LeadMemory {
   /** The physical slots of the other members, and when each member was last present (`member-slots.ts`). */
   readonly memberSlots: ReadonlyMap<string, number>;
   readonly failsafe: FailsafeMemory;
+  readonly lease: LeaseMemory;
 }
 
 /** What `consul snapshot restore` has left in Consul (`restored.ts`). */

@@ -19,6 +19,8 @@ export interface SessionKeeping {
   readonly spec$: Observable<SessionSpec>;
   /** How often the session is renewed in its TTL: asked after each renewal. */
   readonly renewalsInTtl: () => number;
+  /** How long a session counts as held without a renewal, if that is longer than its TTL. */
+  readonly heldForMs?: () => number;
   /** Emits when somebody has seen signs that the session is dead: it is renewed at once to find out. */
   readonly suspect$: Observable<unknown>;
 }
@@ -115,7 +117,7 @@ class Keeper {
     const nowMs = this.#nowMs();
     const held = this.#held;
     const spec = this.#spec;
-    const leaseEndMs = held !== null && this.#shownHeld ? held.renewedAtMs + held.ttlSeconds * 1000 : Infinity;
+    const leaseEndMs = held !== null && this.#shownHeld ? held.renewedAtMs + Math.max(held.ttlSeconds * 1000, this.#keeping.heldForMs?.() ?? 0) : Infinity;
     const renewAtMs = held === null ? Infinity : this.#renewAtMs;
     const createAtMs = spec === null || spec === held?.spec ? Infinity : this.#createAtMs;
 
@@ -201,7 +203,8 @@ class Keeper {
     this.#renewFailures = 0;
     this.#renewAtMs = held.renewedAtMs + this.#renewEveryMs(held);
     const { id, ttlSeconds, clampedFrom, renewedAtMs } = held;
-    this.#show({ kind: 'held', id, ttlSeconds, clampedFrom, renewedAtMs });
+    const mayEndEarly = held.spec.nodeChecks.length > 0 || held.deniedNode !== null;
+    this.#show({ kind: 'held', id, ttlSeconds, clampedFrom, renewedAtMs, ...(mayEndEarly ? { mayEndEarly } : {}) });
   }
 
   #show(session: SessionState): void {

@@ -29,6 +29,8 @@ export interface Commit {
 export class ConsulState {
   readonly keys = new Map<string, KvEntry>();
   readonly sessions = new Map<string, Session>();
+  /** As real servers do. Consul promises only the TTL, which is the default here. */
+  expiresAtTwiceTtl = false;
   /** Index of the last deletion of each key: what makes a recursed read wake when a key goes away. */
   readonly #tombstones = new Map<string, number>();
   readonly #lockFreeAtMs = new Map<string, number>();
@@ -211,7 +213,7 @@ export class ConsulState {
   }
 
   #expiry(spec: SessionSpec): number {
-    return this.#nowMs() + spec.ttlSeconds * 1000 * (1 + this.#random());
+    return this.#nowMs() + spec.ttlSeconds * 1000 * (this.expiresAtTwiceTtl ? 2 : 1 + this.#random());
   }
 }
 

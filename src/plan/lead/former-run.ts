@@ -1,5 +1,5 @@
 import { answeringServer } from '../../view/health.ts';
-import { mayWrite } from '../../view/lead/lease.ts';
+import { leaseToRelease, mayWrite } from '../../view/lead/lease.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -44,5 +44,5 @@ function leaderKey(view: View, session: string, former: string): readonly Intent
   if (server?.role === 'primary' && refusalOf(view) === null && ledSince(view) === null)
     return [act({ kind: 'take_over_leader', session, former })];
   if (mayWrite(view)) return [hold('leader key', { code: 'earlier_run_may_write' })];
-  return [act({ kind: 'release_leader', session: former })];
+  return [act({ kind: 'release_leader', session: former, ...leaseToRelease(view) })];
 }

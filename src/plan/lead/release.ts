@@ -1,6 +1,6 @@
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { leadingTerm, mayWrite } from '../../view/lead/lease.ts';
+import { leadingTerm, leaseToRelease, mayWrite } from '../../view/lead/lease.ts';
 import { startTimeoutSecondsOf } from '../../view/lead/requests.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { configOf, freshLook, holdsLeader, isPaused, sessionId } from '../../view/select.ts';
@@ -27,7 +27,7 @@ export function planRelease(view: View): readonly Intent[] {
   // During a pause the server is not stopped. It takes the key again in a new term, and no other member races for it then.
   if (mayWrite(view) && !isPaused(view)) return [hold('leader key', { code: 'release_waits', cause: why })];
   const final = [...planFinalPosition(view), ...planSyncRestore(view, session)];
-  return final.length > 0 ? final : [act({ kind: 'release_leader', session })];
+  return final.length > 0 ? final : [act({ kind: 'release_leader', session, ...leaseToRelease(view) })];
 }
 
 /** Why this member must stop leading; null = it may go on. */

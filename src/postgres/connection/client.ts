@@ -22,6 +22,9 @@ export interface ConnectOptions {
   /** Called when somebody else ends the connection, once. */
   readonly onLost?: () => void;
   readonly known?: KnownServer;
+  readonly applicationName?: string;
+  /** Further settings of the session. */
+  readonly settings?: Readonly<Record<string, string>>;
 }
 
 /** Shared by connections that are opened often. Each field saves a round trip. */
@@ -96,13 +99,13 @@ async function connectWith(
       database: address.database,
       user: secrets.user,
       password: () => passwordOf(address, secrets, credentials.passfile),
-      application_name: 'slotkeeper',
+      application_name: options.applicationName ?? 'slotkeeper',
       keepAlive: true,
       keepAliveInitialDelayMillis: 10_000,
       connectionTimeoutMillis: options.connectTimeoutMs,
       ...(options.forPerson === true
         ? {}
-        : { options: sessionOptions(options.statementTimeoutMs, options.known?.major) }),
+        : { options: sessionOptions(options.statementTimeoutMs, options.known?.major, options.settings) }),
       // Not `true`: with `database`, the ordinary lines of pg_hba.conf apply, and no `replication` line is needed.
       ...(options.replication === true ? { replication: 'database' } : {}),
       ...(options.replication === 'physical' ? { replication: 'true' } : {}),

@@ -34,12 +34,12 @@ const ours: Readonly<Record<string, string>> = {
  * The `options` of a connection, as libpq has them. `client_encoding` is sent by `pg` itself. With the server's `major`
  * they replace `withoutNewerTimeouts`.
  */
-export function sessionOptions(statementTimeoutMs: number, major = 0): string {
+export function sessionOptions(statementTimeoutMs: number, major = 0, further: Readonly<Record<string, string>> = {}): string {
   const newer = {
     ...(major >= 14 ? { idle_session_timeout: '0' } : {}),
     ...(major >= 17 ? { transaction_timeout: '0' } : {}),
   };
-  return Object.entries({ ...ours, ...newer, statement_timeout: String(statementTimeoutMs) })
+  return Object.entries({ ...ours, ...newer, ...further, statement_timeout: String(statementTimeoutMs) })
     .map(([name, value]) => `-c ${name}=${value.replaceAll(/[\\ ]/g, '\\$&')}`)
     .join(' ');
 }

@@ -15,7 +15,7 @@ export function createWitness(latest: () => ManagedServerSettings): WitnessPort 
   let idle: Connection | null = null;
   let closing: NodeJS.Timeout | undefined;
   return {
-    async vouch({ host, port, holdMs }, bind, signal) {
+    async vouch({ host, port, index, holdMs }, bind, signal) {
       const settings = latest();
       const { address, timeouts } = settings;
       const connection = await connect(
@@ -25,6 +25,9 @@ export function createWitness(latest: () => ManagedServerSettings): WitnessPort 
           connectTimeoutMs: timeouts.connectMs,
           statementTimeoutMs: timeouts.lookMs,
           replication: 'physical',
+          applicationName: nameOf(index),
+          // Frees the walsender if this host fails while it is connected.
+          settings: { tcp_keepalives_idle: '5', tcp_keepalives_interval: '1' },
         },
         signal,
       );

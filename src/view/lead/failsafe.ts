@@ -86,6 +86,8 @@ export function objectionTo(view: View, { leader: asker }: FailsafeCall): string
   const leader = keys === null ? null : leaderName(keys);
   // Without a session, this member has not heard from Consul for at least a lease, so its keys are too old to object.
   if (leader !== null && leader !== asker && view.session.kind === 'held') return `${leader} leads`;
+  const { seen } = view.memory.lead.lease;
+  if (seen.kind === 'extended' && seen.hasConsented && seen.terms.term === view.memory.lead.lastLeader?.term) return 'this member has consented to an eviction';
   const isTaking = view.running.has('consul:leader') || isUnconfirmed(view, 'consul:leader');
   return isTaking ? 'this member may be taking the leader key' : null;
 }
@@ -164,7 +166,10 @@ export function withoutIdleAgreement(view: View): FailsafeMemory {
   if (agreement === null) return failsafe;
   const held = heldTerm(view);
   const isOfPast = held !== null && held !== agreement.term;
-  const isIdle = leasedTerm(view) !== null && (leaseDeadlineMs(view) ?? 0) >= agreement.deadlineMs;
+  // An extended lease does not survive the end of the session, as an agreement does.
+  const { session } = view;
+  const basicMs = session.kind === 'held' ? promisedUntilMs(view, session.renewedAtMs, session.ttlSeconds) : 0;
+  const isIdle = leasedTerm(view) !== null && Math.min(basicMs, leaseDeadlineMs(view) ?? 0) >= agreement.deadlineMs;
   return isOfPast || isIdle || agreement.term === deposed?.term
     ? { ...failsafe, agreement: null, objections: new Map() }
     : failsafe;

@@ -5,6 +5,7 @@ import type { View } from '../view.ts';
 import { boundByEarlierRun } from './failsafe.ts';
 import { dueRequest } from './handover.ts';
 import { usualLeaseMs } from './lease.ts';
+import { isEvicted, mayLeaseLast } from './seen-lease.ts';
 
 /**
  * Why nobody may take the vacant leader key yet (L8); null = any member may. While the former leader's agent is alive, only its
@@ -31,6 +32,9 @@ export function formerLeaderLives(view: View): Reason | null {
   if (bound !== null) return bound;
   const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;
   if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
+  if (mayLeaseLast(view, former)) return { code: 'former_lease_lasts', leader: former };
+  // A receiver keeps reporting a stream from a dead host.
+  if (isEvicted(view)) return null;
   // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the
   // former leader.
   const isStreaming =

@@ -6,6 +6,7 @@ import { promiseOf } from '../../domain/commit-rule.ts';
 import type { DiskState, NotesOnDisk } from '../../domain/disk.ts';
 import type { Probe } from '../../domain/health.ts';
 import { deadlineAfterJump, lifelineGraceMs, noTerm } from '../../domain/lead.ts';
+import { noLease } from '../../domain/lease.ts';
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { servingServer } from '../health.ts';
@@ -16,10 +17,11 @@ import { type DataMemory, newData } from './data-memory.ts';
 import { leaderAddressOf } from './failsafe-report.ts';
 import { failsafeAfterOutcome, failsafeAfterStart, noFailsafe, withoutIdleAgreement } from './failsafe.ts';
 import { replacedSyncAfter, requestAfter, unfinishedHandoverAfter } from './handover.ts';
-import { heldTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs, mayWrite, usualLeaseMs } from './lease.ts';
+import { heldTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs, longestLeaseMs, mayWrite, ownLease } from './lease.ts';
 import { memberSlotsAfter } from './member-slots.ts';
 import { memberStreamsAfter } from './member-streams.ts';
 import { quorumAfter } from './quorum-proof.ts';
+import { ownAfterPublish } from './own-lease.ts';
 import { remoteAfter } from './remote-slots.ts';
 import { backlogAfter } from './replay.ts';
 import { repliesAfter } from './replies.ts';
@@ -59,6 +61,7 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     memberStreams: new Map(),
     memberSlots: new Map(),
     failsafe: noFailsafe(nowMs),
+    lease: noLease,
   };
 }
 
@@ -77,6 +80,8 @@ export function leadAfterStart(view: View, action: Action): LeadMemory {
   if (isHandingOver && term !== null) return { ...lead, handover: { term }, unfinishedHandover: term };
   if (action.kind === 'publish_sync')
     return { ...lead, syncAttempted: withAttempt(lead.syncAttempted, action), replacedSync: replacedSyncAfter(view) };
+  if (action.kind === 'publish_lease')
+    return { ...lead, lease: { ...lead.lease, own: ownAfterPublish(ownLease(view), action, view.nowMs) } };
   if (action.kind === 'follow') return { ...lead, followed: { upstream: action.plan.upstream, atMs: view.nowMs } };
   // If writing the term's record fails, only the disk shows whether it exists.
   const data = { ...lead.data, isUnled: false };
@@ -300,7 +305,7 @@ function afterClocks(before: View, view: View): Pick<LeadMemory, 'clockJump' | '
   );
   if (lostMs === 0) return { clockJump: last, failsafe };
   // The lease may also be older than the previous jump, so both count.
-  const isRecent = last !== null && view.nowMs - last.atMs < usualLeaseMs(view);
+  const isRecent = last !== null && view.nowMs - last.atMs < longestLeaseMs(view);
   const clockJump = { atMs: view.nowMs, lostMs: lostMs + (isRecent ? last.lostMs : 0) };
   const { agreement } = failsafe;
   if (agreement === null) return { clockJump, failsafe };

@@ -1,8 +1,10 @@
 import { letsWrite } from '../../domain/action.ts';
 import type { Guard } from '../../domain/lead.ts';
 import { deadlineAfterJump, leaseSeconds, managedTtlSeconds } from '../../domain/lead.ts';
+import { type Grant, noLease, type OwnLease } from '../../domain/lease.ts';
 import { sessionId, timesOf } from '../select.ts';
 import type { Memory, View } from '../view.ts';
+import { evictionLimit, longGrant } from './own-lease.ts';
 
 /** A leader gives up this long before its lease ends. This covers the time for fencing, and the drift between two clocks. */
 export const fenceMarginMs = 1_500;
@@ -14,24 +16,51 @@ export function leaseMs(ttlSeconds: number): number {
   return leaseSeconds(ttlSeconds) * 1_000;
 }
 
-/** When this member stops leading unless it renews its session, in monotonic milliseconds; null = it has no session. */
-export function leaseDeadlineMs(view: View): number | null {
-  const { session } = view;
-  return session.kind === 'held' ? promisedUntilMs(view, session.renewedAtMs, session.ttlSeconds) : null;
+/** The lease of the term that this member holds. */
+export function ownLease(view: View): OwnLease {
+  const { own } = view.memory.lead.lease;
+  return own.kind === 'basic' || own.term === heldTerm(view) ? own : noLease.own;
 }
 
 /**
- * Until when a leader may rely on an answer to a question sent at `askedAtMs`, from Consul or from all other members. A jump of
- * the wall clock shortens this, because the machine may have been suspended.
+ * When this member stops leading unless it renews its lease, in monotonic milliseconds; null = it has no session. The key can be
+ * lost with the session or by an eviction, and the earlier of the two decides.
  */
-export function promisedUntilMs({ memory }: View, askedAtMs: number, ttlSeconds: number): number {
-  const deadlineMs = askedAtMs + leaseMs(ttlSeconds) - fenceMarginMs;
+export function leaseDeadlineMs(view: View): number | null {
+  const { session } = view;
+  if (session.kind !== 'held') return null;
+  const own = ownLease(view);
+  const [long, short] = [longGrant(own, session.renewedAtMs), evictionLimit(own)];
+  const basicMs = promisedUntilMs(view, session.renewedAtMs, session.ttlSeconds);
+  const sessionMs = long === null ? basicMs : Math.max(basicMs, deadlineOf(view, long));
+  return short === null ? sessionMs : Math.min(sessionMs, deadlineOf(view, short));
+}
+
+/** The longest time for which this member may lead without Consul, apart from failsafe mode. */
+export function longestLeaseMs(view: View): number {
+  const own = ownLease(view);
+  return own.kind === 'extended' ? own.terms.longMs : usualLeaseMs(view);
+}
+
+/** The field of `release_leader` that ends an extended lease; empty where the cluster has never had one. */
+export function leaseToRelease({ consul: { keys } }: View): { readonly term?: number } {
+  return keys?.lease == null || keys.leader === null ? {} : { term: keys.leader.modifyIndex };
+}
+
+/** Until when a leader may rely on an answer to a question sent at `askedAtMs`, from Consul or from all other members. */
+export function promisedUntilMs(view: View, askedAtMs: number, ttlSeconds: number): number {
+  return deadlineOf(view, { fromMs: askedAtMs, forMs: leaseMs(ttlSeconds) });
+}
+
+/** A jump of the wall clock shortens a grant, because the machine may have been suspended. */
+function deadlineOf({ memory }: View, { fromMs: askedAtMs, forMs }: Grant): number {
+  const deadlineMs = askedAtMs + forMs - fenceMarginMs;
   const { clockJump } = memory.lead;
   return clockJump === null || askedAtMs >= clockJump.atMs ? deadlineMs : deadlineAfterJump(deadlineMs, clockJump);
 }
 
 /**
- * The lease of any member, since all share one configuration. A silent leader may go on for this long, and Consul's lock delay
+ * The basic lease of any member, since all share one configuration. A silent leader may go on for this long, and Consul's lock delay
  * lasts this long. Consul may have made the session longer than configured.
  */
 export function usualLeaseMs(view: View): number {
@@ -82,7 +111,8 @@ export function leadDeadlineMs(view: View, term: number): number | null {
 export function hasLeaseLeft(view: View): boolean {
   const deadlineMs = leaseDeadlineMs(view);
   if (deadlineMs === null || view.session.kind !== 'held') return false;
-  const wholeMs = leaseMs(view.session.ttlSeconds) - fenceMarginMs;
+  const shortMs = evictionLimit(ownLease(view))?.forMs ?? Infinity;
+  const wholeMs = Math.min(shortMs, leaseMs(view.session.ttlSeconds)) - fenceMarginMs;
   return deadlineMs - view.nowMs >= Math.min(promotionNeedsMs, wholeMs / 2);
 }
 

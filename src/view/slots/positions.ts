@@ -8,7 +8,7 @@ import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { isTemplateName } from '../../domain/template.ts';
-import { leaseMs } from '../lead/lease.ts';
+import { leaseMs, longestLeaseMs } from '../lead/lease.ts';
 import { freshLook, logicalSlots } from '../select.ts';
 import type { Promotion, View, Memory, Failure } from '../view.ts';
 import { claimedPositions } from './arrivals.ts';
@@ -43,8 +43,8 @@ export function wantedCeiling(view: View, look: ServerLook, end: Lsn): Lsn | nul
   const isRead = look.role === 'primary' && logicalSlots(look).some(({ name }) => !isTemplateName(name));
   if (!isRead) return null;
   const { pace } = view.memory.positions;
-  const ttlSeconds = view.session.kind === 'held' ? view.session.ttlSeconds : usualTtlSeconds;
-  const bytes = BigInt(Math.ceil(((pace?.bytesPerSecond ?? 0) * leaseMs(ttlSeconds)) / 1_000));
+  const forMs = view.session.kind === 'held' ? longestLeaseMs(view) : leaseMs(usualTtlSeconds);
+  const bytes = BigInt(Math.ceil(((pace?.bytesPerSecond ?? 0) * forMs) / 1_000));
   return end + minLsn(mostAheadBytes, maxLsn(leastAheadBytes, bytes));
 }
 

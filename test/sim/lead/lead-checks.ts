@@ -1,4 +1,5 @@
 import { decodeTerms } from '../../../src/consul/codec/lead.ts';
+import { decodeLease } from '../../../src/consul/codec/lease.ts';
 import { formatLsn } from '../../../src/domain/lsn.ts';
 import { leadershipOf, type LeadershipState } from '../../../src/plan/lead/states.ts';
 import { transitions } from '../../../src/plan/lead/transitions.ts';
@@ -62,6 +63,7 @@ export class LeadChecks {
       },
       committed: (commit) => {
         this.#slots.committed(commit);
+        this.#checkEviction(commit.by === null ? null : commit.entries.get(simKeys.lease)?.value);
       },
       turned: (run: AgentRun) => {
         this.#turned = run.name;
@@ -160,6 +162,15 @@ export class LeadChecks {
     // A bootstrap comes before the first term.
     if (!isKnown && listed.length > 0)
       this.fail('term', `${host.name} accepts writes under term ${term}, which is not listed`);
+  }
+
+  /** The election that follows takes time, and would hide an eviction that is slightly early. */
+  #checkEviction(text: string | null | undefined): void {
+    const record = text == null ? null : decodeLease(text, () => undefined);
+    if (record?.state !== 'evicted') return;
+    this.#world.tally.count('evictions');
+    const writer = this.#world.members.find(({ host }) => host.isWritable && host.term?.term === record.term);
+    if (writer !== undefined) this.fail('two primaries', `${writer.name} is evicted while it accepts writes`);
   }
 
   #countTakeover(name: string): void {

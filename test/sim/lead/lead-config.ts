@@ -16,6 +16,7 @@ export interface LeadScopeConfig {
   readonly failoverMark: boolean;
   readonly recreateLost: boolean;
   readonly failsafeMode: boolean;
+  readonly failoverTimeout: number | null;
   /** The primary of another site, which this cluster follows with its slots; null = it has one of its own. */
   readonly otherSite: string | null;
 }
@@ -38,6 +39,7 @@ export function someConfig(random: Random): LeadScopeConfig {
     failsafeMode: random.chance(0.4),
     otherSite: null,
     quorumCommit: random.chance(0.4),
+    failoverTimeout: random.chance(0.25) ? 5 : null,
   };
 }
 
@@ -57,6 +59,7 @@ export function configJson(config: LeadScopeConfig): string {
     synchronous_node_count: config.synchronousNodeCount,
     check_timeline: config.checkTimeline,
     promotion_guard: config.promotionGuard,
+    ...(config.failoverTimeout === null ? {} : { failover_timeout: config.failoverTimeout }),
     failsafe_mode: config.failsafeMode,
     slots: config.withSlots ? { orders: { type: 'logical', database: 'app', plugin: 'pgoutput', ...marked } } : {},
     ...(config.otherSite === null ? {} : { standby_cluster: remote }),

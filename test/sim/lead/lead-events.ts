@@ -144,7 +144,7 @@ export const consulLeaderChanges: LeadEvent = (world, random) => {
   if (world.consul.isFrozen || !world.consul.running) return;
   world.trace.add('consul', 'elects a leader');
   world.consul.stop();
-  world.time.in(random.int(100, 4_000), () => {
+  world.time.in(random.int(100, random.pick([4_000, 20_000])), () => {
     if (!world.consul.isFrozen) world.consul.start('kept');
   });
 };

@@ -69,6 +69,7 @@ export const expectedInSweep: readonly string[] = [
   'acknowledged writes in synchronous mode',
   'clusters made',
   'copies of a server',
+  'evictions',
   'failovers',
   'promotions',
   'rewinds',
@@ -128,7 +129,11 @@ export async function wholeHistory(world: LeadWorld, random: Random, checks: Lea
 
 /** What such a world does when nothing goes wrong any more is not what is looked for. */
 export async function play(world: LeadWorld, random: Random, scene: LeadScene, checks: LeadChecks, run: RunUntil) {
-  world.writeConfig({ ...world.config, failsafeMode: false, quorumCommit: false, ...scene.config });
+  world.writeConfig({ ...world.config, failsafeMode: false, quorumCommit: false, failoverTimeout: null, ...scene.config });
+  if (scene.hasDefaultConsul === true) {
+    world.consul.sessionTtlMinSeconds = 10;
+    world.consul.state.expiresAtTwiceTtl = true;
+  }
   if (scene.prepare === undefined) {
     await calm(world, checks, run);
     await run(world.time.nowMs() + random.int(0, 1_500));

@@ -12,6 +12,7 @@ import { planComparison } from '../../../src/plan/lead/comparison.ts';
 import { planFence } from '../../../src/plan/lead/fence.ts';
 import { lacksBecause, unfitBecause, unreadySlots } from '../../../src/plan/lead/fitness.ts';
 import { conflictWithoutLeader, doubtOf, foundAtLeader } from '../../../src/plan/lead/history-relation.ts';
+import { planLease } from '../../../src/plan/lead/lease.ts';
 import { planPromotion } from '../../../src/plan/lead/promote.ts';
 import { awaitsFormerLeader, ownBid } from '../../../src/plan/lead/race.ts';
 import { wantedServerPlan } from '../../../src/plan/lead/server-plan.ts';
@@ -36,6 +37,7 @@ import { leadSlotMutants } from './lead-slot-mutants.ts';
 import type { LeadRule } from './lead-violation.ts';
 import type { LeadSabotage } from './lead-world.ts';
 import { electionMutants } from './election-mutants.ts';
+import { leaseMutants } from './lease-mutants.ts';
 import { livenessMutants } from './liveness-mutants.ts';
 import { noHarmMutants } from './no-harm-mutants.ts';
 import { quorumMutants } from './quorum-mutants.ts';
@@ -98,7 +100,13 @@ function isNoEnd(seen: Observation): boolean {
   return seen.kind !== 'session' || seen.session.kind === 'held';
 }
 
+/** As beside an older agent. The rules of the extended lease would cover for a broken rule of the basic one. */
+function basicLease(): void {
+  replace(planLease, () => () => []);
+}
+
 function noLockDelay(): void {
+  basicLease();
   replace(sessionSpec, (real) => (ties, view) => ({ ...real(ties, view), lockDelaySeconds: 0 }));
 }
 
@@ -109,6 +117,7 @@ export const leadMutants: readonly LeadMutant[] = [
     finds: ['two primaries', 'lost write'],
     sabotage: { lifeline: 'off' },
     breaks: () => {
+      basicLease();
       replace(promisedUntilMs, () => () => Infinity);
       replace(keepSession, (real) => (keeping) => real(keeping).pipe(filter(isNoEnd)));
     },
@@ -357,6 +366,7 @@ export const leadMutants: readonly LeadMutant[] = [
     scene: 'leaderWithoutConsul',
     finds: ['two primaries', 'lost write'],
     breaks: () => {
+      basicLease();
       replace(failsafeAfterRequest, (real) => (view, request) => ({ ...real(view, request), acceptance: null }));
     },
   },
@@ -366,6 +376,7 @@ export const leadMutants: readonly LeadMutant[] = [
     scene: 'leaderWithoutConsul',
     finds: ['two primaries', 'lost write'],
     breaks: () => {
+      basicLease();
       replace(askOthers, (real) => async (...question) => {
         const answers = await real(...question);
         const isMajority = [...answers.values()].filter(({ kind }) => kind === 'refused').length <= 1;
@@ -401,6 +412,7 @@ export const leadMutants: readonly LeadMutant[] = [
     },
   },
   ...leadSlotMutants,
+  ...leaseMutants,
   ...livenessMutants,
   ...electionMutants,
   ...noHarmMutants,

@@ -2,6 +2,7 @@ import type { Random } from '../random.ts';
 import type { LeadScopeConfig } from './lead-config.ts';
 import type { LeadWorld } from './lead-world.ts';
 import { electionScenes } from './election-scenes.ts';
+import { leaseScenes } from './lease-scenes.ts';
 import { livenessScenes } from './liveness-scenes.ts';
 import { noHarmScenes } from './no-harm-scenes.ts';
 import { outlookScenes } from './outlook-scenes.ts';
@@ -26,6 +27,8 @@ export interface LeadScene {
   readonly hasSlots?: boolean;
   /** Three by default, five at most. */
   readonly memberCount?: number;
+  /** Whether sessions are timed as by a real Consul with its default settings. */
+  readonly hasDefaultConsul?: boolean;
   /** From its beginning to the end of the history. */
   readonly lastsMs: number;
   /** Asked right before it begins for what is to be looked at in the end, besides what is always checked. */
@@ -42,6 +45,7 @@ export const leadScenes = {
   ...slotScenes,
   ...siteScenes,
   ...outlookScenes,
+  ...leaseScenes,
   ...livenessScenes,
   ...electionScenes,
   ...noHarmScenes,

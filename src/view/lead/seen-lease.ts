@@ -1,0 +1,95 @@
+// The followers' side of the extended lease (L16).
+
+import { consentsIn } from '../../cluster/lease.ts';
+import type { ClusterKeys } from '../../domain/cluster.ts';
+import { endOf, longLeaseMs, type SeenLease } from '../../domain/lease.ts';
+import type { View } from '../view.ts';
+import { acceptanceOf } from './acceptance.ts';
+import { boundByEarlierRun } from './failsafe.ts';
+import { usualLeaseMs } from './lease.ts';
+
+type Extended = Extract<SeenLease, { kind: 'extended' }>;
+
+/** While the heartbeat is late, the keys are read about once a second. */
+const leastContactGapMs = 2_500;
+
+/** What a read of the keys changes. `before` is the previous read. */
+export function seenAfterKeys(view: View, before: ClusterKeys | null, keys: ClusterKeys): SeenLease {
+  const { nowMs } = view;
+  const { seen } = view.memory.lead.lease;
+  const changed = (['lease', 'beat'] as const).filter((name) => before?.[name]?.modifyIndex !== keys[name]?.modifyIndex);
+  if (changed.length === 0) return seen;
+  // A write has a higher index than every earlier read. Anything else is a deletion or a restore, which can hide heartbeats.
+  const isWritten = changed.every((name) => (keys[name]?.modifyIndex ?? 0) > (before?.index ?? 0));
+  const record = keys.lease?.value ?? null;
+  if (!isWritten || record === null) {
+    if (seen.kind === 'basic' && keys.lease === null) return seen;
+    const longest = { fromMs: nowMs, forMs: longestMs(view, seen) };
+    return { kind: 'uncertain', leader: leaderOf(seen), longest };
+  }
+  if (record.state !== 'extended') return { kind: 'basic' };
+  const { terms } = record;
+  return { kind: 'extended', terms, beatAtMs: nowMs, silentSinceMs: nowMs, contactAtMs: nowMs, hasConsented: false };
+}
+
+/** Times the leader's silence, and consents to its eviction after a whole short lease. */
+export function seenAfterTime(view: View): SeenLease {
+  const { nowMs } = view;
+  const seen = witnessed(view);
+  if (seen === null) return view.memory.lead.lease.seen;
+  const { contact } = view.consul;
+  const contactAtMs = contact.kind === 'good' ? contact.atMs : seen.contactAtMs;
+  const isBroken = contact.kind !== 'good' || nowMs - seen.contactAtMs > Math.max(leastContactGapMs, seen.terms.shortMs / 2);
+  if (isBroken) return { ...seen, contactAtMs, silentSinceMs: nowMs };
+  const hasConsented = nowMs >= consentDueMs(seen) && acceptanceOf(view) === null && boundByEarlierRun(view) === null;
+  return { ...seen, contactAtMs, hasConsented };
+}
+
+export function consentDueMs({ silentSinceMs, terms }: Extended): number {
+  return silentSinceMs + terms.shortMs + terms.marginMs;
+}
+
+/** The lease for which this member is a witness that has not consented yet; null = none. */
+export function witnessed({ memory, consul, self }: View): Extended | null {
+  const { seen } = memory.lead.lease;
+  if (seen.kind !== 'extended' || seen.hasConsented || !seen.terms.witnesses.includes(self.name)) return null;
+  const leader = consul.keys?.leader;
+  return leader?.session == null || leader.modifyIndex === seen.terms.term ? seen : null;
+}
+
+/** Whether this member may promise the leader another short lease. Without the key, the leader's term is over anyway. */
+export function mayVouch(view: View): boolean {
+  return witnessed(view) !== null && view.memory.lead.lease.isAnnounced && view.consul.keys?.leader?.session != null;
+}
+
+/** The value of `MemberExtras.leaseConsent`. */
+export function ownConsent({ memory, consul }: View): number {
+  const { seen } = memory.lead.lease;
+  return seen.kind === 'extended' && seen.hasConsented ? (consul.keys?.beat?.modifyIndex ?? 0) : 0;
+}
+
+/** Whether the former leader may still rely on an extended lease, which outlasts the lock delay of a destroyed session. */
+export function mayLeaseLast(view: View, former: string): boolean {
+  const { nowMs, consul } = view;
+  const { seen } = view.memory.lead.lease;
+  if (seen.kind === 'basic' || (leaderOf(seen) ?? former) !== former) return false;
+  if (seen.kind === 'uncertain') return nowMs < endOf(seen.longest);
+  if (consul.keys !== null && consentsIn(consul.keys, seen.terms) !== null) return false;
+  return nowMs < seen.beatAtMs + longestMs(view, seen);
+}
+
+/** Whether the newest term ended with an eviction, which proves that its server is fenced. */
+export function isEvicted({ consul, memory: { lead } }: View): boolean {
+  const record = consul.keys?.lease?.value;
+  return lead.lease.seen.kind === 'basic' && record?.state === 'evicted' && record.term === lead.vacant?.after;
+}
+
+function leaderOf(seen: SeenLease): string | null {
+  if (seen.kind === 'basic') return null;
+  return seen.kind === 'extended' ? seen.terms.leader : seen.leader;
+}
+
+function longestMs(view: View, seen: SeenLease): number {
+  if (seen.kind === 'basic') return longLeaseMs(usualLeaseMs(view));
+  return seen.kind === 'extended' ? seen.terms.longMs + seen.terms.marginMs : seen.longest.forMs;
+}
