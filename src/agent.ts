@@ -42,7 +42,15 @@ import { delayWhile } from './rx/delay-while.ts';
 import { lanes } from './rx/lanes.ts';
 import { confirmed } from './view/confirmed.ts';
 import { fold, initialView } from './view/fold.ts';
-import { guardOf, leadingTerm, leaseDeadlineMs, leasedTerm, longestLeaseMs, fenceMarginMs, usualLeaseMs } from './view/lead/lease.ts';
+import {
+  guardOf,
+  leadingTerm,
+  leaseDeadlineMs,
+  leasedTerm,
+  longestLeaseMs,
+  fenceMarginMs,
+  usualLeaseMs,
+} from './view/lead/lease.ts';
 import { type Observation, partsOf } from './view/observation.ts';
 import { isAdvance } from './view/slots/advances.ts';
 import { movedSlot } from './view/slots/moved-slots.ts';
@@ -220,7 +228,11 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
           last = turnAfter(learnt);
           views$.next(last.view);
           silenceMs$.next(silenceMsAfter(last));
-          return { learnt, ...last, isNews: last.plan !== before || learnt.kind === 'session' || learnt.kind === 'lease' };
+          return {
+            learnt,
+            ...last,
+            isNews: last.plan !== before || learnt.kind === 'session' || learnt.kind === 'lease',
+          };
         }),
         filter(({ isNews }) => isNews),
         tap((turn) => {

@@ -202,7 +202,9 @@ export async function runAgent(
   const tell = tellTurns();
   // Renewals of the session come every few seconds and are not reported.
   const news$ = turns$.pipe(
-    distinctUntilChanged((before, { learnt, plan }) => ['session', 'lease'].includes(learnt.kind) && plan === before.plan),
+    distinctUntilChanged(
+      (before, { learnt, plan }) => ['session', 'lease'].includes(learnt.kind) && plan === before.plan,
+    ),
   );
   const events$ = merge(
     said$,

@@ -11,7 +11,10 @@ export function evictableIn({ lease, leader, config }: ClusterKeys): LeaseTerms 
 }
 
 /** The versions of all witnesses' member keys, if each consents at the present heartbeat; otherwise null. */
-export function consentsIn({ members, beat }: ClusterKeys, { witnesses }: LeaseTerms): ReadonlyMap<string, number> | null {
+export function consentsIn(
+  { members, beat }: ClusterKeys,
+  { witnesses }: LeaseTerms,
+): ReadonlyMap<string, number> | null {
   if (beat === null || witnesses.length === 0) return null;
   const versions = new Map<string, number>();
   for (const name of witnesses) {

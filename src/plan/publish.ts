@@ -82,7 +82,9 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       bid: ownBid(view),
       candidacy: ownCandidacy(view),
       handoverWaits: waits === null ? null : sentenceOf(waits),
-      ...(self.ha === 'manage' ? { rollCall: ownRollCall(view), knowsQuorum: true, leaseConsent: ownConsent(view) } : { observes: true }),
+      ...(self.ha === 'manage'
+        ? { rollCall: ownRollCall(view), knowsQuorum: true, leaseConsent: ownConsent(view) }
+        : { observes: true }),
       ...(formerPrimary === null ? {} : { formerPrimary }),
       ...(vote === null ? {} : { vote }),
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),

@@ -43,7 +43,8 @@ export function confirmed(view: View, observation: Observation): View | null {
       return observation.event.kind === 'beat' ? withGuard(withLeaseEvent(timed, observation.event)) : null;
     case 'keys': {
       const { keys } = observation;
-      if (view.consul.contact.kind !== 'good' || ownConsent(view) !== 0 || !isHeartbeat(view.consul.keys, keys)) return null;
+      if (view.consul.contact.kind !== 'good' || ownConsent(view) !== 0 || !isHeartbeat(view.consul.keys, keys))
+        return null;
       return rememberLease(view, { ...timed, consul: { contact: { kind: 'good', atMs }, keys } });
     }
     case 'look':

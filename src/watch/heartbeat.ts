@@ -1,4 +1,16 @@
-import { distinctUntilChanged, EMPTY, exhaustMap, filter, map, merge, mergeMap, type Observable, share, switchMap, timer } from 'rxjs';
+import {
+  distinctUntilChanged,
+  EMPTY,
+  exhaustMap,
+  filter,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  share,
+  switchMap,
+  timer,
+} from 'rxjs';
 import type { Clock } from '../base/clock.ts';
 import { equal } from '../base/equal.ts';
 import type { ScopeKeys } from '../consul/keys.ts';
@@ -34,7 +46,10 @@ const pollMs = 150;
  * Renews a leader's extended lease. An unanswered heartbeat is followed by another without being cancelled. While the
  * heartbeat is late, the local server is polled for vouchers.
  */
-export function keepHeartbeat(views$: Observable<View>, { consul, witness, keys, clock }: HeartbeatPorts): Observable<LeaseEvent> {
+export function keepHeartbeat(
+  views$: Observable<View>,
+  { consul, witness, keys, clock }: HeartbeatPorts,
+): Observable<LeaseEvent> {
   const next$ = views$.pipe(map(nextBeat), distinctUntilChanged<NextBeat | null>(equal), share());
   const whileDue = (lateMs: number, periodMs: number): Observable<NextBeat> =>
     next$.pipe(

@@ -15,7 +15,10 @@ interface LeasePorts extends Omit<HeartbeatPorts & WitnessPorts, 'witness'> {
 const watchdogEveryMs = 10_000;
 
 /** Runs both sides of the extended lease. Like session renewals, they never wait for the agent's actions. */
-export function keepLease(views$: Observable<View>, { managed, lifeline, ...rest }: LeasePorts): Observable<Observation> {
+export function keepLease(
+  views$: Observable<View>,
+  { managed, lifeline, ...rest }: LeasePorts,
+): Observable<Observation> {
   if (managed === null) return EMPTY;
   const { clock } = rest;
   const ports = { ...rest, witness: managed.witness };

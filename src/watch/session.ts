@@ -117,7 +117,10 @@ class Keeper {
     const nowMs = this.#nowMs();
     const held = this.#held;
     const spec = this.#spec;
-    const leaseEndMs = held !== null && this.#shownHeld ? held.renewedAtMs + Math.max(held.ttlSeconds * 1000, this.#keeping.heldForMs?.() ?? 0) : Infinity;
+    const leaseEndMs =
+      held !== null && this.#shownHeld
+        ? held.renewedAtMs + Math.max(held.ttlSeconds * 1000, this.#keeping.heldForMs?.() ?? 0)
+        : Infinity;
     const renewAtMs = held === null ? Infinity : this.#renewAtMs;
     const createAtMs = spec === null || spec === held?.spec ? Infinity : this.#createAtMs;
 

@@ -1,4 +1,17 @@
-import { distinctUntilChanged, EMPTY, filter, ignoreElements, map, merge, mergeMap, type Observable, share, Subject, switchMap, timer } from 'rxjs';
+import {
+  distinctUntilChanged,
+  EMPTY,
+  filter,
+  ignoreElements,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  share,
+  Subject,
+  switchMap,
+  timer,
+} from 'rxjs';
 import type { Clock } from '../base/clock.ts';
 import { addressOf } from '../cluster/members.ts';
 import { beatEveryMs, type LeaseEvent } from '../domain/lease.ts';
@@ -22,7 +35,10 @@ const longestHoldMs = 1_000;
 const rereadAfterMs = 1_200;
 
 /** While the leader's heartbeat is late, vouches for the leader whenever its server answers, and wakes the agent's loop. */
-export function keepWitness(views$: Observable<View>, { witness, clock, latest }: WitnessPorts): Observable<LeaseEvent> {
+export function keepWitness(
+  views$: Observable<View>,
+  { witness, clock, latest }: WitnessPorts,
+): Observable<LeaseEvent> {
   const from = (dueAtMs: (view: View) => number | null): Observable<number> =>
     views$.pipe(
       map(dueAtMs),
@@ -50,7 +66,9 @@ export function keepWitness(views$: Observable<View>, { witness, clock, latest }
     map(() => voucherOf(latest())),
     filter((voucher) => voucher !== null),
     mergeMap((voucher) =>
-      attempt(clock, loginMs + voucher.holdMs, (signal) => witness.vouch(voucher, () => !signal.aborted && bind(voucher), signal)),
+      attempt(clock, loginMs + voucher.holdMs, (signal) =>
+        witness.vouch(voucher, () => !signal.aborted && bind(voucher), signal),
+      ),
     ),
     ignoreElements(),
   );

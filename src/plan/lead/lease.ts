@@ -22,7 +22,8 @@ export function planLease(view: View): readonly Intent[] {
   if (own.kind === 'extended' && own.index === over && equal(own.terms, terms)) return [];
   if (own.kind === 'basic' && terms === null && keys.lease?.value?.state !== 'extended') return [];
   // Only the basic lease applies during a change. A failsafe agreement binds only the present witnesses.
-  const isCalm = view.nowMs - session.renewedAtMs < usualLeaseMs(view) / 2 && view.memory.lead.failsafe.agreement === null;
+  const isCalm =
+    view.nowMs - session.renewedAtMs < usualLeaseMs(view) / 2 && view.memory.lead.failsafe.agreement === null;
   if (own.kind !== 'changing' && !isCalm) return [];
   const record = terms === null ? { state: 'basic' as const, over } : { state: 'extended' as const, over, terms };
   return [act({ kind: 'publish_lease', session: session.id, term, record })];
@@ -55,7 +56,10 @@ function wantedTerms(view: View, keys: ClusterKeys, term: number): LeaseTerms | 
     shortMs,
     longMs: session.kind === 'held' && session.mayEndEarly === true ? basicMs : longLeaseMs(basicMs),
     marginMs: marginMs === 'half' ? Math.round(shortMs / 2) : marginMs,
-    witnesses: members.flatMap(([name]) => (name === self.name ? [] : [name])).sort().slice(0, mostWitnesses),
+    witnesses: members
+      .flatMap(([name]) => (name === self.name ? [] : [name]))
+      .sort()
+      .slice(0, mostWitnesses),
     configIndex: keys.config?.modifyIndex ?? 0,
   };
 }

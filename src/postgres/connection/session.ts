@@ -34,7 +34,11 @@ const ours: Readonly<Record<string, string>> = {
  * The `options` of a connection, as libpq has them. `client_encoding` is sent by `pg` itself. With the server's `major`
  * they replace `withoutNewerTimeouts`.
  */
-export function sessionOptions(statementTimeoutMs: number, major = 0, further: Readonly<Record<string, string>> = {}): string {
+export function sessionOptions(
+  statementTimeoutMs: number,
+  major = 0,
+  further: Readonly<Record<string, string>> = {},
+): string {
   const newer = {
     ...(major >= 14 ? { idle_session_timeout: '0' } : {}),
     ...(major >= 17 ? { transaction_timeout: '0' } : {}),

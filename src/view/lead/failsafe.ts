@@ -87,7 +87,8 @@ export function objectionTo(view: View, { leader: asker }: FailsafeCall): string
   // Without a session, this member has not heard from Consul for at least a lease, so its keys are too old to object.
   if (leader !== null && leader !== asker && view.session.kind === 'held') return `${leader} leads`;
   const { seen } = view.memory.lead.lease;
-  if (seen.kind === 'extended' && seen.hasConsented && seen.terms.term === view.memory.lead.lastLeader?.term) return 'this member has consented to an eviction';
+  if (seen.kind === 'extended' && seen.hasConsented && seen.terms.term === view.memory.lead.lastLeader?.term)
+    return 'this member has consented to an eviction';
   const isTaking = view.running.has('consul:leader') || isUnconfirmed(view, 'consul:leader');
   return isTaking ? 'this member may be taking the leader key' : null;
 }

@@ -17,7 +17,9 @@ const leastContactGapMs = 2_500;
 export function seenAfterKeys(view: View, before: ClusterKeys | null, keys: ClusterKeys): SeenLease {
   const { nowMs } = view;
   const { seen } = view.memory.lead.lease;
-  const changed = (['lease', 'beat'] as const).filter((name) => before?.[name]?.modifyIndex !== keys[name]?.modifyIndex);
+  const changed = (['lease', 'beat'] as const).filter(
+    (name) => before?.[name]?.modifyIndex !== keys[name]?.modifyIndex,
+  );
   if (changed.length === 0) return seen;
   // A write has a higher index than every earlier read. Anything else is a deletion or a restore, which can hide heartbeats.
   const isWritten = changed.every((name) => (keys[name]?.modifyIndex ?? 0) > (before?.index ?? 0));
@@ -39,7 +41,8 @@ export function seenAfterTime(view: View): SeenLease {
   if (seen === null) return view.memory.lead.lease.seen;
   const { contact } = view.consul;
   const contactAtMs = contact.kind === 'good' ? contact.atMs : seen.contactAtMs;
-  const isBroken = contact.kind !== 'good' || nowMs - seen.contactAtMs > Math.max(leastContactGapMs, seen.terms.shortMs / 2);
+  const isBroken =
+    contact.kind !== 'good' || nowMs - seen.contactAtMs > Math.max(leastContactGapMs, seen.terms.shortMs / 2);
   if (isBroken) return { ...seen, contactAtMs, silentSinceMs: nowMs };
   const hasConsented = nowMs >= consentDueMs(seen) && acceptanceOf(view) === null && boundByEarlierRun(view) === null;
   return { ...seen, contactAtMs, hasConsented };

@@ -129,7 +129,13 @@ export async function wholeHistory(world: LeadWorld, random: Random, checks: Lea
 
 /** What such a world does when nothing goes wrong any more is not what is looked for. */
 export async function play(world: LeadWorld, random: Random, scene: LeadScene, checks: LeadChecks, run: RunUntil) {
-  world.writeConfig({ ...world.config, failsafeMode: false, quorumCommit: false, failoverTimeout: null, ...scene.config });
+  world.writeConfig({
+    ...world.config,
+    failsafeMode: false,
+    quorumCommit: false,
+    failoverTimeout: null,
+    ...scene.config,
+  });
   if (scene.hasDefaultConsul === true) {
     world.consul.sessionTtlMinSeconds = 10;
     world.consul.state.expiresAtTwiceTtl = true;

@@ -24,7 +24,8 @@ export const leaseMutants: readonly LeadMutant[] = [
     name: 'L16: a voucher does not bind its witness',
     scene: 'oneWitnessReachesLeader',
     finds,
-    breaks: () => replace(withLeaseEvent, (real) => (view, event) => (event.kind === 'vouching' ? view : real(view, event))),
+    breaks: () =>
+      replace(withLeaseEvent, (real) => (view, event) => (event.kind === 'vouching' ? view : real(view, event))),
   },
   {
     name: 'L16: candidates wait only for the lock delay',

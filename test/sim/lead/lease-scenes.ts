@@ -8,7 +8,12 @@ const settleMs = 3_000;
 type Fault = (world: LeadWorld, leader: LeadMember, standbys: readonly LeadMember[]) => void;
 
 /** A fault at the default settings. `lastsMs` counts from the fault. */
-function scene(lastsMs: number, endsWith: (world: LeadWorld) => SceneEnd, fault: Fault, config: LeadScene['config'] = {}): LeadScene {
+function scene(
+  lastsMs: number,
+  endsWith: (world: LeadWorld) => SceneEnd,
+  fault: Fault,
+  config: LeadScene['config'] = {},
+): LeadScene {
   return {
     config: { ttl: 30, synchronousMode: 'off', ...config },
     hasSlots: false,

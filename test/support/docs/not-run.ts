@@ -21,6 +21,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/backups.md': 'there is neither an archive nor a backup: test/unit/cli/backup-info.test.ts',
   'docs/upgrade.md': 'nothing leads, and there is no newer PostgreSQL: test/suites/majors/upgrade.test.ts',
   'docs/leading.md': 'nothing leads: test/integration/cli/operator.test.ts',
+  'docs/lease.md': 'nothing leads: test/cluster/lease.test.ts',
   'docs/switchover.md': 'nothing leads: test/cluster/handover.test.ts',
   'docs/promotion.md': 'the primary stays up: test/cluster/promote.test.ts',
   'docs/restarts.md': 'nothing leads: test/cluster/restart.test.ts',

@@ -4,7 +4,8 @@ import { voucherReader } from '../../../src/watch/vouchers.ts';
 /** Polls once a second. Each poll maps connections to whether they have vouched. */
 async function times(...polls: readonly Record<string, boolean>[]): Promise<readonly (number | null)[]> {
   const found: (number | null)[] = [];
-  const connections = () => Promise.resolve(Object.entries(polls[found.length]!).map(([id, hasVouched]) => ({ id, hasVouched })));
+  const connections = () =>
+    Promise.resolve(Object.entries(polls[found.length]!).map(([id, hasVouched]) => ({ id, hasVouched })));
   const read = voucherReader({ connections }, { monotonicMs: () => found.length * 1_000 });
   while (found.length < polls.length) {
     const event = await read(7, new AbortController().signal);
@@ -14,7 +15,14 @@ async function times(...polls: readonly Record<string, boolean>[]): Promise<read
 }
 
 test('a voucher counts once, from the last poll before its login', async () => {
-  expect(await times({}, {}, { a: false }, { a: false }, { a: true }, { a: true })).toEqual([null, null, null, null, 1_000, null]);
+  expect(await times({}, {}, { a: false }, { a: false }, { a: true }, { a: true })).toEqual([
+    null,
+    null,
+    null,
+    null,
+    1_000,
+    null,
+  ]);
 });
 
 test('a connection of unknown age is no voucher', async () => {

@@ -12,7 +12,8 @@ import { leadConfig, managed, managedKeys, memberKeyOf, term } from '../../../su
 import { actionsOf } from '../../../support/situations.ts';
 import { aKey, aMember, nowMs } from '../../../support/turns.ts';
 
-const member = (name: string, leaseConsent = 0): Key<Member> => memberKeyOf(name, { extras: { ...aMember(name).extras!, leaseConsent } });
+const member = (name: string, leaseConsent = 0): Key<Member> =>
+  memberKeyOf(name, { extras: { ...aMember(name).extras!, leaseConsent } });
 const membersWith = (beta = member('beta'), gamma = member('gamma')): ClusterKeys['members'] =>
   new Map(Object.entries({ alpha: member('alpha'), beta, gamma }));
 const keys = managedKeys({ members: membersWith() });
@@ -22,20 +23,27 @@ const terms: LeaseTerms = {
 };
 const index = 500;
 const beatAt = (modifyIndex: number): Partial<ClusterKeys> => ({ index: modifyIndex, beat: aKey('', { modifyIndex }) });
-const written = (record: LeaseRecord, modifyIndex = index): Partial<ClusterKeys> => ({ ...beatAt(modifyIndex), lease: aKey(record, { modifyIndex }) });
-const extended = (over: Partial<LeaseTerms> = {}): Partial<ClusterKeys> => written({ state: 'extended', over: 0, terms: { ...terms, ...over } });
+const written = (record: LeaseRecord, modifyIndex = index): Partial<ClusterKeys> => ({
+  ...beatAt(modifyIndex),
+  lease: aKey(record, { modifyIndex }),
+});
+const extended = (over: Partial<LeaseTerms> = {}): Partial<ClusterKeys> =>
+  written({ state: 'extended', over: 0, terms: { ...terms, ...over } });
 
 const at = (view: View, ms = 0) => ({ atMs: view.nowMs + ms, wallMs: view.nowWallMs + ms });
-const read = (view: View, over: Partial<ClusterKeys>): View => fold(view, { ...at(view), kind: 'keys', keys: { ...view.consul.keys!, ...over } });
+const read = (view: View, over: Partial<ClusterKeys>): View =>
+  fold(view, { ...at(view), kind: 'keys', keys: { ...view.consul.keys!, ...over } });
 const told = (view: View, event: LeaseEvent): View => fold(view, { ...at(view), kind: 'lease', event });
 const withSession = (view: View, over: object): View => ({ ...view, session: { ...view.session, ...over } });
 /** Consul keeps answering, and nothing changes. */
-const silent = (view: View, ms: number): View => (ms <= 0 ? view : silent(fold(view, { ...at(view, 500), kind: 'consul_contact' }), ms - 500));
+const silent = (view: View, ms: number): View =>
+  ms <= 0 ? view : silent(fold(view, { ...at(view, 500), kind: 'consul_contact' }), ms - 500);
 
 describe('L16: the leader', () => {
   const alpha = (config = leadConfig({})): View => managed('alpha', { keys, config, renewedAgoMs: 0 });
   const wanted = (view: View): unknown => actionsOf(view, 'publish_lease')[0]?.record;
-  const sent = (view: View): View => fold(view, { ...at(view), kind: 'started', action: actionsOf(view, 'publish_lease')[0]! });
+  const sent = (view: View): View =>
+    fold(view, { ...at(view), kind: 'started', action: actionsOf(view, 'publish_lease')[0]! });
   const leading = (): View => ({ ...read(sent(alpha()), extended()), running: new Map() });
 
   test('derives its terms from ttl, and publishes them once', () => {
@@ -66,7 +74,8 @@ describe('L16: the leader', () => {
   });
 
   test('gains the short lease from a voucher, up to the long lease', () => {
-    const vouched = (ms: number, version = index): View => told(leading(), { kind: 'voucher', index: version, fromMs: nowMs + ms });
+    const vouched = (ms: number, version = index): View =>
+      told(leading(), { kind: 'voucher', index: version, fromMs: nowMs + ms });
     expect(leaseDeadlineMs(vouched(5_000))).toBe(nowMs + 16_000);
     expect(leaseDeadlineMs(vouched(5_000, index - 1))).toBe(nowMs + 11_000);
     expect(leaseDeadlineMs(vouched(20_000))).toBe(nowMs + 25_500);
@@ -103,7 +112,10 @@ describe('L16: a witness', () => {
 
   test('evicts only with every consent, in that term and under that configuration', () => {
     const evictions = (gamma: number, over: Partial<LeaseTerms> = {}): number =>
-      actionsOf(read(silent(beta(over), 13_000), { members: membersWith(member('beta', index), member('gamma', gamma)) }), 'evict_leader').length;
+      actionsOf(
+        read(silent(beta(over), 13_000), { members: membersWith(member('beta', index), member('gamma', gamma)) }),
+        'evict_leader',
+      ).length;
     expect(evictions(index)).toBe(1);
     expect(evictions(index - 1)).toBe(0);
     expect(evictions(index, { term: term - 1 })).toBe(0);
@@ -128,14 +140,20 @@ describe('L16: a witness', () => {
   test('needs no new plan for a heartbeat', () => {
     const view = beta();
     const after = (over: Partial<ClusterKeys>): View | null =>
-      confirmed(view, { ...at(view, 900), kind: 'keys', keys: { ...view.consul.keys!, ...beatAt(index + 1), ...over } });
+      confirmed(view, {
+        ...at(view, 900),
+        kind: 'keys',
+        keys: { ...view.consul.keys!, ...beatAt(index + 1), ...over },
+      });
     expect(after({})?.memory.lead.lease.seen).toMatchObject({ silentSinceMs: nowMs + 900 });
     expect(after({ leader: null })).toBeNull();
   });
 });
 
 test('the predicted failover time follows the terms', () => {
-  const predicted = [{}, extended(), extended({ shortMs: 3_500 }), extended({ shortMs: 25_000 })].map((over) => afterHostLossMsIn({ ...keys, ...over }));
+  const predicted = [{}, extended(), extended({ shortMs: 3_500 }), extended({ shortMs: 25_000 })].map((over) =>
+    afterHostLossMsIn({ ...keys, ...over }),
+  );
   expect(predicted).toEqual([30_000, 14_000, 5_000, 30_000]);
 });
 
@@ -143,5 +161,10 @@ test('terms are read completely or not at all', () => {
   const text = encodeLease({ state: 'extended', over: 3, terms });
   const decode = (raw: string): LeaseRecord | null => decodeLease(raw, () => undefined);
   expect(decode(text)).toEqual({ state: 'extended', over: 3, terms });
-  expect([text.replace('"gamma"', '5'), text.replace('12500', '0'), '[]', '{'].map(decode)).toEqual([null, null, null, null]);
+  expect([text.replace('"gamma"', '5'), text.replace('12500', '0'), '[]', '{'].map(decode)).toEqual([
+    null,
+    null,
+    null,
+    null,
+  ]);
 });
