@@ -1,4 +1,4 @@
-import { eviction, leaseReleased, publishLease } from '../consul/lease-writes.ts';
+import { checkVersion, eviction, leaseReleased, publishLease } from '../consul/lease-writes.ts';
 import type { ActionKind, ActionOf, ResultOf, Written } from '../domain/action.ts';
 import { encodeHistory, encodeSlotHistory } from '../consul/codec/history.ts';
 import { encodeMember } from '../consul/codec/member.ts';
@@ -94,12 +94,13 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       await consul.destroySession(former, signal);
       return written;
     },
-    acquire_leader: ({ session, initialize, outdated }, signal) =>
+    acquire_leader: ({ session, initialize, outdated, lease = 0 }, signal) =>
       transact(
         [
           initialize === null
             ? { verb: 'check-not-exists', key: keys.initialize }
             : { verb: 'check-index', key: keys.initialize, index: initialize },
+          ...(managed === null ? [] : [checkVersion(keys.lease, lease)]),
           ...(outdated === null ? [] : ([{ verb: 'delete-cas', key: keys.leader, index: outdated }] as const)),
           { verb: 'lock', key: keys.leader, value: member, session },
         ],

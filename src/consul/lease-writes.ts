@@ -63,6 +63,7 @@ function checkHolder(keys: ScopeKeys, { session, term }: Holder): readonly TxnOp
   return [{ verb: 'check-session', key: keys.leader, session }, checkVersion(keys.leader, term)];
 }
 
-function checkVersion(key: string, index: number): TxnOperation {
+/** `index` 0 = the key is missing. */
+export function checkVersion(key: string, index: number): TxnOperation {
   return index === 0 ? { verb: 'check-not-exists', key } : { verb: 'check-index', key, index };
 }

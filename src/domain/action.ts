@@ -34,7 +34,8 @@ export interface ActionKinds {
   /** `initialize`: the `ModifyIndex` of that key; null = it is missing. A member that begins a bootstrap changes it. */
   /** `outdated`: the `ModifyIndex` of a lock that a restore of Consul brought back. The same transaction deletes it. */
   acquire_leader: {
-    fields: { session: string; initialize: number | null; outdated: number | null };
+    /** `lease`: the `ModifyIndex` of that key; absent = it is missing. A later lease could outlast the lock delay. */
+    fields: { session: string; initialize: number | null; outdated: number | null; lease?: number };
     result: Written;
   };
   /** Releases the key, so that no lock delay follows. `term`: also ends the extended lease, and only in that term. */

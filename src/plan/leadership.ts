@@ -49,7 +49,8 @@ export function planLeadership(view: View): readonly Intent[] {
 export function acquireLeader(view: View, session: string): Intent {
   const initialize = view.consul.keys?.initialize?.modifyIndex ?? null;
   const outdated = view.memory.restored?.lock?.modifyIndex ?? null;
-  return act({ kind: 'acquire_leader', session, initialize, outdated });
+  const lease = view.consul.keys?.lease?.modifyIndex;
+  return act({ kind: 'acquire_leader', session, initialize, outdated, ...(lease === undefined ? {} : { lease }) });
 }
 
 /**

@@ -3,6 +3,7 @@ import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import { readTimestamp } from '../domain/timestamp.ts';
 import { leadershipOf } from '../plan/lead/states.ts';
 import { usualLeaseMs } from '../view/lead/lease.ts';
+import { isEvicted } from '../view/lead/seen-lease.ts';
 import { configOf } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import type { AgentEvent, LeadershipChange } from './event.ts';
@@ -43,7 +44,7 @@ function circumstances({ memory, consul: before }: View, next: View): Circumstan
     silentMs: silentSinceMs === Infinity ? null : nowMs - silentSinceMs,
     askedMs: asked,
     candidates: named !== null ? [named] : consul.keys === null ? [] : candidates(next, consul.keys, others),
-    keyDelayMs: usualLeaseMs(next),
+    keyDelayMs: isEvicted(next) ? 0 : usualLeaseMs(next),
     // Without a leader, the first of the remaining members reports it for all.
     isEcho: leadershipOf(next) === 'vacant' && others[0] !== self.name,
   };

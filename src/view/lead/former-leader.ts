@@ -5,7 +5,7 @@ import type { View } from '../view.ts';
 import { boundByEarlierRun } from './failsafe.ts';
 import { dueRequest } from './handover.ts';
 import { usualLeaseMs } from './lease.ts';
-import { isEvicted, mayLeaseLast } from './seen-lease.ts';
+import { holderOf, isEvicted, mayLeaseLast } from './seen-lease.ts';
 
 /**
  * Why nobody may take the vacant leader key yet (L8); null = any member may. While the former leader's agent is alive, only its
@@ -14,11 +14,26 @@ import { isEvicted, mayLeaseLast } from './seen-lease.ts';
  * over, because the lifeline has stopped the server by then.
  */
 export function formerLeaderLives(view: View): Reason | null {
+  return lastLeaderLives(view) ?? leaseLasts(view);
+}
+
+/** The holder of the lease is not the last leader seen here if this member has missed a whole term (L16). */
+function leaseLasts(view: View): Reason | null {
+  const leader = holderOf(view.memory.lead.lease.seen) ?? formerOf(view);
+  if (leader === null || leader === view.self.name || hasBidSinceVacant(view, leader)) return null;
+  return mayLeaseLast(view) ? { code: 'former_lease_lasts', leader } : null;
+}
+
+function formerOf({ memory, consul }: View): string | null {
+  return memory.lead.lastLeader?.name ?? consul.keys?.terms?.value?.at(-1)?.leader ?? null;
+}
+
+function lastLeaderLives(view: View): Reason | null {
   const { vacant, lastLeader } = view.memory.lead;
   const pausedUntilMs = vacant?.pausedUntilMs ?? null;
   const patroni = primaryOfPatroni(view);
   if (patroni !== null) return { code: 'patroni_is_primary', member: patroni };
-  const former = lastLeader?.name ?? view.consul.keys?.terms?.value?.at(-1)?.leader ?? null;
+  const former = formerOf(view);
   if (former === null || former === view.self.name) return null;
   const key = view.consul.keys?.members.get(former);
   // An unreadable key whose session is alive may belong to a running agent.
@@ -32,7 +47,6 @@ export function formerLeaderLives(view: View): Reason | null {
   if (bound !== null) return bound;
   const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;
   if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
-  if (mayLeaseLast(view, former)) return { code: 'former_lease_lasts', leader: former };
   // A receiver keeps reporting a stream from a dead host.
   if (isEvicted(view)) return null;
   // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the

@@ -27,7 +27,7 @@ export function seenAfterKeys(view: View, before: ClusterKeys | null, keys: Clus
   if (!isWritten || record === null) {
     if (seen.kind === 'basic' && keys.lease === null) return seen;
     const longest = { fromMs: nowMs, forMs: longestMs(view, seen) };
-    return { kind: 'uncertain', leader: leaderOf(seen), longest };
+    return { kind: 'uncertain', leader: holderOf(seen), longest };
   }
   if (record.state !== 'extended') return { kind: 'basic' };
   const { terms } = record;
@@ -71,11 +71,11 @@ export function ownConsent({ memory, consul }: View): number {
   return seen.kind === 'extended' && seen.hasConsented ? (consul.keys?.beat?.modifyIndex ?? 0) : 0;
 }
 
-/** Whether the former leader may still rely on an extended lease, which outlasts the lock delay of a destroyed session. */
-export function mayLeaseLast(view: View, former: string): boolean {
+/** Whether an extended lease may still be valid. It outlasts the lock delay of a destroyed session. */
+export function mayLeaseLast(view: View): boolean {
   const { nowMs, consul } = view;
   const { seen } = view.memory.lead.lease;
-  if (seen.kind === 'basic' || (leaderOf(seen) ?? former) !== former) return false;
+  if (seen.kind === 'basic') return false;
   if (seen.kind === 'uncertain') return nowMs < endOf(seen.longest);
   if (consul.keys !== null && consentsIn(consul.keys, seen.terms) !== null) return false;
   return nowMs < seen.beatAtMs + longestMs(view, seen);
@@ -87,7 +87,7 @@ export function isEvicted({ consul, memory: { lead } }: View): boolean {
   return lead.lease.seen.kind === 'basic' && record?.state === 'evicted' && record.term === lead.vacant?.after;
 }
 
-function leaderOf(seen: SeenLease): string | null {
+export function holderOf(seen: SeenLease): string | null {
   if (seen.kind === 'basic') return null;
   return seen.kind === 'extended' ? seen.terms.leader : seen.leader;
 }

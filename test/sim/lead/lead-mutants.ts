@@ -184,6 +184,7 @@ export const leadMutants: readonly LeadMutant[] = [
     scene: 'keyComesAfterATerm',
     finds: ['lost write'],
     breaks: () => {
+      basicLease();
       replace(lacksBecause, (real) => (view, look) => (holdsLeader(view) ? null : real(view, look)));
     },
   },

@@ -3,6 +3,7 @@ import { Consumer } from '../../demo/consumer.ts';
 import { longestGapMs, Writer } from '../../demo/writer.ts';
 import { startedAt, timeoutMs, untilReady } from '../../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
+import { eventually } from '../../support/eventually.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
 import { rowsThrough } from '../../support/rows-through.ts';
@@ -64,6 +65,13 @@ describe(`from ${from} to this version, one host after the other`, { timeout: 6 
     await rows.untilAllArrived();
   }
 
+  async function untilLeaseIs(state: string): Promise<void> {
+    await eventually(async () => (await cluster().read()).lease?.value?.state === state, {
+      what: `the ${state} lease`,
+      timeoutMs,
+    });
+  }
+
   test('the older version leads a cluster', async () => {
     for (const { agent } of cluster().members.values()) await agent.start(older);
     const leader = await untilWhole(cluster());
@@ -94,12 +102,14 @@ describe(`from ${from} to this version, one host after the other`, { timeout: 6 
     for (const name of [...othersThan(leader), leader]) await replaceAgent(name);
     console.info(`no row for ${Math.round(longestGapMs(writer.acknowledged, beganAt))} ms at most`);
     expect(await untilWhole(cluster())).toBe(leader);
+    await untilLeaseIs('extended');
     await untilAllIsWell();
   });
 
   test('back to the older version, with a switchover between the two', async () => {
     const leader = await untilWhole(cluster());
     for (const name of othersThan(leader)) await replaceAgent(name, older);
+    await untilLeaseIs('basic');
     await untilAllIsWell();
     const [candidate = ''] = await untilStandbysAreSynchronous(cluster());
     await slotkeeper(cluster().member(leader), 'switchover', '--candidate', candidate, '--force');

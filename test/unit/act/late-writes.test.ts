@@ -50,6 +50,7 @@ function leader() {
     publish_terms,
     publish_slot_history,
     make: executors.bootstrap,
+    acquire: executors.acquire_leader,
   };
 }
 
@@ -86,4 +87,16 @@ test('a cluster that was made is opened only while the lock on initialize is hel
   state.transact('alpha', [{ verb: 'lock', key: simKeys.initialize, value: '', session }]);
   await make(action, signal);
   expect(opened).toEqual(['opened']);
+});
+
+test('a delayed request for the leader key fails if another lease has begun since', async () => {
+  const { session, state, indexOf, acquire } = leader();
+  state.transact(null, [
+    { verb: 'delete', key: simKeys.leader },
+    { verb: 'set', key: simKeys.lease, value: '{}' },
+  ]);
+  const action = { kind: 'acquire_leader', session, initialize: null, outdated: null } as const;
+  await expect(acquire(action, signal)).rejects.toThrow(RefusedError);
+  await acquire({ ...action, lease: indexOf(simKeys.lease) }, signal);
+  expect(state.keys.get(simKeys.leader)?.session).toBe(session);
 });

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { watchdogOf, watchdogObstacle } from '../../../src/lifeline/watchdog.ts';
+import { watchdogNeeds, watchdogOf, watchdogObstacle } from '../../../src/lifeline/watchdog.ts';
 
 describe('the watchdog, a plain file in its place', () => {
   let folder: string;
@@ -74,6 +74,14 @@ describe('the watchdog, a plain file in its place', () => {
     vi.advanceTimersByTime(1_000);
     watchdog.close();
     expect((await written()).slice(-2)).toBe('\0V');
+  });
+
+  test('asks for its safety margin only if it is usable', async () => {
+    const needs = (mode: 'automatic' | 'required', safetyMargin: number, name = 'watchdog') =>
+      watchdogNeeds({ mode, device: join(folder, name), safetyMargin }, folder);
+    expect(await needs('required', 3)).toEqual({ timeoutMs: 5_000, marginMs: 3_000 });
+    expect(await needs('automatic', -1)).toEqual({ timeoutMs: 0, marginMs: 'half' });
+    expect(await needs('automatic', 3, 'missing')).toBeNull();
   });
 
   test('can be checked without arming it', async () => {

@@ -5,10 +5,11 @@ import type { ClusterKeys, Key, Member } from '../../../../src/domain/cluster.ts
 import type { LeaseEvent, LeaseRecord, LeaseTerms } from '../../../../src/domain/lease.ts';
 import { confirmed } from '../../../../src/view/confirmed.ts';
 import { fold } from '../../../../src/view/fold.ts';
+import { formerLeaderLives } from '../../../../src/view/lead/former-leader.ts';
 import { leaseDeadlineMs } from '../../../../src/view/lead/lease.ts';
 import { mayLeaseLast, mayVouch, ownConsent } from '../../../../src/view/lead/seen-lease.ts';
 import type { View } from '../../../../src/view/view.ts';
-import { leadConfig, managed, managedKeys, memberKeyOf, term } from '../../../support/lead.ts';
+import { leadConfig, managed, managedKeys, memberKeyOf, membersKey, term } from '../../../support/lead.ts';
 import { actionsOf } from '../../../support/situations.ts';
 import { aKey, aMember, nowMs } from '../../../support/turns.ts';
 
@@ -129,12 +130,26 @@ describe('L16: a witness', () => {
     ['unreadable', { lease: { ...extended().lease!, modifyIndex: index + 1, value: null } }],
   ])('awaits the long lease if the keys are %s', (_what, change) => {
     const view = silent(read(silent(beta(), 5_000), change), 26_500);
-    expect([ownConsent(view), mayLeaseLast(view, 'alpha')]).toEqual([0, true]);
-    expect(mayLeaseLast(silent(view, 500), 'alpha')).toBe(false);
+    expect([ownConsent(view), mayLeaseLast(view)]).toEqual([0, true]);
+    expect(mayLeaseLast(silent(view, 500))).toBe(false);
+  });
+
+  test.each(['alpha', 'beta'])('awaits a lease whose whole term it missed, having last seen %s lead', (name) => {
+    const away = managed('beta', {
+      keys,
+      look: { receiver: null },
+      lead: { lastLeader: { name, term, isPatroni: false } },
+    });
+    const view = read(away, {
+      ...extended({ leader: 'gamma', term: 400, witnesses: ['alpha'] }),
+      leader: null,
+      members: membersKey('beta'),
+    });
+    expect(formerLeaderLives(view)).toEqual({ code: 'former_lease_lasts', leader: 'gamma' });
   });
 
   test('does not wait after a release', () => {
-    expect(mayLeaseLast(read(beta(), written({ state: 'released' }, index + 1)), 'alpha')).toBe(false);
+    expect(mayLeaseLast(read(beta(), written({ state: 'released' }, index + 1)))).toBe(false);
   });
 
   test('needs no new plan for a heartbeat', () => {
