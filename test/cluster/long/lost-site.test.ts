@@ -59,6 +59,7 @@ describe.each(await completePostgres())(
         ],
         dynamicConfig: {
           standby_cluster: { ...link.address, primary_slot_name: 'west', follow_slots: true },
+          postgresql: { parameters: { max_slot_wal_keep_size: '2GB' } },
           // Below PostgreSQL 16 a primary follows what is declared.
           ...(major < templatesSince ? { slots } : {}),
         },
@@ -99,6 +100,11 @@ describe.each(await completePostgres())(
       await rows.untilMore(100);
       await rows.untilAllArrived();
       expect((await west().read()).slotHistory?.value ?? []).toEqual([]);
+      for (const { agent } of west().members.values())
+        await eventually(async () => (await agent.log()).includes('skipped WAL must not invalidate a slot'), {
+          what: 'the WAL reserve',
+          timeoutMs,
+        });
     });
 
     test('once that is promoted, the consumer goes on, misses nothing later, and what is lost is on record', async ({
