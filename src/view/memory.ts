@@ -216,7 +216,9 @@ export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
         copies.set(name, copyAfter(copies.get(name), view.nowMs, skipped.get(name) ?? null, triedFrom));
         slots.delete(name);
       }
-      return { ...memory, copies, slots };
+      // A new copy may be older than what the last renewal of the feedback has protected.
+      const hasCopied = typeof result === 'object' && result !== null && 'copied' in result && result.copied.length > 0;
+      return { ...memory, copies, slots, feedbackRenewedAtMs: hasCopied ? null : memory.feedbackRenewedAtMs };
     }
     case 'bring_slots': {
       const slots = new Map(memory.slots);

@@ -181,6 +181,16 @@ describe('an idle slot that is older than what the server above protects', () =>
     expect(switchedOff(null).ledger?.feedbackSet).toBe(true);
   });
 
+  test('is tried again for a slot that was copied since', () => {
+    const tried = after(later(view(701), tenSeconds), [done({ kind: 'set_feedback', mode: 'off' }, null)]);
+    const request = { primaryUrl: '', slots: [], replace: [] };
+    const copied = [{ name: 'orders', restartLsn: 0x2000n, snapshot: 'copied' }] as const;
+    const again = after(tried, [
+      done({ kind: 'copy_slots', session: '', request }, { copied, skipped: [], downMs: 500 }),
+    ]);
+    expect(modes(later(again, tenSeconds))).toEqual(['off']);
+  });
+
   test('is not tried again for ten minutes', () => {
     const tried = after(later(view(701), tenSeconds), [done({ kind: 'set_feedback', mode: 'off' }, null)]);
     expect(modes(later(tried, tenSeconds))).toEqual([]);
