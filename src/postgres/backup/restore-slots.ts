@@ -19,6 +19,7 @@ import { currentTimeline } from '../sql/skip-segment.ts';
 import { passPositions } from '../wal/pass-positions.ts';
 import { onwardObstacle } from '../wal/wal-room.ts';
 import { archiveOf, steady } from './archive.ts';
+import { removeFuturePrepared } from './future-prepared.ts';
 import { lastNote } from './last-note.ts';
 import { forgetMemberSettings, inheritedSettings } from './member-state.ts';
 import { endOfOriginal } from './original-end.ts';
@@ -98,6 +99,7 @@ export async function restoreSlots(
   const consumersAt = beyond ?? (start === null ? null : await endOfOriginal(archive, start, major, stopInBackup));
   if (consumersAt === null) throw new Error(unknownEnd);
   const quiet = await undisturbed(work, major, signal);
+  await removeFuturePrepared(work, major, signal);
   if (!isRecovered) await recover(work, restoreCommand, quiet, signal);
   const systemIdentifier = await systemIdentifierIn(directory);
   const wal = await restoredWal(directory, steady(archive, known), { systemIdentifier, major }, signal);

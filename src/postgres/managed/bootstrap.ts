@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ServerPlan } from '../../domain/managed.ts';
+import { removeFuturePrepared } from '../backup/future-prepared.ts';
 import type { Address } from '../settings.ts';
 import { settingLine } from './conf-text.ts';
 import { expectEmpty, makeDataDirectory, withoutDirectory } from './empty-directory.ts';
@@ -55,6 +56,7 @@ export async function bootstrapServer(
     await writeServerConf(work, startable, major, signal);
     if (method.kind === 'command') await prepareRecovery(work, method, major);
     else await writePrimary(work, major);
+    await removeFuturePrepared(work, major, signal);
     await withPrivateServer(work, (server) => furnish(work, server, pidFile, signal), signal);
     await writePrimary(work, major);
     // The data of a custom method may be a copy that other servers have, too. So it does not count as a new cluster.

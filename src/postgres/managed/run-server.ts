@@ -4,6 +4,7 @@ import type { SkipWarning } from '../../domain/wal-skip.ts';
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
 import { isStreamOf } from '../../domain/member-stream.ts';
 import { untilGone } from '../../process/signals.ts';
+import { removeFuturePrepared } from '../backup/future-prepared.ts';
 import type { Connection } from '../connection/client.ts';
 import { postmasterPid } from '../files/data-directory.ts';
 import { readLockFile } from '../files/lock-file.ts';
@@ -64,6 +65,7 @@ export async function startServer(
     await writeTerm(directory, work.settings.member, as.term);
     await writePrimary(work, major);
   }
+  await removeFuturePrepared(work, major, signal);
   const mayWrite = as !== 'standby' && !(await isStandbyOnDisk(directory, major));
   const start = async (): Promise<void> => {
     await clearLeftLock(work, signal);

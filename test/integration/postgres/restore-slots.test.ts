@@ -12,7 +12,7 @@ import { makeOwned, takeBaseBackup, writeOwned } from '../../sandbox/base-backup
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
 import { startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
-import { archiveAll, restoreSlots, unpackBackup } from '../../support/backups/restored-server.ts';
+import { archiveAll, copyOwned, restoreSlots, unpackBackup } from '../../support/backups/restored-server.ts';
 import { eventually } from '../../support/eventually.ts';
 import { eachPostgresSince, localServer, never } from './servers.ts';
 
@@ -59,6 +59,9 @@ describe.each((await eachPostgresSince(13)).slice(-1))('a restored server, Postg
     await original.query("begin; insert into orders values (0); prepare transaction 'left'");
     await archiveAll(original);
     await original.stop();
+    // As if a checkpoint had written its state file while the backup was taken.
+    for (const name of await readdir(join(original.dataDir, 'pg_twophase')))
+      await copyOwned(join(original.dataDir, 'pg_twophase', name), join(backup, 'pg_twophase', name));
 
     const restore = { wal_level, max_prepared_transactions: 2, restore_command: `cp ${archive}/%f %p` };
     const restored = await unpackBackup(sandbox, backup, {
@@ -68,6 +71,7 @@ describe.each((await eachPostgresSince(13)).slice(-1))('a restored server, Postg
       settings: restore,
     });
     const { slots } = await restoreSlots(restored);
+    expect(await restored.query('select gid from pg_prepared_xacts')).toEqual([{ gid: 'left' }]);
     // What it was started with for the moment has not stayed.
     expect(await restored.query("select from pg_settings where name = 'autovacuum' and setting = 'on'")).toHaveLength(
       1,
