@@ -1,5 +1,6 @@
 import { distinctUntilChanged, exhaustMap, map, Observable, of, concat, scan, switchMap, timer } from 'rxjs';
 import type { Clock } from '../base/clock.ts';
+import { failsafeLeaderIn } from '../cluster/failsafe-leader.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import type { Observation } from '../view/observation.ts';
 import type { ClusterState, Silence } from './direction.ts';
@@ -72,8 +73,10 @@ function toldAfter(before: Told, word: Observation): Told {
 function answersOf(keys: ClusterKeys | null, isPrimary: WatchOptions['isPrimary']): Observable<Silence['answers']> {
   return new Observable((subscriber) => {
     const stop = new AbortController();
-    const asked = [...(keys?.members ?? [])].map(async ([name, { value }]) => {
-      const { apiUrl } = value ?? { apiUrl: null };
+    const urls = new Map([...(keys?.members ?? [])].map(([name, { value }]) => [name, value?.apiUrl ?? null]));
+    const failsafe = keys === null ? null : failsafeLeaderIn(keys);
+    if (failsafe !== null) urls.set(failsafe.name, failsafe.apiUrl);
+    const asked = [...urls].map(async ([name, apiUrl]) => {
       return [name, apiUrl === null ? null : await isPrimary(apiUrl, stop.signal)] as const;
     });
     Promise.all(asked).then(

@@ -6,6 +6,7 @@ import type { ScopeKeys } from '../consul/keys.ts';
 import type { ConsulPort } from '../consul/port.ts';
 import { askMember, MemberError, type MemberAccess } from '../peer/member-rest.ts';
 import { watchPrefix } from '../watch/prefix.ts';
+import { withDemotion } from './demotion.ts';
 import { directionOf, type TargetRole } from './direction.ts';
 import { openForwarder, type Forwarder, type Say } from './forwarder.ts';
 import { holdMs, watchClusterState } from './cluster-state.ts';
@@ -20,7 +21,7 @@ export interface ConnectOptions {
   readonly ports: readonly ListenPort[];
   readonly consul: Pick<ConsulPort, 'readPrefix'>;
   readonly keys: ScopeKeys;
-  /** How to reach the members' REST interfaces while Consul does not answer. */
+  /** How to reach the members' REST interfaces. */
   readonly rest: MemberAccess;
   /** How long a connection waits for a server that it may go to. */
   readonly waitMs: number;
@@ -54,9 +55,11 @@ export async function openConnect(options: ConnectOptions): Promise<Connect> {
     decodeConfig: (raw) => decodeDynamicConfig(raw),
     doubt$: NEVER,
     waitMs: holdMs,
+    overdueMs: 1_000,
   });
   const isPrimary = (apiUrl: string, signal: AbortSignal): Promise<boolean | null> => saysPrimary(rest, apiUrl, signal);
-  const run$ = watchClusterState({ words$, isPrimary, clock }).pipe(
+  const states$ = watchClusterState({ words$, isPrimary, clock });
+  const run$ = withDemotion(states$, (apiUrl, name) => saysStandby(rest, apiUrl, name), clock).pipe(
     tap((state) => {
       for (const { purpose, forwarder } of forwarders) forwarder.direct(directionOf(state, purpose));
     }),
@@ -74,6 +77,21 @@ async function saysPrimary(rest: MemberAccess, apiUrl: string, signal: AbortSign
     return (await askMember(rest, apiUrl, request, signal)).status === 200;
   } catch (error) {
     if (error instanceof MemberError) return null;
+    throw error;
+  }
+}
+
+/** Only the role counts: `/primary` also fails on a working primary, for example while its agent starts. Null = no answer. */
+async function saysStandby(rest: MemberAccess, apiUrl: string, name: string): Promise<boolean | null> {
+  try {
+    const request = { method: 'GET', path: '/primary', timeoutMs: answerWithinMs } as const;
+    const { text } = await askMember(rest, apiUrl, request, new AbortController().signal);
+    const status = JSON.parse(text) as { role?: unknown; state?: unknown; patroni?: { name?: unknown } | null } | null;
+    // A loopback address in the key leads to the agent on this host instead.
+    if (status?.patroni?.name !== name) return null;
+    return status.role === 'demoted' || (status.role === 'replica' && status.state === 'running');
+  } catch (error) {
+    if (error instanceof MemberError || error instanceof SyntaxError) return null;
     throw error;
   }
 }

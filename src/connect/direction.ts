@@ -1,3 +1,4 @@
+import { failsafeLeaderIn } from '../cluster/failsafe-leader.ts';
 import type { HostPort } from '../config/address.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import { parseUrl } from '../domain/url.ts';
@@ -13,6 +14,8 @@ export interface ClusterState {
   readonly keys: ClusterKeys | null;
   /** Null = Consul answers. */
   readonly silence: Silence | null;
+  /** The primary by the keys, if its agent answers that it is none. */
+  readonly demoted?: string;
 }
 
 /** Consul does not answer, so the members were asked themselves. */
@@ -38,10 +41,12 @@ export interface Direction {
 export type TargetRole = 'primary' | 'replica';
 
 export function directionOf(state: ClusterState, purpose: TargetRole): Direction {
-  const { keys, silence } = state;
+  const { keys, silence, demoted } = state;
   if (keys === null) return nowhere(silence === null ? 'Consul has not answered yet' : silence.why);
   if (purpose === 'replica') return toReplicas(keys);
-  return silence === null ? toPrimary(keys) : inSilence(keys, silence);
+  const direction = silence === null ? toPrimary(keys) : inSilence(keys, silence);
+  const stale = direction.to.find(({ member }) => member === demoted);
+  return stale === undefined ? direction : nowhere(`${stale.member} is no longer the primary`);
 }
 
 /** The primary is not known. Open connections are closed, because they could lead to a former primary. */
@@ -51,6 +56,8 @@ function nowhere(why: string): Direction {
 
 function toPrimary(keys: ClusterKeys): Direction {
   const leader = leaderName(keys);
+  const failsafe = destinationOf(keys, failsafeLeaderIn(keys)?.name ?? '');
+  if (failsafe !== null) return { to: [failsafe], stays: (open) => isSame(open, failsafe), why: null };
   // Without a leader, an open connection leads to the last primary, or to no server at all. It stays open: an agent may
   // be restarted for an update while its server runs on.
   if (leader === null) return { to: [], stays: () => true, why: 'nobody leads the cluster' };
@@ -95,7 +102,9 @@ function toReplicas(keys: ClusterKeys): Direction {
 }
 
 function destinationOf(keys: ClusterKeys, member: string): Destination | null {
-  const address = parseUrl(keys.members.get(member)?.value?.connUrl ?? '');
+  const failsafe = failsafeLeaderIn(keys);
+  const reported = failsafe?.name === member ? failsafe.connUrl : null;
+  const address = parseUrl(keys.members.get(member)?.value?.connUrl ?? reported ?? '');
   return address === undefined ? null : { member, host: address.host, port: address.port };
 }
 

@@ -62,6 +62,9 @@ interface Member {
   readonly says: (role: string) => KvEntry;
   /** What its agent answers at `/primary`. */
   isPrimary: boolean;
+  /** The role in that answer. */
+  role?: string;
+  readonly urls: { readonly conn_url: string; readonly api_url: string };
 }
 
 async function member(name: string): Promise<Member> {
@@ -72,7 +75,7 @@ async function member(name: string): Promise<Member> {
     socket.write(name);
   });
   const rest = createHttpServer((request, response) => {
-    response.writeHead(request.url === '/primary' && found.isPrimary ? 200 : 503).end('{}');
+    response.writeHead(request.url === '/primary' && found.isPrimary ? 200 : 503).end(JSON.stringify({ role: found.role, state: 'running', patroni: { name } }));
   });
   const [port, restPort] = [await listening(server), await listening(rest)];
   cleanups.push(() => {
@@ -87,6 +90,7 @@ async function member(name: string): Promise<Member> {
   const found: Member = {
     says: (role) => entry(`members/${name}`, JSON.stringify({ ...urls, role, state: 'running' })),
     isPrimary: false,
+    urls,
   };
   return found;
 }
@@ -159,4 +163,31 @@ test('Consul is away: the primary that goes on keeps its connections, and gets n
   const led = answerOn(await dial());
   consul.fail(false);
   expect(await led).toBe('alpha');
+});
+
+test('a fenced leader that is a standby again loses its clients while its keys still stand', async () => {
+  const [alpha, beta, consul] = [await member('alpha'), await member('beta'), new StandInConsul()];
+  consul.put(leader('alpha'), alpha.says('primary'));
+  const { dial } = await start(consul);
+  const client = await dial();
+  expect(await answerOn(client)).toBe('alpha');
+  alpha.role = 'replica';
+  await once(client, 'end');
+  const led = answerOn(await dial());
+  consul.put(leader('beta'), beta.says('primary'));
+  expect(await led).toBe('beta');
+});
+
+test('a primary in failsafe mode gets clients although its keys were gone before the start', async () => {
+  const [alpha, consul] = [await member('alpha'), new StandInConsul()];
+  const bid = { after: 1, position: 1, timeline: 1, failsafe_leader: 'alpha', failsafe_conn_url: alpha.urls.conn_url };
+  consul.put(
+    entry('failsafe', JSON.stringify({ alpha: alpha.urls.api_url })),
+    entry('members/beta', JSON.stringify({ role: 'replica', slotkeeper: { agent_version: '1', bid } }), { session: 's' }),
+  );
+  const { dial } = await start(consul);
+  const client = await dial();
+  expect(await answerOn(client)).toBe('alpha');
+  alpha.role = 'replica';
+  await once(client, 'end');
 });
