@@ -18,7 +18,7 @@ export const tableRows: readonly TableRow[] = [
     name: 'power-off-fast',
     event: 'the same, with the fastest settings',
     scenario: 'power-off',
-    dcs: { slotkeeper: { ttl: 20 }, patroni: { ttl: 20, loop_wait: 1, retry_timeout: 3 } },
+    dcs: { slotkeeper: { failover_timeout: 5 }, patroni: { ttl: 20, loop_wait: 1, retry_timeout: 3 } },
   },
   { name: 'power-off-both', event: 'that host also led Consul', scenario: 'power-off-both' },
   { name: 'consul-election', event: 'Consul elects a leader', scenario: 'consul-leader-off' },
