@@ -10,6 +10,7 @@ import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { behindOffer } from './fitness.ts';
 import { newestTimeline } from './leader-timelines.ts';
+import { planReplayRestart } from './replay-restart.ts';
 import { canResume } from './resume.ts';
 import { isSyncReady } from './sync-mode.ts';
 import { isListed } from './terms.ts';
@@ -23,6 +24,8 @@ export function planPromotion(view: View, config: DynamicConfig): readonly Inten
   if (freshLook(view.local)?.role !== 'standby' && !isResuming) return [];
   if (config.lead.standbyCluster !== null) return [];
   const why = waitsToWrite(view, config, term) ?? behindOffer(view);
+  const restart = why === null ? planReplayRestart(view, config) : [];
+  if (restart.length > 0) return restart;
   // No consumer is ahead of the server that it read from.
   const beyond = isResuming ? null : beyondAtPromotion(view);
   return why === null

@@ -45,7 +45,7 @@ function dataBid(view: View): Bid | null {
   return {
     after: vacant.after,
     position: look === null ? 0n : furthest(look),
-    isProvisional: look !== null && !isFinalLook(view, vacant.sinceMs),
+    isProvisional: look !== null && (!isFinalLook(view, vacant.sinceMs) || isCatchingUp(view, vacant.sinceMs)),
     timeline: look?.timeline ?? 1,
     unreadySlots: unreadySlots(view),
     priority: view.self.tags.failoverPriority,
@@ -68,6 +68,12 @@ export function ownCandidacy(view: View): Candidacy | null {
 function isFinalLook({ local, memory: { lead } }: View, vacantSinceMs: number): boolean {
   const endedMs = lead.streamless?.sinceMs ?? lead.vacant?.openSinceMs ?? Infinity;
   return (local.lookedAtMs ?? -Infinity) >= Math.max(vacantSinceMs, endedMs);
+}
+
+/** A restarted standby shows how much WAL it has only by replaying it. That may never end, so the wait is limited. */
+function isCatchingUp(view: View, vacantSinceMs: number): boolean {
+  const look = freshLook(view.local);
+  return look?.replaysOwnWal === true && !look.replayPaused && view.nowMs - vacantSinceMs < 2 * timesOf(view).ttl * 1_000;
 }
 
 /** Takes the vacant leader key when it is this standby's turn (L3). */

@@ -1,16 +1,5 @@
 import type { PendingRestart, ServerPlan, SettingChangeAhead } from '../../domain/managed.ts';
-
-/**
- * Settings for which a standby needs at least the value that its primary had when it wrote the WAL. Otherwise it does
- * not start. Name → the name in pg_controldata's output. `max_wal_senders` is among them since PostgreSQL 12.
- */
-const labels: Readonly<Record<string, string>> = {
-  max_connections: 'max_connections setting',
-  max_worker_processes: 'max_worker_processes setting',
-  max_wal_senders: 'max_wal_senders setting',
-  max_prepared_transactions: 'max_prepared_xacts setting',
-  max_locks_per_transaction: 'max_locks_per_xact setting',
-};
+import { standbyMinimumLabels } from '../../domain/standby-minimums.ts';
 
 export interface StartablePlan {
   readonly plan: ServerPlan;
@@ -22,7 +11,7 @@ export interface StartablePlan {
 }
 
 export function hasStandbyMinimum(name: string): boolean {
-  return Object.hasOwn(labels, name);
+  return Object.hasOwn(standbyMinimumLabels, name);
 }
 
 /** The lowest values with which a standby starts. `controlText`: what pg_controldata prints of its data. */
@@ -33,7 +22,7 @@ export function standbyMinimums(controlText: string): ReadonlyMap<string, number
       return [line.slice(0, colon), line.slice(colon + 1).trim()];
     }),
   );
-  return new Map(Object.entries(labels).map(([name, label]) => [name, Number(said.get(label) ?? 0)]));
+  return new Map(Object.entries(standbyMinimumLabels).map(([name, label]) => [name, Number(said.get(label) ?? 0)]));
 }
 
 /** The plan with which a standby starts. */

@@ -37,6 +37,17 @@ describe('a promotion', () => {
     expect(newestOf(aTerm({ term: 20, timeline: 3 }), aTerm({ term: 30, timeline: null }))).toBe(4);
   });
 
+  test('follows a restart if replay is paused for a setting that the former primary raised', () => {
+    const stepsFor = (to: string, replayPaused: boolean): readonly string[] => {
+      const configured = { pendingRestart: new Map([['max_connections', { from: '100', to }]]) };
+      const view = elected({}, { look: { replayPaused }, lead: { configured } });
+      return kindsOf(view).filter((kind) => kind === 'promote' || kind === 'restart_server');
+    };
+    expect(stepsFor('120', true)).toEqual(['restart_server']);
+    expect(stepsFor('120', false)).toEqual(['promote']);
+    expect(stepsFor('80', true)).toEqual(['promote']);
+  });
+
   test('needs enough of the lease', () => {
     expect(holdOf(elected({}, { renewedAgoMs: 4_700 }), 'promotion')).toBe('too little is left of the lease');
   });
