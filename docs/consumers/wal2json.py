@@ -7,7 +7,7 @@ import time
 import psycopg2
 from psycopg2.extras import LogicalReplicationConnection
 
-PRIMARY = "host=node1,node2,node3 port=5432 dbname=shop user=repl target_session_attrs=read-write connect_timeout=3"
+PRIMARY = "host=node1,node2,node3 port=5432 dbname=shop user=repl target_session_attrs=read-write connect_timeout=3 tcp_user_timeout=5000 keepalives_idle=2 keepalives_interval=1"
 
 
 def store(message):

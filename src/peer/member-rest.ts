@@ -67,6 +67,8 @@ export async function askMember(
         const { statusCode: status = 0, headers } = response;
         text(response).then((content) => resolve({ status, text: content, headers }), reject);
       });
+      // The answer to a restart may take minutes, in which the host can die.
+      request.setSocketKeepAlive(true, 10_000);
       request.on('error', reject);
       request.end(body ?? undefined);
     });

@@ -56,7 +56,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     connect(
       { ...address, database },
       options.replication === true ? (settings.replicationCredentials ?? settings.credentials) : settings.credentials,
-      { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs, ...options },
+      { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs, mayOverrun: true, ...options },
       signal,
     );
 
@@ -79,7 +79,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   const withEitherRole = (signal: AbortSignal): Promise<Connection> =>
     replicationConnection(signal).catch((error: unknown) => {
       if (settings.replicationCredentials === null) throw error;
-      const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs, replication: true };
+      const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs, replication: true, mayOverrun: true };
       return connect(address, settings.credentials, options, signal);
     });
   const isBarred = async (): Promise<boolean> =>

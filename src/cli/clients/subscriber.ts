@@ -2,8 +2,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { connect, type Connection } from '../../postgres/connection/client.ts';
 import { conninfoOf, settingsOf } from '../../postgres/connection/conninfo.ts';
 import type { Target } from '../../postgres/connection/libpq.ts';
+import { consumerTimeouts } from '../../postgres/connection/liveness.ts';
 import type { Address } from '../../postgres/settings.ts';
 import type { Statement } from '../../postgres/connection/statement.ts';
+import { serverVersion } from '../../postgres/sql/server-version.ts';
 import * as sql from '../../postgres/sql/subscriptions.ts';
 import { keepStatementsSecret } from '../../postgres/sql/upstream-conninfo.ts';
 
@@ -56,15 +58,17 @@ export async function redirect(
   servers: readonly Omit<Address, 'database'>[],
   signal: AbortSignal,
 ): Promise<boolean> {
-  const wanted = redirection(servers);
   const { name, server, enabled, receiver } = there.subscription;
+  return inDatabase(
+    there,
+    async (open) => {
+      const major = Math.floor((await open.run(serverVersion(), signal)) / 10_000);
+      const missing = Object.entries(consumerTimeouts(major)).filter(([option]) => !there.connection.has(option));
+      const wanted = { ...redirection(servers), ...Object.fromEntries(missing) };
   const statement =
     server === null
       ? sql.setSubscriptionConnection(name, withSettings(there.connection, wanted))
       : sql.setServerOptions(server, wanted);
-  return inDatabase(
-    there,
-    async (open) => {
       await open.run(keepStatementsSecret(), signal);
       await open.run(statement, signal);
       for (let waitedMs = 0; enabled && waitedMs < receivesWithinMs; waitedMs += pollMs) {

@@ -1,5 +1,6 @@
 import pg from 'pg';
 import type { Wire } from './handshake.ts';
+import { silenceMs } from './liveness.ts';
 import { keepLogin } from './login.ts';
 import { negotiate } from './negotiation.ts';
 import { passwordIn } from './passfile.ts';
@@ -22,6 +23,8 @@ export interface ConnectOptions {
   /** Called when somebody else ends the connection, once. */
   readonly onLost?: () => void;
   readonly known?: KnownServer;
+  /** Wait for any time after the statement timeout. Some work on slots ignores it, and would go on without its client. */
+  readonly mayOverrun?: boolean;
   readonly applicationName?: string;
   /** Further settings of the session. */
   readonly settings?: Readonly<Record<string, string>>;
@@ -156,12 +159,15 @@ function isByLoginTrigger(error: unknown): boolean {
   return error instanceof ServerError && states.includes(error.sqlstate);
 }
 
+/** How long the server may take to close its end. */
+const closingMs = 5_000;
+
 async function open(
   config: pg.ClientConfig & { replication?: string },
   watch: (wire: Wire) => void,
   verb: string,
   signal: AbortSignal,
-  { onLost, known }: ConnectOptions,
+  { onLost, known, statementTimeoutMs, mayOverrun = false }: ConnectOptions,
 ): Promise<OpenConnection> {
   if (signal.aborted) throw givenUp(verb);
   const client = new pg.Client(config);
@@ -188,13 +194,18 @@ async function open(
   const close = async (): Promise<void> => {
     open = false;
     // This also ends a query whose answer is still awaited.
-    await client.end().catch(() => undefined);
+    const ended = client.end().catch(() => undefined);
+    const silence = setTimeout(() => client.connection.stream.destroy(), closingMs).unref();
+    await ended;
+    clearTimeout(silence);
   };
+  // TCP keepalive does not cover a statement that was sent to a host that is already silent.
+  const limitMs = mayOverrun || statementTimeoutMs === 0 ? null : statementTimeoutMs + silenceMs;
   try {
     await abortable(verb, client.connect(), signal, close);
     // A physical replication connection accepts no SQL.
     if (config.replication !== 'true' && known?.major === undefined)
-      await abortable(verb, client.query(withoutNewerTimeouts().text), signal, close);
+      await abortable(verb, client.query(withoutNewerTimeouts().text), signal, close, silenceMs);
     isConnected = true;
   } catch (error) {
     void close();
@@ -203,7 +214,7 @@ async function open(
   const asked = async <T>(doing: string, work: () => Promise<T>, asking: AbortSignal): Promise<T> => {
     if (asking.aborted) throw givenUp(doing);
     try {
-      return await abortable(doing, work(), asking, close);
+      return await abortable(doing, work(), asking, close, limitMs);
     } catch (error) {
       const failure = failureOf(doing, error);
       // Without a SQLSTATE, the connection has failed, or the answer could not be understood.
@@ -236,16 +247,20 @@ async function sqlAnswers(client: pg.Client, text: string): Promise<readonly Sql
   }));
 }
 
-/** Rejects as soon as the signal is aborted, and then calls `end`, because nobody awaits the work any more. */
-async function abortable<T>(verb: string, work: Promise<T>, signal: AbortSignal, end: () => Promise<void>): Promise<T> {
+/** Rejects as soon as the signal is aborted or the time is up, and then calls `end`, because nobody awaits the work any more. */
+async function abortable<T>(verb: string, work: Promise<T>, signal: AbortSignal, end: () => Promise<void>, limitMs: number | null = null): Promise<T> {
   return new Promise<T>((resolve, reject: (error: ServerError | Error) => void) => {
     const onAbort = (): void => {
       reject(givenUp(verb));
       void end();
     };
     signal.addEventListener('abort', onAbort, { once: true });
+    const limit = limitMs === null ? undefined : setTimeout(onAbort, limitMs).unref();
     work
       .then(resolve, (error: unknown) => reject(serverError(verb, error)))
-      .finally(() => signal.removeEventListener('abort', onAbort));
+      .finally(() => {
+clearTimeout(limit);
+signal.removeEventListener('abort', onAbort);
+});
   });
 }

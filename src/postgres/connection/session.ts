@@ -28,6 +28,10 @@ const ours: Readonly<Record<string, string>> = {
   client_min_messages: 'warning',
   // JIT could only cost here: the planner's guesses about function scans are far too high.
   jit: 'off',
+  // If this host dies, the server must release the session and its temporary slots.
+  tcp_keepalives_idle: '10',
+  tcp_keepalives_interval: '5',
+  tcp_keepalives_count: '4',
 };
 
 /**

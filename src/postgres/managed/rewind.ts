@@ -1,5 +1,6 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { sendTimeout } from '../connection/liveness.ts';
 import { ServerError } from '../port.ts';
 import type { RewindOptions } from '../../domain/disk.ts';
 import type { Upstream } from '../../domain/lead.ts';
@@ -90,7 +91,7 @@ async function rewind(
   await rescueWal(work, hasStrayWal === true ? 'stray' : 'own', signal);
   await writePgpass(work);
   const args = [
-    `--source-server=${conninfoOf(work, source, role, { dbname: database })}`,
+    `--source-server=${conninfoOf(work, source, role, { ...sendTimeout(major), dbname: database })}`,
     '--progress',
     ...(major < noSyncSince ? [] : ['--no-sync']),
     ...(await restoreOptions(work, major, restoreCommand, signal)),

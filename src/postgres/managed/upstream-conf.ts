@@ -3,6 +3,7 @@ import type { Upstream } from '../../domain/lead.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { upstreamOf } from '../connection/conninfo.ts';
 import { sslOptions } from '../connection/ssl-options.ts';
+import { livenessOptions, sendTimeout } from '../connection/liveness.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { replaceFile } from '../files/durable-file.ts';
 import type { Credentials } from '../settings.ts';
@@ -85,6 +86,7 @@ export function conninfoOf(
     host: source.host,
     port: String(source.port),
     ...sslOptions(role.ssl),
+    ...livenessOptions,
     ...more,
   };
   return Object.entries(words)
@@ -119,6 +121,7 @@ function standbySettings(work: ManagedContext, plan: ServerPlan, major: number):
       ? { primary_conninfo: '' }
       : {
           primary_conninfo: conninfoOf(work, upstream, replicationRole(work), {
+            ...sendTimeout(major),
             application_name: settings.member,
             // A running server cannot be given a service file.
             sslpassword: replicationRole(work).ssl.keyPassword ?? null,
