@@ -1,4 +1,16 @@
-import { combineLatest, connect, distinctUntilChanged, exhaustMap, filter, map, type Observable, of, startWith, switchMap, timer } from 'rxjs';
+import {
+  combineLatest,
+  connect,
+  distinctUntilChanged,
+  exhaustMap,
+  filter,
+  map,
+  type Observable,
+  of,
+  startWith,
+  switchMap,
+  timer,
+} from 'rxjs';
 import type { Clock } from '../base/clock.ts';
 import { equal } from '../base/equal.ts';
 import { failsafeLeaderIn } from '../cluster/failsafe-leader.ts';
@@ -34,7 +46,14 @@ export function withDemotion(
         );
   return states$.pipe(
     connect((shared$) =>
-      combineLatest([shared$, shared$.pipe(map(primaryIn), distinctUntilChanged<Primary | null>((a, b) => equal(a, b)), switchMap(follow))]),
+      combineLatest([
+        shared$,
+        shared$.pipe(
+          map(primaryIn),
+          distinctUntilChanged<Primary | null>((a, b) => equal(a, b)),
+          switchMap(follow),
+        ),
+      ]),
     ),
     map(([state, demoted]) => (demoted === null ? state : { ...state, demoted })),
   );

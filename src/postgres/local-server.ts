@@ -79,7 +79,12 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   const withEitherRole = (signal: AbortSignal): Promise<Connection> =>
     replicationConnection(signal).catch((error: unknown) => {
       if (settings.replicationCredentials === null) throw error;
-      const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs, replication: true, mayOverrun: true };
+      const options = {
+        connectTimeoutMs: timeouts.connectMs,
+        statementTimeoutMs: timeouts.lookMs,
+        replication: true,
+        mayOverrun: true,
+      };
       return connect(address, settings.credentials, options, signal);
     });
   const isBarred = async (): Promise<boolean> =>

@@ -65,10 +65,10 @@ export async function redirect(
       const major = Math.floor((await open.run(serverVersion(), signal)) / 10_000);
       const missing = Object.entries(consumerTimeouts(major)).filter(([option]) => !there.connection.has(option));
       const wanted = { ...redirection(servers), ...Object.fromEntries(missing) };
-  const statement =
-    server === null
-      ? sql.setSubscriptionConnection(name, withSettings(there.connection, wanted))
-      : sql.setServerOptions(server, wanted);
+      const statement =
+        server === null
+          ? sql.setSubscriptionConnection(name, withSettings(there.connection, wanted))
+          : sql.setServerOptions(server, wanted);
       await open.run(keepStatementsSecret(), signal);
       await open.run(statement, signal);
       for (let waitedMs = 0; enabled && waitedMs < receivesWithinMs; waitedMs += pollMs) {

@@ -73,7 +73,9 @@ function isFinalLook({ local, memory: { lead } }: View, vacantSinceMs: number): 
 /** A restarted standby shows how much WAL it has only by replaying it. That may never end, so the wait is limited. */
 function isCatchingUp(view: View, vacantSinceMs: number): boolean {
   const look = freshLook(view.local);
-  return look?.replaysOwnWal === true && !look.replayPaused && view.nowMs - vacantSinceMs < 2 * timesOf(view).ttl * 1_000;
+  return (
+    look?.replaysOwnWal === true && !look.replayPaused && view.nowMs - vacantSinceMs < 2 * timesOf(view).ttl * 1_000
+  );
 }
 
 /** Takes the vacant leader key when it is this standby's turn (L3). */

@@ -248,7 +248,13 @@ async function sqlAnswers(client: pg.Client, text: string): Promise<readonly Sql
 }
 
 /** Rejects as soon as the signal is aborted or the time is up, and then calls `end`, because nobody awaits the work any more. */
-async function abortable<T>(verb: string, work: Promise<T>, signal: AbortSignal, end: () => Promise<void>, limitMs: number | null = null): Promise<T> {
+async function abortable<T>(
+  verb: string,
+  work: Promise<T>,
+  signal: AbortSignal,
+  end: () => Promise<void>,
+  limitMs: number | null = null,
+): Promise<T> {
   return new Promise<T>((resolve, reject: (error: ServerError | Error) => void) => {
     const onAbort = (): void => {
       reject(givenUp(verb));
@@ -259,8 +265,8 @@ async function abortable<T>(verb: string, work: Promise<T>, signal: AbortSignal,
     work
       .then(resolve, (error: unknown) => reject(serverError(verb, error)))
       .finally(() => {
-clearTimeout(limit);
-signal.removeEventListener('abort', onAbort);
-});
+        clearTimeout(limit);
+        signal.removeEventListener('abort', onAbort);
+      });
   });
 }

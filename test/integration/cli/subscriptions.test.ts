@@ -92,7 +92,7 @@ describe.each(postgresMajors())('slotkeeper subscriptions, PostgreSQL %i', (majo
     expect(row?.conninfo).toBe(
       `user=postgres password='top secret' host=127.0.0.1,127.0.0.1 port=${gone},${publisher.port} dbname=postgres ` +
         'application_name=dwh target_session_attrs=read-write ' +
-'connect_timeout=3 tcp_user_timeout=5000 keepalives_idle=2 keepalives_interval=1',
+        'connect_timeout=3 tcp_user_timeout=5000 keepalives_idle=2 keepalives_interval=1',
     );
     // It was made without a connection, so it knows no tables yet.
     await subscriber.query('alter subscription "Orders" refresh publication', [], 'Shop');

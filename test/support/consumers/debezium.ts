@@ -8,10 +8,10 @@ import { fileOf, type Following } from './following.ts';
 import { sample, type Place, type Recipe } from './recipe.ts';
 
 const pom = fileURLToPath(new URL('debezium/pom.xml', import.meta.url));
-const program = join(dirname(pom), 'Debezium.java');
+export const program = join(dirname(pom), 'Debezium.java');
 
 /** What Kafka Connect or Debezium Server looks after where they run the connector. */
-const engine = (folder: string): string => `name=shop
+export const engine = (folder: string): string => `name=shop
 offset.storage=org.apache.kafka.connect.storage.FileOffsetBackingStore
 offset.storage.file.filename=${join(folder, 'offsets')}
 offset.flush.interval.ms=1000
@@ -20,13 +20,7 @@ converter.schemas.enable=false
 
 /** The engine that Debezium Server runs, too; the server itself is not in Maven's repository. `more`: properties beside the sample's. */
 export async function debezium(more = ''): Promise<Recipe> {
-  for (const command of ['mvn', 'javac'])
-    if (resolveCommand(command) === undefined)
-      throw new Error(`no ${command} on the PATH: apt-get install maven default-jdk-headless`);
-  const jars = await cached('debezium-3.7.1', async (draft) => {
-    const args = ['--quiet', '--batch-mode', `--file=${pom}`, 'dependency:copy-dependencies'];
-    await run('mvn', [...args, `-DoutputDirectory=${draft}`, '-DincludeScope=runtime'], { timeoutMs: 300_000 });
-  });
+  const jars = await debeziumJars();
   const slot = 'debezium';
   const start = async ({ cluster: { sandbox }, connectPort }: Place): Promise<Following> => {
     const folder = await sandbox.makeFolder(slot);
@@ -44,4 +38,15 @@ export async function debezium(more = ''): Promise<Recipe> {
     return fileOf(logFile, /"after":\{"id":(\d+)\}/g);
   };
   return { title: 'Debezium', slot, plugin: 'pgoutput', start };
+}
+
+/** The folder with the engine and its dependencies. */
+export async function debeziumJars(): Promise<string> {
+  for (const command of ['mvn', 'javac'])
+    if (resolveCommand(command) === undefined)
+      throw new Error(`no ${command} on the PATH: apt-get install maven default-jdk-headless`);
+  return cached('debezium-3.7.1', async (draft) => {
+    const args = ['--quiet', '--batch-mode', `--file=${pom}`, 'dependency:copy-dependencies'];
+    await run('mvn', [...args, `-DoutputDirectory=${draft}`, '-DincludeScope=runtime'], { timeoutMs: 300_000 });
+  });
 }

@@ -9,6 +9,7 @@ import type { Lab } from './lab.ts';
 import { signalProgram } from './machine.ts';
 import { dataDirOf, password } from './member-file.ts';
 import type { ConsumerName } from './options.ts';
+import { debezium, haproxyPort, psycopg2, startHaproxy } from './recipe-consumers.ts';
 
 export interface LabConsumer {
   /** Has no effect on a running consumer. */
@@ -26,6 +27,12 @@ export const consumerKinds: Readonly<Record<ConsumerName, (lab: Lab) => LabConsu
   stream,
   subscription,
   recvlogical: (lab) => recvlogical(lab, 'recvlogical', anyPrimary),
+  psycopg2,
+  debezium,
+  haproxy: async (lab) => {
+    await startHaproxy(lab);
+    return recvlogical(lab, 'haproxy', `target_session_attrs=read-write port=${haproxyPort}`, '127.0.0.1');
+  },
   recipe: async (lab) => {
     const script = await readFile(new URL('../../../docs/consumers/pg_recvlogical.sh', import.meta.url), 'utf8');
     const options = /--dbname='([^']+)'/.exec(script)?.[1];
@@ -114,7 +121,12 @@ async function subscription(lab: Lab): Promise<LabConsumer> {
   };
 }
 
-function recvlogical({ network, binDir }: Lab, slot: string, options: string): LabConsumer {
+function recvlogical(
+  { network, binDir }: Lab,
+  slot: string,
+  options: string,
+  host: string = members.join(','),
+): LabConsumer {
   const file = network.path('client', `${slot}.out`);
   const loop = `trap 'kill -KILL $!; exit' TERM; while :; do "$@" & wait; sleep 1 & wait; done`;
   const args = [
@@ -122,7 +134,7 @@ function recvlogical({ network, binDir }: Lab, slot: string, options: string): L
     ...[
       '--status-interval=1',
       '--fsync-interval=1',
-      `--dbname=${options} host=${members.join(',')} dbname=postgres user=replicator`,
+      `--dbname=${options} host=${host} dbname=postgres user=replicator`,
     ],
   ];
   let running: SandboxProcess | null = null;

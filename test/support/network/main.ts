@@ -97,6 +97,11 @@ const commandLine = yargs(process.argv.slice(2))
             default: false,
             describe: 'Add the documented pg_recvlogical recipe as a consumer',
           },
+          samples: {
+            array: true,
+            choices: ['haproxy', 'psycopg2', 'debezium'] as const,
+            describe: 'Add these documented consumers',
+          },
           'max-slot-wal-keep-size': {
             type: 'string',
             default: defaultOptions.maxSlotWalKeepSize,
@@ -109,8 +114,8 @@ const commandLine = yargs(process.argv.slice(2))
           'raft-multiplier': integer('raft-multiplier', 'As in Consul'),
           dcs: { type: 'string', coerce: settingsOf, describe: 'More of the cluster configuration, as JSON' },
         }),
-    ({ scenarios: names, slack, recipe, raftMultiplier = null, dcs = {}, ...options }) => {
-      const consumers = [...defaultOptions.consumers, ...(recipe ? (['recipe'] as const) : [])];
+    ({ scenarios: names, slack, recipe, samples = [], raftMultiplier = null, dcs = {}, ...options }) => {
+      const consumers = [...defaultOptions.consumers, ...samples, ...(recipe ? (['recipe'] as const) : [])];
       return play(names, { ...options, consumers, raftMultiplier, dcs }, slack);
     },
   )

@@ -3,8 +3,9 @@
  * - `subscription`: a PostgreSQL subscriber, which resumes from its replication origin. In a secure lab it uses Consul DNS.
  * - `recvlogical`: pg_recvlogical with a host list and TCP timeouts. It resumes from the slot's position.
  * - `recipe`: the same with exactly the connection options of docs/consumers/pg_recvlogical.sh.
+ * - `haproxy`, `psycopg2`, `debezium`: the other samples in that folder, in a lab that is not secure.
  */
-export type ConsumerName = 'stream' | 'subscription' | 'recvlogical' | 'recipe';
+export type ConsumerName = 'stream' | 'subscription' | 'recvlogical' | 'recipe' | 'haproxy' | 'psycopg2' | 'debezium';
 
 export interface LabOptions {
   /** Where the three Consul servers are: on the database hosts, or on their own with a client agent beside each database. */

@@ -75,7 +75,9 @@ async function member(name: string): Promise<Member> {
     socket.write(name);
   });
   const rest = createHttpServer((request, response) => {
-    response.writeHead(request.url === '/primary' && found.isPrimary ? 200 : 503).end(JSON.stringify({ role: found.role, state: 'running', patroni: { name } }));
+    response
+      .writeHead(request.url === '/primary' && found.isPrimary ? 200 : 503)
+      .end(JSON.stringify({ role: found.role, state: 'running', patroni: { name } }));
   });
   const [port, restPort] = [await listening(server), await listening(rest)];
   cleanups.push(() => {
@@ -183,7 +185,9 @@ test('a primary in failsafe mode gets clients although its keys were gone before
   const bid = { after: 1, position: 1, timeline: 1, failsafe_leader: 'alpha', failsafe_conn_url: alpha.urls.conn_url };
   consul.put(
     entry('failsafe', JSON.stringify({ alpha: alpha.urls.api_url })),
-    entry('members/beta', JSON.stringify({ role: 'replica', slotkeeper: { agent_version: '1', bid } }), { session: 's' }),
+    entry('members/beta', JSON.stringify({ role: 'replica', slotkeeper: { agent_version: '1', bid } }), {
+      session: 's',
+    }),
   );
   const { dial } = await start(consul);
   const client = await dial();

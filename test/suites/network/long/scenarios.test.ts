@@ -9,10 +9,13 @@ const variants: readonly (readonly [title: string, options: Partial<LabOptions>,
   ['apart and synchronous', { layout: 'apart', synchronous: true, major: 15 }, all],
   ['secure', { secure: true }, ['switchover', 'power-off', 'cut-consul']],
   ['failsafe', { failsafe: true }, ['cut-consul', 'consul-leader-off', 'isolate']],
-  ['documented recipe', { consumers: ['recipe'] }, ['switchover', 'power-off']],
+  [
+    'documented recipes',
+    { consumers: ['stream', 'recipe', 'haproxy', 'psycopg2', 'debezium'] },
+    ['switchover', 'power-off'],
+  ],
 ];
 
-// docs/network-lab.md lists those that are known to fail.
 describe.for(variants)('%s', ([, options, names]) => {
   test.for(names)('%s', async (name) => {
     await expectPasses(await labForTest(options), name);

@@ -49,7 +49,9 @@ describe('a delayed replay', () => {
 
   test('is reported when received WAL has waited for three seconds', () => {
     const looked = (view: View, replayedLsn: bigint): View =>
-      after(view, [{ kind: 'look', startedAtMs: view.nowMs, look: { ...view.local.look!, receivedLsn: 0x50000n, replayedLsn } }]);
+      after(view, [
+        { kind: 'look', startedAtMs: view.nowMs, look: { ...view.local.look!, receivedLsn: 0x50000n, replayedLsn } },
+      ]);
     const burst = looked(managed('beta'), 0x5000n);
     const stuck = looked(later(burst, 3_000), 0x6000n);
     const reports = [burst, stuck, looked(stuck, 0x50000n)].map((view) => ownCandidacy(view)?.replay);
