@@ -180,7 +180,10 @@ export class HaManager {
         this.attach(server, this.primary);
       }
       const obstacle = this.#cluster.obstacle(server);
-      if (obstacle === 'no such physical slot' && server.upstream !== null) this.attach(server, server.upstream);
+      // slotkeeper replaces an invalidated slot only if it is declared. This manager replaces those that it made.
+      const isOwn = server.upstream?.slots.get(server.primarySlotName)?.madeBy === 'operator';
+      const lacksSlot = obstacle === 'no such physical slot' || (obstacle === 'the slot is invalidated' && isOwn);
+      if (lacksSlot && server.upstream !== null) this.attach(server, server.upstream);
       if (obstacle === 'it has diverged' || obstacle === 'requested WAL segment has been removed') {
         this.rebuild(server);
         this.attach(server, this.primary);
