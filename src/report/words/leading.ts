@@ -52,7 +52,7 @@ function vacancy(change: LeadershipChange, former: string): string {
   const { askedMs, keyDelayMs } = change;
   if (askedMs !== null && change.isFormerHere)
     return `${former} hands over, ${askedFor(askedMs)}, and ${successors(change)}`;
-  if (keyDelayMs === 0) return `${former} was evicted because its lease ended; ${successors(change)}`;
+  if (keyDelayMs === 0) return `${fate(change)}; it was evicted at the end of its lease, and ${successors(change)}`;
   const delay = change.isFormerHere ? '' : `Consul frees the leader key within ${duration(keyDelayMs)}, then `;
   return `${fate(change)}; ${delay}${successors(change)}`;
 }
