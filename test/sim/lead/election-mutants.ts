@@ -2,6 +2,7 @@ import { mayHaveMoreData } from '../../../src/plan/lead/more-data.ts';
 import { replayReport } from '../../../src/view/lead/replay.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
+import { basicLease } from './lease-mutants.ts';
 
 export const electionMutants: readonly LeadMutant[] = [
   {
@@ -9,6 +10,7 @@ export const electionMutants: readonly LeadMutant[] = [
     scene: 'blackout',
     finds: ['outcome'],
     breaks: () => {
+      basicLease();
       replace(mayHaveMoreData, () => () => []);
     },
   },

@@ -12,7 +12,6 @@ import { planComparison } from '../../../src/plan/lead/comparison.ts';
 import { planFence } from '../../../src/plan/lead/fence.ts';
 import { lacksBecause, unfitBecause, unreadySlots } from '../../../src/plan/lead/fitness.ts';
 import { conflictWithoutLeader, doubtOf, foundAtLeader } from '../../../src/plan/lead/history-relation.ts';
-import { planLease } from '../../../src/plan/lead/lease.ts';
 import { planPromotion } from '../../../src/plan/lead/promote.ts';
 import { awaitsFormerLeader, ownBid } from '../../../src/plan/lead/race.ts';
 import { wantedServerPlan } from '../../../src/plan/lead/server-plan.ts';
@@ -37,7 +36,7 @@ import { leadSlotMutants } from './lead-slot-mutants.ts';
 import type { LeadRule } from './lead-violation.ts';
 import type { LeadSabotage } from './lead-world.ts';
 import { electionMutants } from './election-mutants.ts';
-import { leaseMutants } from './lease-mutants.ts';
+import { basicLease, leaseMutants } from './lease-mutants.ts';
 import { livenessMutants } from './liveness-mutants.ts';
 import { noHarmMutants } from './no-harm-mutants.ts';
 import { quorumMutants } from './quorum-mutants.ts';
@@ -98,11 +97,6 @@ const forNothing =
 /** Whoever keeps the session notices by itself when the lease has run out. */
 function isNoEnd(seen: Observation): boolean {
   return seen.kind !== 'session' || seen.session.kind === 'held';
-}
-
-/** As beside an older agent. The rules of the extended lease would cover for a broken rule of the basic one. */
-function basicLease(): void {
-  replace(planLease, () => () => []);
 }
 
 function noLockDelay(): void {
@@ -256,6 +250,7 @@ export const leadMutants: readonly LeadMutant[] = [
   },
   {
     name: 'L7: two leaders take one timeline’s number',
+    firstSeed: 9,
     scene: 'leadersThatNeverMet',
     finds: ['divergence'],
     breaks: () => {

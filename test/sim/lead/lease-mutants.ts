@@ -1,9 +1,15 @@
 import { consentsIn } from '../../../src/cluster/lease.ts';
+import { planLease } from '../../../src/plan/lead/lease.ts';
 import { withLeaseEvent } from '../../../src/view/lead/lease-memory.ts';
 import { evictionLimit } from '../../../src/view/lead/own-lease.ts';
 import { mayLeaseLast, mayVouch } from '../../../src/view/lead/seen-lease.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
+
+/** As beside an older agent. The waits of the extended lease would otherwise hide some broken rules. */
+export function basicLease(): void {
+  replace(planLease, () => () => []);
+}
 
 const finds = ['two primaries'] as const;
 
