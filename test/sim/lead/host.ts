@@ -80,6 +80,8 @@ export class Host {
   isSuspended = false;
   /** The connections of lease witnesses. They end with the run of the server (`epoch`). */
   readonly witnesses = new Map<string, { readonly index: number; readonly epoch: number; hasVouched: boolean }>();
+  /** Called once, when hung processes have been killed. */
+  readonly onCured: (() => void)[] = [];
   /** What was written here without any term. */
   readonly strays: Branch[] = [];
   /** Transactions are read-only: the server is promoted, and its WAL has positions to pass. */
@@ -284,6 +286,7 @@ export class Host {
   /** No write is accepted from now on. */
   crash(why: string): void {
     if (this.defect === 'hung' || this.defect === 'deadlocked') this.defect = null;
+    if (this.defect === null) for (const resume of this.onCured.splice(0)) resume();
     this.epoch += 1;
     this.#work = null;
     this.isClosing = false;

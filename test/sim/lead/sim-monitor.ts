@@ -36,8 +36,13 @@ export function withDefects(managed: ManagedServer, host: Host): ManagedServer {
     ...managed,
     inspect: (signal) => ifSound(() => managed.inspect(signal)),
     checkpoint: (signal) => ifSound(() => managed.checkpoint(signal)),
-    stop: (mode, ...rest) =>
-      mode === 'immediate' ? managed.stop(mode, ...rest) : ifSound(() => managed.stop(mode, ...rest)),
+    stop: (mode, ...rest) => {
+      const stop = (): Promise<void> => managed.stop(mode, ...rest);
+      if (mode === 'immediate') return stop();
+      // A fast stop waits for the postmaster's end, which the lifeline may bring about.
+      const isHung = host.defect === 'hung' || host.defect === 'deadlocked';
+      return isHung ? new Promise<void>((resolve) => host.onCured.push(resolve)).then(stop) : ifSound(stop);
+    },
   };
 }
 
