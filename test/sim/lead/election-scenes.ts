@@ -39,8 +39,9 @@ export const electionScenes = {
     world.time.in(40_000, () => {
       for (const member of rest) world.startAgent(member);
     });
-    world.time.in(40_000 + random.int(3_000, 15_000), () => {
-      best.host.faults.startMs = random.pick([600, 20_000]);
+    // If it is late, its server is still starting when the others stop waiting for the leader.
+    world.time.in(40_000 + random.pick([5_000, world.config.ttl * 1_000 - 2_000]), () => {
+      best.host.faults.startMs = 18_000;
       world.startAgent(best);
     });
   }),
