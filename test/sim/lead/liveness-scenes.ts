@@ -4,7 +4,7 @@ import { simKeys } from '../sim-agent.ts';
 import { defects } from './host.ts';
 import type { LeadScene, SceneEnd } from './lead-scenes.ts';
 import type { LeadMember, LeadWorld } from './lead-world.ts';
-import { leaderOf, othersThan } from './scene-moves.ts';
+import { leaderOf, once, othersThan, synchronousStandbys } from './scene-moves.ts';
 
 /** Breaks the leader for good. Its agent and its connection to Consul keep working. */
 function breakLeader(world: LeadWorld, random: Random): LeadMember | null {
@@ -39,10 +39,15 @@ export const livenessScenes = {
     lastsMs: 35_000,
     endsWith: writesResume,
     happens: (world, random) => {
-      const leader = breakLeader(world, random);
-      if (leader === null || random.chance(0.7)) return;
-      world.killAgent(leader);
-      world.startAgent(leader);
+      // Right after a promotion no standby is synchronous yet, so none may take over.
+      const hasSuccessor = (): boolean =>
+        world.config.synchronousMode === 'off' || synchronousStandbys(world).length > 0;
+      once(world, hasSuccessor, () => {
+        const leader = breakLeader(world, random);
+        if (leader === null || random.chance(0.7)) return;
+        world.killAgent(leader);
+        world.startAgent(leader);
+      });
     },
   },
 
