@@ -5,7 +5,7 @@ import type { LogFiles } from '../config/sections/log.ts';
 
 export interface LogFile {
   write(line: string): void;
-  close(): void;
+  close(done?: () => void): void;
 }
 
 /** Takes the lines that the file cannot, and the reason. */
@@ -52,6 +52,6 @@ export function openLogFile(path: string, { count, sizeBytes, mode }: LogFiles, 
       if (stream.writableLength > maxPendingBytes) written(new Error('the disk does not keep up'));
       else stream.write(line, written);
     },
-    close: () => void stream.end(),
+    close: (done) => void stream.end(() => done?.()),
   };
 }

@@ -2,10 +2,12 @@ import { join } from 'node:path';
 import { pino, stdTimeFunctions, type DestinationStream, type LevelWithSilent, type Logger } from 'pino';
 import { ignoreElements, tap, type Observable } from 'rxjs';
 import { equal } from '../base/equal.ts';
-import type { LogOutput } from '../config/sections/log.ts';
+import { describeError } from '../base/errors.ts';
+import type { LogFiles, LogOutput } from '../config/sections/log.ts';
 import type { AgentEvent, EventKind } from './event.ts';
-import { openLogFile, type LogFile } from './log-file.ts';
+import type { LogFallback, LogFile } from './log-file.ts';
 import { jsonLine, plainLine } from './log-line.ts';
+import type { TransportEvent, TransportOptions } from './log-transport.ts';
 import { redact } from './redact.ts';
 import { fieldsOf, wordsOf } from './wording.ts';
 
@@ -58,18 +60,18 @@ export interface Log {
 }
 
 /**
- * Logs to standard output, or to the file `fileName` in `log.dir`. There is no worker thread, which would cost a second heap.
+ * Logs to standard output, or to the file `fileName` in `log.dir`. Only a file needs a worker thread and its heap.
  * Standard output is written at once, because the last lines before a crash are those that matter. Nothing that looks like a
  * password gets into a line.
  */
-export function openLog(options: LogOptions, fileName = 'patroni.log'): Log {
+export function openLog(options: LogOptions, fileName = 'patroni.log', open = openTransport): Log {
   let settings: LogSettings = options;
   const output: DestinationStream = options.destination ?? pino.destination({ fd: 1, sync: true });
   const lineOf = (json: string): string => (settings.format === 'plain' ? plainLine : jsonLine)(json, settings);
   const openFile = ({ files }: LogSettings): LogFile | null => {
     if (files === undefined) return null;
     const direct = loggerTo((json) => output.write(lineOf(json)), 'warn');
-    return openLogFile(join(files.dir, fileName), files, {
+    return open(join(files.dir, fileName), files, {
       write: (line) => output.write(line),
       warn: (why) => direct.warn({ why }, `Cannot write to log.dir; logging to standard output instead: ${why}`),
     });
@@ -86,6 +88,24 @@ export function openLog(options: LogOptions, fileName = 'patroni.log'): Log {
       settings = next;
       logger.level = next.level;
     },
+  };
+}
+
+function openTransport(path: string, files: LogFiles, fallback: LogFallback): LogFile {
+  const options: TransportOptions = { path, files, lastLine: '\0' };
+  const target = new URL('log-transport.js', import.meta.url).href;
+  // The thread does not need the agent's environment, which can contain passwords.
+  const transport = pino.transport({ target, options, worker: { env: {}, execArgv: [] } });
+  const on = (event: TransportEvent, listener: (text: string) => void): void => void transport.on(event, listener);
+  on('unwritten', (line) => fallback.write(line));
+  on('trouble', (why) => fallback.warn(why));
+  // `end` blocks this thread until the file is closed, which on a frozen disk would outlast a lease.
+  on('file_closed', () => transport.end());
+let isAlive = true;
+transport.on('error', (error: unknown) => { isAlive = false; fallback.warn(describeError(error)); });
+  return {
+    write: (line) => void (isAlive ? transport : fallback).write(line),
+    close: () => void (isAlive && transport.write(`${options.lastLine}\n`)),
   };
 }
 

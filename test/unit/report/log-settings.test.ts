@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import type { Environment } from '../../../src/config/environment.ts';
 import type { LogConfig } from '../../../src/config/sections/log.ts';
+import { openLogFile } from '../../../src/report/log-file.ts';
 import { createLogger, openLog, type Log } from '../../../src/report/log.ts';
 
 let dir: string;
@@ -32,7 +33,7 @@ function read(log: object, env: Environment = {}): LogConfig {
 }
 
 function fileLogger(log: object): Log['logger'] {
-  const { logger, adopt } = openLog({ ...read(log), destination });
+  const { logger, adopt } = openLog({ ...read(log), destination }, undefined, openLogFile);
   onTestFinished(() => adopt(read({})));
   return logger;
 }
@@ -99,7 +100,7 @@ test.each(['/dev/full', 'patroni.log'])('lines go to standard output if the file
 });
 
 test('a reload changes the pattern and the destination', async () => {
-  const { logger, adopt } = openLog({ ...read({}), destination }, 'slotkeeper.log');
+  const { logger, adopt } = openLog({ ...read({}), destination }, 'slotkeeper.log', openLogFile);
   adopt(read({ dir, format: '%(message)s!' }));
   logger.info('a');
   adopt(read({ format: '%(message)s?' }));
