@@ -14,8 +14,12 @@ export type TransportEvent = 'unwritten' | 'trouble' | 'file_closed';
 
 /** The pino transport for `log.dir`. It runs in a worker thread, and never makes the agent's thread wait or buffer. */
 export default function logTransport({ path, files, lastLine }: TransportOptions): Writable {
-  const emit = (name: TransportEvent, ...args: readonly string[]): void => parentPort?.postMessage({ code: 'EVENT', name, args });
-  const file = openLogFile(path, files, { write: (line) => emit('unwritten', line), warn: (why) => emit('trouble', why) });
+  const emit = (name: TransportEvent, ...args: readonly string[]): void =>
+    parentPort?.postMessage({ code: 'EVENT', name, args });
+  const file = openLogFile(path, files, {
+    write: (line) => emit('unwritten', line),
+    warn: (why) => emit('trouble', why),
+  });
   let partial = '';
   return new Writable({
     decodeStrings: false,

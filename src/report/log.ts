@@ -101,8 +101,11 @@ function openTransport(path: string, files: LogFiles, fallback: LogFallback): Lo
   on('trouble', (why) => fallback.warn(why));
   // `end` blocks this thread until the file is closed, which on a frozen disk would outlast a lease.
   on('file_closed', () => transport.end());
-let isAlive = true;
-transport.on('error', (error: unknown) => { isAlive = false; fallback.warn(describeError(error)); });
+  let isAlive = true;
+  transport.on('error', (error: unknown) => {
+    isAlive = false;
+    fallback.warn(describeError(error));
+  });
   return {
     write: (line) => void (isAlive ? transport : fallback).write(line),
     close: () => void (isAlive && transport.write(`${options.lastLine}\n`)),
