@@ -15,10 +15,10 @@ export interface SslSettings {
   readonly keyPassword?: string | undefined;
   readonly crl?: string | undefined;
   readonly crlDir?: string | undefined;
-  readonly channelBinding?: 'disable' | 'prefer' | 'require' | undefined;
-  readonly negotiation?: 'postgres' | 'direct' | undefined;
+  readonly channelBinding?: 'disable' | 'require' | undefined;
+  readonly negotiation?: 'direct' | undefined;
   /** Only for PostgreSQL's own programs. */
-  readonly gssMode?: 'disable' | 'prefer' | undefined;
+  readonly gssMode?: 'disable' | undefined;
   readonly minVersion?: SecureVersion | undefined;
   readonly maxVersion?: SecureVersion | undefined;
 }

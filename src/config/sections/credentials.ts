@@ -28,13 +28,13 @@ const declaration = object(
     username: setting('the role', optional(text('the name of a database role'), null), { fallback: 'postgres' }),
     password: setting('its password', optional(secret(text('a text')), null)),
     sslmode: setting("PostgreSQL's `sslmode`", optional(choice(...sslModes), null), { fallback: 'prefer' }),
-    sslcert: setting('the client certificate', file, { fallback: '~/.postgresql/postgresql.crt' }),
-    sslkey: setting('its key', file, { fallback: '~/.postgresql/postgresql.key' }),
+    sslcert: setting('the client certificate', file, { fallback: '`postgresql.crt` in `~/.postgresql`' }),
+    sslkey: setting('its key', file, { fallback: '`postgresql.key` in `~/.postgresql`' }),
     sslpassword: setting('the password of that key', optional(secret(keyPassword), null)),
     sslrootcert: setting("the authorities that sign the server's certificate, or `system`", file, {
-      fallback: '~/.postgresql/root.crt',
+      fallback: '`root.crt` in `~/.postgresql`',
     }),
-    sslcrl: setting('certificate revocation lists', file, { fallback: '~/.postgresql/root.crl' }),
+    sslcrl: setting('certificate revocation lists', file, { fallback: '`root.crl` in `~/.postgresql`' }),
     sslcrldir: setting('a directory of such lists', file, { allowed: 'a directory name' }),
     channel_binding: setting('SCRAM channel binding', optional(choice('disable', 'prefer', 'require'), null), {
       fallback: 'prefer',

@@ -47,11 +47,15 @@ export function readSsl(option: (name: string) => string | null | undefined): Ss
       values.length === 0 ? 'this option is not supported' : `${values.join(', ')} can be used`,
     );
   };
+  const unlessDefault = <const T extends string>(name: string, usual: string, others: readonly T[]): T | undefined => {
+    const value = choice(name, [usual, ...others]);
+    return others.find((it) => it === value);
+  };
   choice('sslcertmode', ['allow']);
   choice('require_auth', []);
   const rootCert = text('sslrootcert') ?? null;
   const mode = choice('sslmode', sslModes) ?? (rootCert === 'system' ? 'verify-full' : 'prefer');
-  const negotiation = choice('sslnegotiation', ['postgres', 'direct']);
+  const negotiation = unlessDefault('sslnegotiation', 'postgres', ['direct']);
   if (rootCert === 'system' && mode !== 'verify-full')
     throw new SslOptionError('sslmode', mode, 'only verify-full with sslrootcert=system');
   if (negotiation === 'direct' && sslModes.indexOf(mode) < sslModes.indexOf('require'))
@@ -64,9 +68,9 @@ export function readSsl(option: (name: string) => string | null | undefined): Ss
     keyPassword: text('sslpassword'),
     crl: text('sslcrl'),
     crlDir: text('sslcrldir'),
-    channelBinding: choice('channel_binding', ['disable', 'prefer', 'require']),
+    channelBinding: unlessDefault('channel_binding', 'prefer', ['disable', 'require']),
     negotiation,
-    gssMode: choice('gssencmode', ['disable', 'prefer']),
+    gssMode: unlessDefault('gssencmode', 'prefer', ['disable']),
     minVersion: choice('ssl_min_protocol_version', tlsVersions),
     maxVersion: choice('ssl_max_protocol_version', tlsVersions),
   };
@@ -91,9 +95,9 @@ export function sslOptions(ssl: SslSettings): Readonly<Record<string, string | n
     sslrootcert: ssl.rootCert,
     sslcrl: ssl.crl ?? null,
     sslcrldir: ssl.crlDir ?? null,
-    channel_binding: ssl.channelBinding === 'prefer' ? null : (ssl.channelBinding ?? null),
-    sslnegotiation: ssl.negotiation === 'direct' ? 'direct' : null,
-    gssencmode: ssl.gssMode === 'disable' ? 'disable' : null,
+    channel_binding: ssl.channelBinding ?? null,
+    sslnegotiation: ssl.negotiation ?? null,
+    gssencmode: ssl.gssMode ?? null,
     ssl_min_protocol_version: ssl.minVersion ?? null,
     ssl_max_protocol_version: ssl.maxVersion ?? null,
   };
