@@ -31,6 +31,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/scale.md': 'there are few slots: test/cluster/many-slots.test.ts',
   'docs/FACTS.md': 'it has no commands',
   'docs/development.md': 'for a clone of this repository',
+  'docs/benchmarks.md': 'for a clone of this repository',
   'docs/network-lab.md': 'for a clone of this repository',
   'docs/verdict.md': 'it has no commands',
 };
