@@ -202,7 +202,7 @@ export function managedServerSettings(config: AgentConfig): ManagedServerSetting
 /** What the plan needs to know about a managed server; null = slotkeeper does not manage it. */
 export function managedSelf({ namespace, scope, postgresql, managed }: AgentConfig): AgentSettings['self']['managed'] {
   if (managed === null) return null;
-  const { parameters, hba, ident, useSlots, usePgRewind } = managed.postgresql;
+  const { parameters, hba, ident, byRole, useSlots, usePgRewind } = managed.postgresql;
   const { removeDataOnRewindFailure, removeDataOnDivergedTimelines } = managed.postgresql;
   return {
     home: scopeKeys(namespace, scope).prefix.replace(/\/$/, ''),
@@ -211,6 +211,7 @@ export function managedSelf({ namespace, scope, postgresql, managed }: AgentConf
     parameters,
     hba,
     ident,
+    ...(byRole === undefined ? {} : { byRole }),
     useSlots,
     usePgRewind,
     removeDataOnRewindFailure,

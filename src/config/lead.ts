@@ -23,6 +23,7 @@ import {
   wrong,
   type Field,
 } from './field.ts';
+import { roleKeys, settingsByRole } from './role-settings.ts';
 import { clusterParameters, configLines, recoveryParameters } from './server-parameters.ts';
 
 const defaults = defaultConfig.lead;
@@ -137,6 +138,7 @@ const clusterPostgresFields = object(
     ),
     pg_hba: setting('the lines of `pg_hba.conf`', configLines, { allowed: 'a list of lines', fallback: null }),
     pg_ident: setting('the lines of `pg_ident.conf`', configLines, { allowed: 'a list of lines', fallback: null }),
+    ...roleKeys,
     recovery_conf: setting('settings of standbys, such as `restore_command`', recoveryParameters, {
       allowed: 'an object: name → value',
       fallback: null,
@@ -159,7 +161,8 @@ const clusterPostgresFields = object(
 const clusterPostgres: Field<ClusterPostgresConfig> = described((value, place) => {
   if (isAbsent(value)) return defaults.postgresql;
   const read = clusterPostgresFields(value, place);
-  if (read === wrong) return wrong;
+  const roles = settingsByRole(value, place);
+  if (read === wrong || roles === wrong) return wrong;
   for (const name of inEachFile) {
     if (!isMap(value) || isAbsent(ownValue(value, name))) continue;
     const allowed = `postgresql.${name} in each agent's file`;
@@ -170,6 +173,7 @@ const clusterPostgres: Field<ClusterPostgresConfig> = described((value, place) =
     parameters: { ...read.recovery_conf, ...read.parameters },
     hba: read.pg_hba,
     ident: read.pg_ident,
+    ...roles,
     useSlots: read.use_slots,
     usePgRewind: read.use_pg_rewind,
     removeDataOnRewindFailure: read.remove_data_directory_on_rewind_failure,

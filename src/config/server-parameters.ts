@@ -1,3 +1,4 @@
+import { truthOf } from '../base/truth.ts';
 import {
   child,
   isMap,
@@ -53,6 +54,9 @@ export const localParameters: Field<ServerParameters> = parameters((name) =>
     : null,
 );
 
+/** `postgresql.parameters_<role>`. A failover must not change what all members have to agree on. */
+export const roleParameters: Field<ServerParameters> = localParameters;
+
 /** `postgresql.parameters` of the cluster's configuration. */
 export const clusterParameters: Field<ServerParameters> = (value, place) => {
   const read = parameters(() => null)(value, place);
@@ -89,7 +93,8 @@ function parameters(elsewhere: (name: string) => string | null): Field<ServerPar
     for (const [given, raw] of Object.entries(value)) {
       const at = child(place, given);
       const name = given.toLowerCase();
-      if (isAbsent(raw)) continue;
+      // `hot_standby: on` asks for what slotkeeper does anyway.
+      if (isAbsent(raw) || (name === 'hot_standby' && truthOf(raw) === true)) continue;
       const belongs = (Object.hasOwn(ownParameters, name) ? ownParameters[name] : null) ?? elsewhere(name);
       if (belongs !== null) {
         place.report({ kind: 'unused', path: at.path, found: null, allowed: belongs });

@@ -1,4 +1,5 @@
 import type { Problem } from './problem.ts';
+import type { SettingsByRole } from './role-settings.ts';
 import type { DeclaredSlot } from './slot.ts';
 
 /** What promotes and demotes: slotkeeper, something else, or a Patroni that owns the scope's keys. */
@@ -64,6 +65,7 @@ export interface ClusterPostgresConfig {
   readonly parameters: Readonly<Record<string, string>>;
   readonly hba: readonly string[] | null;
   readonly ident: readonly string[] | null;
+  readonly byRole?: SettingsByRole;
   readonly useSlots: boolean;
   readonly usePgRewind: boolean;
   /** Whether data that can't be rewound may be removed for a fresh copy. */

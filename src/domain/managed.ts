@@ -1,11 +1,13 @@
 import type { DynamicConfig } from './config.ts';
 import type { Upstream } from './lead.ts';
+import type { SettingsByRole } from './role-settings.ts';
 
 /** Settings of the agent's file that overrule the cluster's configuration; null = the cluster's value counts. */
 export interface LocalServerRules {
   /** Lines of `pg_hba.conf` and `pg_ident.conf`. */
   readonly hba: readonly string[] | null;
   readonly ident: readonly string[] | null;
+  readonly byRole?: SettingsByRole;
   readonly useSlots: boolean | null;
   readonly usePgRewind: boolean | null;
   readonly removeDataOnRewindFailure: boolean | null;

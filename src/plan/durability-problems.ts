@@ -15,7 +15,9 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
   if (view.self.ha !== 'manage') return [];
   const { settings } = look;
   const problems: Problem[] = [];
-  const configured = { ...configOf(view)?.lead.postgresql.parameters, ...view.self.managed?.parameters };
+  const config = configOf(view);
+  const configured =
+    config === null ? { ...view.self.managed?.parameters } : clusterPostgresOf(view, config).parameters;
   const switchedOff = (name: 'fsync' | 'full_page_writes', consequence: string): void => {
     // The configuration asks for it, as for a test cluster. Only other changes are reported.
     if (configured[name] === 'off') return;

@@ -1,9 +1,9 @@
+import type { ServingRole } from '../domain/role-settings.ts';
 import type { Role } from '../domain/server.ts';
 import { standbyClusterOf } from './lead/standby-cluster.ts';
 import type { View } from './view.ts';
 
-/** The role of a running member, in Patroni's terms. */
-export type ServingRole = 'primary' | 'standby_leader' | 'replica';
+export type { ServingRole };
 
 export interface Standing {
   /** Undefined = unknown. The caller decides how recent this must be. */

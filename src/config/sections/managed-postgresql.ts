@@ -18,6 +18,7 @@ import {
   type Field,
 } from '../field.ts';
 import { filePath } from '../names.ts';
+import { roleKeys, settingsByRole } from '../role-settings.ts';
 import { configLines, localParameters, recoveryParameters, type ServerParameters } from '../server-parameters.ts';
 import { credentials, roleInShort } from './credentials.ts';
 import { methodsNamed, replicaMethods, type ReplicaMethods } from './replica-methods.ts';
@@ -108,6 +109,7 @@ export const managedSettings = object(
     ),
     pg_hba: setting('the lines of `pg_hba.conf` here', secret(configLines), lines),
     pg_ident: setting('the lines of `pg_ident.conf` here', secret(configLines), lines),
+    ...roleKeys,
     use_slots: says('members stream from this one through slots'),
     use_pg_rewind: says('diverged data is rewound here'),
     remove_data_directory_on_rewind_failure: says('data on which `pg_rewind` failed is taken away for a fresh copy'),
@@ -157,9 +159,10 @@ export function managedPostgres(remote: readonly string[]): Field<ManagedPostgre
     const read = managedSettings(value, place);
     const methods = replicaMethods(value, place);
     const remoteMethods = methodsNamed(remote)(value, place);
-    return read === wrong || methods === wrong || remoteMethods === wrong
+    const roles = settingsByRole(value, place);
+    return read === wrong || methods === wrong || remoteMethods === wrong || roles === wrong
       ? wrong
-      : { ...configOf(read), replicaMethods: methods, remoteMethods };
+      : { ...configOf(read), ...roles, replicaMethods: methods, remoteMethods };
   };
 }
 

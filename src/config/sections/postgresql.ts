@@ -28,6 +28,7 @@ import {
   type Place,
 } from '../field.ts';
 import { filePath } from '../names.ts';
+import { roleKeys } from '../role-settings.ts';
 import { commandsSection } from './commands.ts';
 import { credentials, roleInShort } from './credentials.ts';
 
@@ -70,6 +71,7 @@ const managedNames = [
     'before_stop',
     'callbacks',
   ],
+  ...Object.keys(roleKeys),
 ];
 
 const shape = {

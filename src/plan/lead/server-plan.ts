@@ -52,16 +52,15 @@ function primarySinceWallMs(view: View): number | null {
  */
 function wantedParameters(view: View, config: DynamicConfig): Readonly<Record<string, string>> {
   const { managed, scope } = view.self;
-  const dynamic = clusterPostgresOf(view, config).parameters;
+  const dynamic = config.lead.postgresql.parameters;
+  const configured = clusterPostgresOf(view, config).parameters;
   const isShared = (name: string): boolean => Object.hasOwn(sharedDefaults, name);
-  const own = Object.entries(managed?.parameters ?? {}).filter(([name]) => !isShared(name));
   const shared = Object.entries({ ...sharedDefaults, ...dynamic }).filter(([name]) => isShared(name));
   const recovery = holdsLeader(view) ? (standbyClusterOf(view)?.recovery ?? {}) : {};
   return {
     ...(Object.hasOwn(dynamic, 'wal_keep_segments') ? {} : walKept),
-    ...dynamic,
-    ...Object.fromEntries(own),
-    ...listedPlugins(view, managed?.parameters['output_plugin_libraries'] ?? dynamic['output_plugin_libraries']),
+    ...configured,
+    ...listedPlugins(view, configured['output_plugin_libraries']),
     ...Object.fromEntries(shared.map(([name, value]) => [name, sharedValue(name, value)])),
     ...recovery,
     // After a crash PostgreSQL would restart itself as a standby (`primarySinceWallMs`). The agent restarts it instead.
