@@ -5,6 +5,7 @@ import { possiblePromises, provenRule, quorumAfter } from '../../../src/view/lea
 import { repliesAfter } from '../../../src/view/lead/replies.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
+import { basicLease } from './lease-mutants.ts';
 
 export const quorumMutants: readonly LeadMutant[] = [
   {
@@ -20,6 +21,7 @@ export const quorumMutants: readonly LeadMutant[] = [
     scene: 'quorumBidOutdated',
     finds: ['lost write'],
     breaks: () => {
+      basicLease();
       replace(lacksQuorumOfVotes, () => () => null);
     },
   },
