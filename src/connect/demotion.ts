@@ -34,7 +34,7 @@ export function withDemotion(
   isStandby: (apiUrl: string, name: string) => Promise<boolean | null>,
   clock: Clock,
 ): Observable<ClusterState> {
-  const follow = (primary: Primary | null): Observable<string | null> =>
+  const demoted$ = (primary: Primary | null): Observable<string | null> =>
     primary === null
       ? of(null)
       : timer(0, askEveryMs, clock.scheduler).pipe(
@@ -51,7 +51,7 @@ export function withDemotion(
         shared$.pipe(
           map(primaryIn),
           distinctUntilChanged<Primary | null>((a, b) => equal(a, b)),
-          switchMap(follow),
+          switchMap(demoted$),
         ),
       ]),
     ),

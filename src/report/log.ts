@@ -108,7 +108,9 @@ function openTransport(path: string, files: LogFiles, fallback: LogFallback): Lo
   });
   return {
     write: (line) => void (isAlive ? transport : fallback).write(line),
-    close: () => void (isAlive && transport.write(`${options.lastLine}\n`)),
+    close: () => {
+      if (isAlive) transport.write(`${options.lastLine}\n`);
+    },
   };
 }
 

@@ -51,7 +51,7 @@ export function keepHeartbeat(
   { consul, witness, keys, clock }: HeartbeatPorts,
 ): Observable<LeaseEvent> {
   const next$ = views$.pipe(map(nextBeat), distinctUntilChanged<NextBeat | null>(equal), share());
-  const whileDue = (lateMs: number, periodMs: number): Observable<NextBeat> =>
+  const whileDue$ = (lateMs: number, periodMs: number): Observable<NextBeat> =>
     next$.pipe(
       switchMap((next) => {
         if (next === null) return EMPTY;
@@ -59,7 +59,7 @@ export function keepHeartbeat(
         return timer(waitMs, Math.min(periodMs, next.everyMs), clock.scheduler).pipe(map(() => next));
       }),
     );
-  const beats$ = whileDue(0, retryMs).pipe(
+  const beats$ = whileDue$(0, retryMs).pipe(
     mergeMap((next, count) =>
       attempt(clock, next.limitMs, async (signal): Promise<LeaseEvent | null> => {
         const fromMs = clock.monotonicMs();
@@ -69,7 +69,7 @@ export function keepHeartbeat(
     ),
   );
   const readVouchers = voucherReader(witness, clock);
-  const vouchers$ = whileDue(2 * pollMs, pollMs).pipe(
+  const vouchers$ = whileDue$(2 * pollMs, pollMs).pipe(
     exhaustMap(({ index, limitMs }) => attempt(clock, limitMs / 4, (signal) => readVouchers(index, signal))),
   );
   return merge(beats$, vouchers$).pipe(filter((event) => event !== null));

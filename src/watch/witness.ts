@@ -39,7 +39,7 @@ export function keepWitness(
   views$: Observable<View>,
   { witness, clock, latest }: WitnessPorts,
 ): Observable<LeaseEvent> {
-  const from = (dueAtMs: (view: View) => number | null): Observable<number> =>
+  const from$ = (dueAtMs: (view: View) => number | null): Observable<number> =>
     views$.pipe(
       map(dueAtMs),
       distinctUntilChanged(),
@@ -47,8 +47,8 @@ export function keepWitness(
         atMs === null ? EMPTY : timer(Math.max(0, atMs - clock.monotonicMs()) + 2, attemptEveryMs, clock.scheduler),
       ),
     );
-  const late$ = from(lateAtMs).pipe(share());
-  const consentDue$ = from((view) => {
+  const late$ = from$(lateAtMs).pipe(share());
+  const consentDue$ = from$((view) => {
     const seen = witnessed(view);
     return seen === null ? null : consentDueMs(seen);
   });

@@ -76,7 +76,9 @@ describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $
   test('created together, each has its own result, and delivers its changes', async () => {
     const agent = await agentOn(primary);
     const extra = `from pg_replication_slots where slot_name like 'extra%'`;
-    onTestFinished(async () => void (await primary.query(`select pg_drop_replication_slot(slot_name) ${extra}`)));
+    onTestFinished(async () => {
+      await primary.query(`select pg_drop_replication_slot(slot_name) ${extra}`);
+    });
     const room = 50 - (await primary.query('select from pg_replication_slots')).length;
     const names = slotNames(room + 2)
       .map((name) => `extra_${name}`)
