@@ -11,6 +11,7 @@ import { unpackPackage } from '../test/sandbox/npm-package.ts';
 import { nodeReleases } from '../test/sandbox/releases.ts';
 import { run } from '../test/sandbox/run.ts';
 import { completionScript, manPage } from './package/man-page.ts';
+import { copyManual } from './package/manual.ts';
 import { removeWhatOnlyDevelopersRead } from './package/prune.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -129,8 +130,7 @@ async function layOut(tree: string, arch: Arch): Promise<void> {
   await put(tree, 'etc/slotkeeper/slotkeeper.yml', await part('slotkeeper.yml'));
   await put(tree, 'usr/share/man/man1/slotkeeper.1.gz', gzipSync(await manPage(version, summary)));
   await put(tree, 'usr/share/bash-completion/completions/slotkeeper', await completionScript());
-  for (const file of ['LICENSE', 'README.md', 'docs', 'consul'])
-    await cp(join(root, file), join(tree, 'usr/share/doc/slotkeeper', file), { recursive: true });
+  await copyManual(root, join(tree, 'usr/share/doc/slotkeeper'));
 }
 
 async function put(tree: string, path: string, content: Buffer | string, mode = 0o644): Promise<void> {

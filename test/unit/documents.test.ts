@@ -1,9 +1,13 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { printedBy } from '../../scripts/package/man-page.ts';
+import { copyManual } from '../../scripts/package/manual.ts';
 import { decodeAgentConfig } from '../../src/config/agent.ts';
+import { brokenLinksBelow, brokenLinksOf } from '../support/docs/links.ts';
 import { notPlayed, played } from '../support/docs/not-run.ts';
 import { missingIn } from '../support/docs/page.ts';
 
@@ -13,23 +17,14 @@ const pages = ['README.md', 'compose/README.md', 'consul/KEYS.md', 'src/README.m
 );
 const textOf = (page: string): string => readFileSync(join(root, page), 'utf8');
 
-/** The anchors of a page's headings, as GitHub and npm make them. */
-const anchorsOf = (page: string): readonly string[] =>
-  [...textOf(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
-    heading
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
-      .replaceAll(' ', '-'),
-  );
-
 describe.each(pages)('%s', (page) => {
   test('leads to pages and headings that are there', () => {
-    const links = [...textOf(page).matchAll(/\]\((?!https?:)([^)#]*)#?([^)]*)\)/g)];
-    const broken = links.filter(([, to = '', anchor = '']) => {
-      const target = to === '' ? page : join(dirname(page), to);
-      return !existsSync(join(root, target)) || (anchor !== '' && !anchorsOf(target).includes(anchor));
-    });
-    expect(broken.map(([link]) => link)).toEqual([]);
+    expect(brokenLinksOf(root, page)).toEqual([]);
+  });
+
+  test('names source files that are there', () => {
+    const paths = textOf(page).match(/(?<=`)(?:src|test|scripts)\/[\w./-]+(?=`)/g) ?? [];
+    expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([]);
   });
 
   test('names commands and options that are there', async () => {
@@ -47,6 +42,14 @@ describe.each(pages)('%s', (page) => {
     const files = [...textOf(page).matchAll(/^ *```yaml\n(.*?)^ *```$/gms)].map(([, yaml = '']) => yaml);
     for (const file of files) expect(decodeAgentConfig(file, {})).not.toHaveProperty('problems');
   });
+});
+
+test('the packaged manual has the settings reference, and all its links work', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-test-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  await copyManual(root, folder);
+  expect(existsSync(join(folder, 'src/config/SETTINGS.md'))).toBe(true);
+  expect(brokenLinksBelow(folder), 'packages have no source files: name them in backticks, without a link').toEqual([]);
 });
 
 test('each document is typed from by test:docs, or says there why not', () => {

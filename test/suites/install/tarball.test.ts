@@ -1,10 +1,12 @@
 import { readlink, realpath } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { Consumer } from '../../demo/consumer.ts';
 import { Writer } from '../../demo/writer.ts';
 import { shippedNode } from '../../sandbox/shipped-node.ts';
 import { untilReady } from '../../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../../support/cluster.ts';
+import { brokenLinksBelow } from '../../support/docs/links.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
 import { npmInstall, tarballOfWorkingCopy } from '../../support/npm-install.ts';
 import { rowsThrough } from '../../support/rows-through.ts';
@@ -31,6 +33,7 @@ describe('installed from the tarball, on the Node.js that the packages ship', ()
   test('a cluster forms and fails over, and the consumer gets every row', async () => {
     const folder = await cluster().sandbox.makeFolder('installed');
     const program = await npmInstall(await tarballOfWorkingCopy(folder), folder, 'global');
+    expect(brokenLinksBelow(join(folder, 'lib/node_modules/slotkeeper'))).toEqual([]);
     for (const { agent } of cluster().members.values()) await agent.start(program);
     const leader = cluster().member(await untilWhole(cluster()));
     expect(await readlink(`/proc/${leader.agent.process().pid}/exe`)).toBe(await realpath(node));
