@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: No agent of {{ $labels.scope }} knows a primary
-          description: 'Start the member that led last. If it is lost: `slotkeeper failover --candidate <member>`, which may lose what that member lacks. In a pause: `slotkeeper resume`.'
+          description: Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`, which may lose commits that the candidate lacks. If the cluster is paused, run `slotkeeper resume`.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#no_leader'
       - alert: SlotkeeperTwoPrimaries
         expr: max by (scope) (slotkeeper_problems{code="two_primaries"}) > 0
@@ -19,7 +19,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.scope }} has two primaries'
-          description: 'At once: stop all but one of them; the message says which. Keep a copy of the data directory of each that you stop, since clients may have written there. Then rebuild them as standbys.'
+          description: Immediately stop all but one of them; the message says which. Keep a copy of each stopped server's data directory, because clients may have written there. Then rebuild those servers as standbys.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#two_primaries'
       - alert: SlotkeeperConsulSilent
         expr: slotkeeper_consul_contact_age_seconds > 120
@@ -28,7 +28,7 @@ groups:
           severity: critical
         annotations:
           summary: Consul does not answer {{ $labels.name }} ({{ $labels.scope }})
-          description: 'See whether the Consul agent on this host runs, and whether its servers have a leader: `consul operator raft list-peers`.'
+          description: 'Check that the Consul agent on this host is running, and that the Consul servers have a leader: `consul operator raft list-peers`.'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consul_silent'
       - alert: SlotkeeperFailsafeRefused
         expr: slotkeeper_problems{code="failsafe_refused"} > 0
@@ -37,7 +37,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The primary {{ $labels.name }} ({{ $labels.scope }}) is about to stop: Consul is away, and not all members agree that it goes on'
-          description: 'At once: bring Consul back, or the members in the message.'
+          description: Immediately restore Consul, or the members named in the message.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#failsafe_refused'
       - alert: SlotkeeperConsumersWait
         expr: slotkeeper_problems{code="gate_waits"} > 0
@@ -46,7 +46,7 @@ groups:
           severity: critical
         annotations:
           summary: 'Consumers of {{ $labels.scope }} get nothing new: they wait for a standby'
-          description: Start the standby, or run the command in the message, which lets consumers go on without it.
+          description: Start the standby, or run the command in the message to let consumers continue without it.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#gate_waits'
       - alert: SlotkeeperWalRetention
         expr: slotkeeper_problems{code="wal_retention"} > 0
@@ -55,7 +55,7 @@ groups:
           severity: critical
         annotations:
           summary: A slot on {{ $labels.name }} ({{ $labels.scope }}) is about to lose the WAL that its consumer needs
-          description: 'At once: raise `max_slot_wal_keep_size` (`ALTER SYSTEM`, then `SELECT pg_reload_conf()`), if the disk has room. Then start the consumer, or find out why it is slow.'
+          description: If the disk has room, immediately raise `max_slot_wal_keep_size` (`ALTER SYSTEM`, then `SELECT pg_reload_conf()`). Then start the consumer, or find out why it is slow.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#wal_retention'
       - alert: SlotkeeperConsumersAhead
         expr: slotkeeper_problems{code="consumers_ahead"} > 0
@@ -64,7 +64,7 @@ groups:
           severity: critical
         annotations:
           summary: Consumers of {{ $labels.scope }} skip changes since the last failover
-          description: "Give the agent's role the privileges in the message: then the agent moves the WAL past that position. Consumers that have read since the failover need a new snapshot."
+          description: Grant the agent's role the privileges in the message, so that it can advance the WAL past that position. Consumers that have read since the failover need a new snapshot.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumers_ahead'
       - alert: SlotkeeperChangesLost
         expr: slotkeeper_slot_verdict{type="logical", verdict="lost"} == 1 unless on (scope, name) patroni_replica == 1
@@ -73,7 +73,7 @@ groups:
           severity: critical
         annotations:
           summary: The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has lost changes
-          description: Stop the consumer and run `slotkeeper recreate-slot <slot>`. Only then take a new snapshot for the consumer. If nobody needs the slot, remove it from the configuration.
+          description: Stop the consumer and run `slotkeeper recreate-slot <slot>`. Only then take a new snapshot for the consumer. If the slot is not needed, remove it from the configuration.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#changes_lost'
       - alert: SlotkeeperSlotWithoutStandby
         expr: max by (scope, slot) (slotkeeper_slot_verdict{type="logical", verdict="ready"} and on (scope, name) patroni_replica == 1) == 0
@@ -82,7 +82,7 @@ groups:
           severity: warning
         annotations:
           summary: 'A failover of {{ $labels.scope }} would lose changes of the slot {{ $labels.slot }}: no standby has it ready'
-          description: '`slotkeeper slots` gives the reason for each standby, and `slotkeeper slots --json` its code. `slotkeeper explain <code>` says what to do.'
+          description: '`slotkeeper slots` shows the reason for each standby, and `slotkeeper slots --json` its code. Run `slotkeeper explain <code>` for the fix.'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#slot_without_standby'
       - alert: SlotkeeperSlotUnprotected
         expr: slotkeeper_problems{code="slot_unprotected"} > 0
@@ -91,7 +91,7 @@ groups:
           severity: warning
         annotations:
           summary: A failover of {{ $labels.scope }} would lose a slot that nobody has declared
-          description: Declare the slot with the command in the message. Up to PostgreSQL 15 each standby restarts once for it. A slot that need not survive a failover belongs into `ignore_slots`.
+          description: Declare the slot with the command in the message. On PostgreSQL 15 and older, each standby restarts once to copy it. If the slot need not survive a failover, add it to `ignore_slots`.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#slot_unprotected'
       - alert: SlotkeeperConsumerBehind
         expr: slotkeeper_slot_consumer_lag_bytes > 10 * 1024 ^ 3 unless on (scope, name) patroni_replica == 1
@@ -100,7 +100,7 @@ groups:
           severity: warning
         annotations:
           summary: The slot {{ $labels.slot }} holds {{ $value | humanize1024 }}B of WAL on {{ $labels.name }} ({{ $labels.scope }})
-          description: "Start the consumer, or find out why it is slow. If nobody needs the slot any more, take it out of the configuration, or drop it: `SELECT pg_drop_replication_slot('<slot>')`."
+          description: "Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or drop it: `SELECT pg_drop_replication_slot('<slot>')`."
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumer_behind'
       - alert: SlotkeeperServerSilent
         expr: patroni_postgres_running{job="slotkeeper"} == 0 unless on (scope, name) patroni_is_paused == 1
@@ -109,7 +109,7 @@ groups:
           severity: warning
         annotations:
           summary: PostgreSQL does not answer on {{ $labels.name }} ({{ $labels.scope }})
-          description: See PostgreSQL's log on that host. `slotkeeper doctor` says what the agent gets for an answer.
+          description: Check the PostgreSQL log on that host. `slotkeeper doctor` shows the error that the agent gets.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#server_silent'
       - alert: SlotkeeperAgentDown
         expr: up{job="slotkeeper"} == 0
@@ -118,7 +118,7 @@ groups:
           severity: warning
         annotations:
           summary: No slotkeeper agent answers at {{ $labels.instance }}
-          description: See `systemctl status slotkeeper` on that host and the log (`journalctl -u slotkeeper`), and start the agent.
+          description: On that host, check `systemctl status slotkeeper` and the log (`journalctl -u slotkeeper`), then start the agent.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#agent_down'
       - alert: SlotkeeperCertificateExpiring
         expr: slotkeeper_problems{code="certificate_expiring"} > 0
@@ -154,7 +154,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.scope }} has been paused for half a day: nobody takes over if the primary dies'
-          description: '`slotkeeper resume` when your work is done.'
+          description: Run `slotkeeper resume` when the maintenance is finished.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#paused'
       - alert: SlotkeeperProblem
         expr: slotkeeper_problems{severity="error", code!~"no_leader|two_primaries|failsafe_refused|gate_waits|wal_retention|consumers_ahead|slot_unprotected|certificate_expiring|certificate_expired|credential_unusable"} > 0

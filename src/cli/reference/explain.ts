@@ -29,8 +29,8 @@ export function explain({ code, json, markdown }: ExplainOptions, terminal: Term
   });
   if (found.length === 0) {
     const meant = nearest(code, runbookCodes);
-    const hint = meant === null ? 'slotkeeper explain all lists them' : `${meant} is one`;
-    terminal.err(`slotkeeper: there is no code "${printable(code)}"; ${hint}`);
+    const hint = meant === null ? 'slotkeeper explain all lists the codes' : `did you mean ${meant}?`;
+    terminal.err(`slotkeeper: unknown code "${printable(code)}"; ${hint}`);
     return exitCodes.failure;
   }
   if (json) {
@@ -65,18 +65,18 @@ function explainLeading({ json, markdown }: Omit<ExplainOptions, 'code'>, termin
     terminal.out('');
   };
   show(
-    'Who leads',
-    ['State', 'Means', 'What the agent does about the leader key'],
+    'Leadership',
+    ['State', 'Meaning', 'Action on the leader key'],
     tables.leadership.map(({ state, means, does }) => [state, means, does]),
   );
   show(
-    'How that changes',
-    ['From', 'To', 'What is logged'],
+    'Transitions',
+    ['From', 'To', 'Log message'],
     tables.transitions.map(({ from, to, says }) => [from, to, says]),
   );
   show(
-    'What is done to the server',
-    ['Server', 'Who leads', 'What the agent does'],
+    'Actions on the server',
+    ['Server', 'Leadership', 'Action'],
     tables.server.flatMap(({ state, does }) => {
       const steps = Object.entries(does).filter(([, step]) => step !== '–');
       return steps.map(([leadership, step]) => [state, leadership, step]);

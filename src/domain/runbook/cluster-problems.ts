@@ -3,9 +3,9 @@ import type { Entry } from './entry.ts';
 /** Problems of the whole cluster: its leader, Consul and its members. */
 export const clusterProblems = {
   no_leader: {
-    means: 'Nobody leads, so nobody can write. The message says what keeps this member from it.',
-    byItself: 'A member takes over as soon as one is able to.',
-    toDo: 'Start the member that led last. If it is lost: `slotkeeper failover --candidate <member>`, which may lose what that member lacks. In a pause: `slotkeeper resume`.',
+    means: 'There is no leader, so the cluster accepts no writes. The message says why this member cannot take over.',
+    byItself: 'A member takes over as soon as one is eligible.',
+    toDo: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`, which may lose commits that the candidate lacks. If the cluster is paused, run `slotkeeper resume`.',
     over: '`slotkeeper list` shows a leader.',
   },
   watchdog_unusable: {
@@ -14,109 +14,110 @@ export const clusterProblems = {
     toDo: "Load the driver, give the agent's user write access, or shorten the timeout with `wdctl`.",
   },
   two_primaries: {
-    means: 'Two servers say that they are the primary. Both may accept writes, and these can not be merged.',
-    byItself: 'No slot is changed until there is one primary.',
-    toDo: 'At once: stop all but one of them; the message says which. Keep a copy of the data directory of each that you stop, since clients may have written there. Then rebuild them as standbys.',
+    means: 'Split brain: two servers report that they are the primary. Both may accept writes, which cannot be merged.',
+    byItself: 'No slot is changed until only one primary remains.',
+    toDo: "Immediately stop all but one of them; the message says which. Keep a copy of each stopped server's data directory, because clients may have written there. Then rebuild those servers as standbys.",
     over: '`slotkeeper list` shows one primary.',
   },
   unproven_data: {
     means:
-      'Nobody leads, and the data here may lack what was written last. The server is not started before another member leads.',
-    byItself: 'It starts, and follows, as soon as somebody leads.',
-    toDo: 'Start the member that led last. If it is lost: `slotkeeper failover --candidate <member>`.',
+      'There is no leader, and this member may lack the latest commits. Its server is not started until another member is the leader.',
+    byItself: 'The server starts as a standby as soon as there is a leader.',
+    toDo: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`.',
     over: '`slotkeeper list` shows a leader.',
   },
   led_elsewhere: {
-    means: 'The data here was last led under another scope or namespace. This member does not lead with it by itself.',
-    toDo: "Correct `scope` or `namespace` in the agent's file. If the cluster is to go on under the new name: `slotkeeper failover --candidate <member>`.",
+    means:
+      'This data directory last belonged to a cluster with another scope or namespace, so this member does not become the leader automatically.',
+    toDo: "Correct `scope` or `namespace` in the agent's file. To continue under the new name, run `slotkeeper failover --candidate <member>`.",
     over: '`slotkeeper list` shows a leader.',
   },
   not_taken_over: {
     means:
-      'This standby gets its WAL from a server that has no agent in this scope. The two could both become primary, so this one does not lead.',
-    byItself: 'It follows as soon as an agent runs beside that server.',
-    toDo: 'Start the agent there, with the same scope, namespace and data centre. If that server is gone for good: `slotkeeper failover --candidate <member>`.',
+      'This standby streams from a server that has no agent in this scope. Promoting it could result in two primaries, so it does not become the leader.',
+    byItself: 'It follows that server as soon as an agent runs there.',
+    toDo: 'Start the agent there, with the same scope, namespace and datacenter. If that server is permanently lost, run `slotkeeper failover --candidate <member>`.',
     over: '`slotkeeper list` shows a leader.',
   },
   diverged: {
     means:
-      'The data here has gone another way than that of the leader, and the configuration allows neither a rewind nor a fresh copy.',
-    toDo: 'If you need nothing that only this member has: `slotkeeper reinit <member>`. To have it done next time, set `use_pg_rewind`.',
+      "This member's data has diverged from the leader's, and the configuration allows neither a rewind nor a new clone.",
+    toDo: 'If you need none of the data that only this member has, run `slotkeeper reinit <member>`. To rewind automatically next time, set `use_pg_rewind`.',
     over: '`slotkeeper list` shows the member as streaming.',
   },
   remote_primary: {
-    means: 'This standby cluster gets nothing from its remote primary.',
-    byItself: 'The agent goes on asking. The servers can be read from.',
-    toDo: 'See whether that server runs and lets this host in. Correct `standby_cluster` with `slotkeeper edit-config`.',
+    means: 'This standby cluster receives no WAL from its remote primary.',
+    byItself: 'The agent keeps retrying. The servers still accept read-only queries.',
+    toDo: 'Check that the remote primary is running and accepts connections from this host. Correct `standby_cluster` with `slotkeeper edit-config`.',
     over: '`slotkeeper list` shows the leader as streaming.',
   },
   remote_slots: {
     means:
-      'The leader of this standby cluster can not read the slots of the remote primary. The copies here stand still: they hold WAL on these servers, and old catalog rows on the remote primary.',
+      'The leader of this standby cluster cannot read the slots of the remote primary. The local copies do not advance: they retain WAL on these servers, and old catalog rows on the remote primary.',
     byItself:
-      'The agent goes on asking. Slots that were ready stay usable, and their consumers get some changes again.',
-    toDo: 'The problem names the failure. Where that server answers, mend what it refuses: let the role for replication into the database `postgres` there, in `pg_hba.conf`, or correct its password. Only if it does not answer because the other site is lost, and certainly writes no more: `slotkeeper promote-cluster`.',
-    over: '`slotkeeper doctor` says nothing of it any more.',
+      'The agent keeps retrying. Slots that were ready stay usable, but their consumers will receive some changes twice.',
+    toDo: 'The message names the error. If the remote primary refuses the connection, allow the replication role to connect to the database `postgres` in its `pg_hba.conf`, or correct the password. Run `slotkeeper promote-cluster` only if the other site is lost and you are certain that it accepts no more writes.',
+    over: '`slotkeeper doctor` no longer reports it.',
   },
   no_stream: {
-    means:
-      'This standby runs and answers, but gets nothing new from the leader. It falls behind and can not take over.',
-    byItself: 'PostgreSQL goes on trying.',
-    toDo: "See PostgreSQL's log here. If the leader has removed the WAL that is needed: `slotkeeper reinit <member>`.",
+    means: 'This standby is running, but receives no WAL from the leader. It falls behind and cannot take over.',
+    byItself: 'PostgreSQL keeps retrying.',
+    toDo: 'Check the PostgreSQL log on this host. If the leader has removed the required WAL, run `slotkeeper reinit <member>`.',
     over: '`slotkeeper list` shows the member as streaming.',
   },
   foreign_standby: {
     means:
-      'Another server streams under the name of this member. It may be a copy of the machine. In synchronous mode commits may wait for the wrong server.',
-    toDo: 'Stop that server, or give it an `application_name` and a slot of its own.',
+      "Another server, possibly a clone of this machine, streams under this member's name. In synchronous mode, commits may wait for the wrong server.",
+    toDo: 'Stop that server, or give it its own `application_name` and slot.',
   },
   member_name_taken: {
-    means: 'Another agent runs under the name of this member. This one leaves the keys of that name alone.',
-    byItself: 'If the other one is gone, this one goes on after `ttl`.',
-    toDo: "Give each member a `name` of its own in the agent's file, and start the agent again.",
+    means: "Another agent is running under this member's name. This agent does not change the keys of that name.",
+    byItself: 'If the other agent has stopped, this one continues after `ttl`.',
+    toDo: "Give each member a unique `name` in the agent's file, and restart the agent.",
   },
   mixed_managers: {
     means:
-      'Some members are managed by Patroni, others by slotkeeper. Elections take longer; with quorum commit this member can not be elected.',
-    toDo: 'Change the others over, too, the leader last. With quorum commit first `patronictl edit-config -s synchronous_mode=on`.',
+      'Some members are managed by Patroni, others by slotkeeper. Elections take longer, and with quorum commit this member cannot be elected.',
+    toDo: 'Migrate the remaining members, the leader last. With quorum commit, first run `patronictl edit-config -s synchronous_mode=on`.',
   },
   unguarded: {
-    means: 'The cluster is paused, and this primary has no lease. Nothing stops it when another server is promoted.',
-    toDo: '`slotkeeper resume` as soon as your work is done.',
+    means: 'The cluster is paused, and this primary has no lease. It is not fenced if another server is promoted.',
+    toDo: 'Run `slotkeeper resume` as soon as the maintenance is finished.',
   },
   failsafe_active: {
     means:
-      'Consul is away. This primary goes on, since all members agree. If one of them stops answering, the primary stops.',
-    byItself: 'All is as before when Consul is back.',
-    toDo: 'Bring Consul back. Restart no member meanwhile.',
+      'Consul is unreachable. This primary keeps running because all members agree. It stops if one of them stops responding.',
+    byItself: 'Normal operation resumes when Consul is reachable again.',
+    toDo: 'Restore Consul. Do not restart any member until then.',
   },
   failsafe_refused: {
-    means: 'Consul is away, and not all members agree that this primary goes on. It stops at the end of its lease.',
+    means:
+      'Consul is unreachable, and not all members have agreed that this primary may continue. It stops at the end of its lease.',
     byItself: 'The agent asks again every second.',
-    toDo: 'At once: bring Consul back, or the members in the message.',
+    toDo: 'Immediately restore Consul, or the members named in the message.',
   },
   failsafe_unlisted: {
     means:
-      'This member can not lead: it was not known when failsafe mode last counted the members. The former leader may go on without its word.',
+      'This member cannot become the leader, because it is not in the member list of failsafe mode. The former leader may continue without its consent.',
     byItself: 'A listed member takes over.',
-    toDo: 'Bring back a member that the key `failsafe` lists. If none of them runs any more: `consul kv delete <namespace>/<scope>/failsafe`.',
+    toDo: 'Start a member that the key `failsafe` lists. If none of them is running any longer, run `consul kv delete <namespace>/<scope>/failsafe`.',
     over: '`slotkeeper list` shows a leader.',
   },
   session_renewal: {
     means:
-      "Consul does not renew the agent's session. When it ends, this member loses its keys. With `ha: manage` a primary then stops.",
-    byItself: 'The agent tries again, and makes a new session when the old one is gone.',
-    toDo: 'See whether the Consul agent on this host runs, and whether its servers have a leader: `consul operator raft list-peers`.',
+      'The agent cannot renew its Consul session. When the session expires, this member loses its keys. With `ha: manage`, a primary then stops.',
+    byItself: 'The agent retries, and creates a new session once the old one has expired.',
+    toDo: 'Check that the Consul agent on this host is running, and that the Consul servers have a leader: `consul operator raft list-peers`.',
   },
   session_ttl: {
     means:
-      'Consul does not take the TTL that follows from `ttl`. The session lives longer or shorter, and so does the wait for a failover.',
+      'Consul rejects the session TTL derived from `ttl`. The session has a longer or shorter TTL, which changes the failover time accordingly.',
     toDo: 'Set `ttl` to the value in the message with `slotkeeper edit-config`, or `session_ttl_min` on the Consul servers.',
   },
   session_node: {
     means:
-      "The agent's session ends whenever the Consul agent on this host is stopped, also for an upgrade. Then this member loses its keys.",
-    toDo: 'Give the token the rights in `consul/policy.hcl`, or set `leave_on_terminate = false` for the Consul agent.',
+      "The agent's session ends whenever the Consul agent on this host is stopped, even for an upgrade. This member then loses its keys.",
+    toDo: 'Grant the token the permissions in `consul/policy.hcl`, or set `leave_on_terminate = false` for the Consul agent.',
   },
   format_too_new: {
     means: 'A key in Consul or a local file has a newer format than this slotkeeper supports.',
@@ -125,8 +126,8 @@ export const clusterProblems = {
     toDo: 'Install the release that wrote it, or a later one. `docs/formats.md` lists what waits for each format.',
   },
   key_unreadable: {
-    means: 'A key in Consul holds something that the agent can not read. What it says does not count.',
-    toDo: 'Look at it with `consul kv get`, and correct it. What belongs there is in `consul/KEYS.md`.',
+    means: 'A key in Consul has a value that the agent cannot parse. The value is ignored.',
+    toDo: 'Inspect the key with `consul kv get`, and correct it. `consul/KEYS.md` describes the format.',
   },
   too_many_slots: {
     means:
@@ -137,16 +138,16 @@ export const clusterProblems = {
   },
 } satisfies Readonly<Record<string, Entry>>;
 
-const correctTheFile = "Correct the file or the cluster's configuration at the place in the message.";
+const correctTheFile = 'Correct the file or the cluster configuration at the location in the message.';
 
 /** Problems of the agent's file and of the cluster's configuration. */
 export const configProblems = {
   config_invalid: {
-    means: "The cluster's configuration in Consul has a mistake.",
+    means: 'The cluster configuration in Consul has an error.',
     byItself:
-      'A setting under a misspelled key keeps its last good value. After any other error, all settings but `pause` do. An agent that has never read a valid configuration changes no slot.',
+      'A setting under a misspelled key keeps its last valid value. After any other error, all settings except `pause` do. An agent that has never read a valid configuration changes no slot.',
     toDo: 'Correct it with `slotkeeper edit-config`.',
-    over: '`slotkeeper show-config` names no mistake.',
+    over: '`slotkeeper show-config` reports no errors.',
   },
   config_unknown: {
     means: 'The cluster configuration is invalid, and this member has no valid earlier one.',
@@ -155,41 +156,41 @@ export const configProblems = {
     toDo: 'Run `slotkeeper show-config` to see the errors, and correct them with `slotkeeper edit-config`.',
   },
   agent_file: {
-    means: "The agent's file was read again and has a mistake.",
-    byItself: 'The agent goes on with what it read before. It would not start again with this file.',
-    toDo: 'Correct the file, then `slotkeeper reload`.',
+    means: "The agent's file was reloaded and has an error.",
+    byItself: 'The agent keeps its previous settings. It would fail to start with this file.',
+    toDo: 'Correct the file, then run `slotkeeper reload`.',
   },
   agent_file_kept: {
-    means: "The agent's file has changes that count only when the agent is started again.",
-    toDo: 'Take them back, or restart the agent. With `ha: manage`, `slotkeeper pause` first keeps PostgreSQL running.',
+    means: "The agent's file has changes that take effect only after a restart of the agent.",
+    toDo: 'Revert them, or restart the agent. With `ha: manage`, run `slotkeeper pause` first to keep PostgreSQL running.',
   },
   config_file: {
-    means: 'The configuration file can not be read.',
-    toDo: 'Correct its name or its rights. `slotkeeper init` writes one.',
+    means: 'The configuration file cannot be read.',
+    toDo: 'Correct its path or permissions. `slotkeeper init` writes a new file.',
   },
   config_json: {
-    means: "The cluster's configuration is not JSON.",
+    means: 'The cluster configuration is not valid JSON.',
     toDo: 'Correct it with `slotkeeper edit-config`.',
   },
-  config_missing: { means: 'A setting is missing that has no default.', toDo: correctTheFile },
+  config_missing: { means: 'A required setting is missing.', toDo: correctTheFile },
   config_unknown_key: {
-    means: 'There is no setting of that name.',
+    means: 'The setting name is not recognized.',
     toDo: `${correctTheFile} \`slotkeeper settings\` lists them all.`,
   },
   config_unused: {
-    means: 'The setting is known, and not used here.',
-    toDo: 'Nothing has to be done. Take it out if it misleads.',
+    means: 'The setting is recognized, but has no effect here.',
+    toDo: 'No action is required. Remove the setting if it is misleading.',
   },
   config_unsupported: {
-    means: 'The setting is one of Patroni that slotkeeper does not have.',
-    toDo: 'Take it out, or stay with Patroni.',
+    means: 'This is a Patroni setting that slotkeeper does not support.',
+    toDo: 'Remove it, or keep using Patroni.',
   },
-  config_type: { means: 'The value is of the wrong kind: a word where a number belongs, say.', toDo: correctTheFile },
+  config_type: { means: 'The value has the wrong type, for example text instead of a number.', toDo: correctTheFile },
   config_value: { means: 'The value is not allowed.', toDo: correctTheFile },
   config_adjusted: {
-    means: 'The value is out of bounds. The nearest one that is allowed is used.',
+    means: 'The value is out of range. The nearest allowed value is used.',
     toDo: correctTheFile,
   },
-  config_more: { means: 'There are more mistakes than are shown.', toDo: 'Correct those that are shown first.' },
-  config_yaml: { means: 'The file is not YAML.', toDo: 'Correct it at the line and column in the message.' },
+  config_more: { means: 'There are more errors than are shown.', toDo: 'Correct those that are shown first.' },
+  config_yaml: { means: 'The file is not valid YAML.', toDo: 'Correct it at the line and column in the message.' },
 } satisfies Readonly<Record<string, Entry>>;

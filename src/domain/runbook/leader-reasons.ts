@@ -3,42 +3,44 @@ import type { ProblemCode } from '../problem.ts';
 import type { Entry } from './entry.ts';
 
 const startFormer =
-  'Start the agent of that member. If its machine is gone for good: `slotkeeper failover --candidate <member>`.';
-const noNeed = 'Another member that can lead takes over.';
+  'Start the agent of that member. If its machine is permanently lost, run `slotkeeper failover --candidate <member>`.';
+const noNeed = 'Another eligible member takes over.';
 
 /** What keeps a member from leading, or a leader from handing over (`ha: manage`). */
 export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderReasons, ProblemCode>, Entry>> = {
   consul_unanswered: {
-    means: 'The agent has just started, and Consul has not answered it yet.',
-    toDo: 'If it lasts, see whether the Consul agent on this host runs.',
+    means: 'The agent has just started, and Consul has not responded yet.',
+    toDo: 'If this persists, check that the Consul agent on this host is running.',
   },
   no_session: {
-    means: 'Consul gives the agent no session, without which it can hold no key.',
-    toDo: '`slotkeeper doctor` tries to get one, and says why not. Often the token lacks the rights in `consul/policy.hcl`.',
+    means: 'The agent cannot create a Consul session, which it needs to hold any key.',
+    toDo: 'Run `slotkeeper doctor`, which tries to create one and shows the error. Often the token lacks the permissions in `consul/policy.hcl`.',
   },
   name_taken_by_agent: {
-    means: 'Another agent runs under the name of this member.',
-    toDo: 'Give each member a `name` of its own.',
+    means: "Another agent is running under this member's name.",
+    toDo: 'Give each member a unique `name`.',
   },
-  leader_key_held: { means: 'Another member leads.' },
+  leader_key_held: { means: 'Another member is the leader.' },
   several_primaries: {
-    means: 'Two servers say that they are the primary.',
+    means: 'Two servers report that they are the primary.',
     toDo: 'See `slotkeeper explain two_primaries`.',
   },
   other_primaries: {
-    means: 'Another server says that it is the primary, too.',
+    means: 'Another server also reports that it is the primary.',
     toDo: 'See `slotkeeper explain two_primaries`.',
   },
 
-  earlier_run_may_write: { means: 'The agent was restarted, and settles first what its earlier run has left.' },
-  earlier_run_holds_key: { means: 'The agent was restarted. It leads again when its earlier session has ended.' },
-  former_session_keeps_turn: {
-    means: 'The agent was restarted while its server was down for a copy. That is finished first.',
+  earlier_run_may_write: { means: 'The agent was restarted, and first resolves the state that its previous run left.' },
+  earlier_run_holds_key: {
+    means: 'The agent was restarted. It becomes the leader again once its previous session has ended.',
   },
-  former_session_replaced: { means: 'The agent was restarted. Its keys change over to the new session.' },
+  former_session_keeps_turn: {
+    means: 'The agent was restarted while its server was stopped for a slot copy. The copy is completed first.',
+  },
+  former_session_replaced: { means: 'The agent was restarted. Its keys are being moved to the new session.' },
 
   foreign_to_scope: {
-    means: 'This server belongs to another cluster than the one that this scope is for.',
+    means: 'This server does not belong to the cluster of this scope.',
     toDo: "Correct `scope` or `namespace` in the agent's file, or rebuild the server from the primary.",
   },
   foreign_to_leader: {
@@ -46,42 +48,45 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     toDo: "Correct `scope` or `namespace` in the agent's file, or rebuild the server from the primary.",
   },
   foreign_left_alone: {
-    means: 'The agent touches no server of another cluster.',
+    means: 'The agent does not change a server that belongs to another cluster.',
     toDo: 'See `slotkeeper explain system_identifier`.',
   },
 
-  lease_short: { means: 'The lease is renewed first.' },
+  lease_short: { means: 'The lease must be renewed first.' },
   lease_over: {
-    means: 'Consul has not renewed the lease in time, so this member leads no longer.',
+    means: 'The lease was not renewed in Consul in time, so this member is no longer the leader.',
     byItself: 'It takes part in the next election.',
-    toDo: 'If it happens again, see why Consul is slow: its disk, its network, or its servers.',
+    toDo: 'If this recurs, find out why Consul is slow: check its disks, network and servers.',
   },
-  lease_over_stop_first: { means: 'The server is stopped, since its lease is over. Then it may lead again.' },
+  lease_over_stop_first: {
+    means: 'The lease has expired, so the server must stop before this member can be the leader again.',
+  },
   session_gone: {
-    means: 'Consul has ended the session of this member, which leads no longer.',
-    toDo: 'If it happens again, see whether the Consul agent here was restarted or cut off.',
+    means: "Consul has invalidated this member's session, so it is no longer the leader.",
+    toDo: 'If this recurs, check whether the Consul agent on this host was restarted or disconnected.',
   },
-  writes_without_lease: { means: 'The server is stopped, since another member may lead by now.' },
+  writes_without_lease: { means: 'The server is stopped, because another member may already be the leader.' },
   writes_without_leading: {
-    means: 'The server has to stop before anything else is done, since this member does not lead.',
+    means: 'This member is not the leader, so its server must stop before any other action.',
   },
-  term_over: { means: 'This member no longer leads, and does not go on with what it had begun.' },
+  term_over: { means: 'This member is no longer the leader, and abandons the actions that it had started.' },
   term_not_listed: {
-    means: 'The agent first writes down in Consul that this member leads. Then the server may write.',
+    means: 'The agent records its term as leader in Consul before the server may accept writes.',
   },
   standby_cluster_unreadable: {
     means:
-      'The configuration in Consul has an error, and this agent knows no earlier one. It seems to be that of a standby cluster, which must not accept writes.',
-    toDo: 'Mend it: `slotkeeper show-config`, `slotkeeper edit-config`. To promote the cluster: `slotkeeper edit-config --set standby_cluster=null`.',
+      'The configuration in Consul has an error, and this agent has no earlier one. It appears to describe a standby cluster, which must not accept writes.',
+    toDo: 'Find the error with `slotkeeper show-config`, and correct it with `slotkeeper edit-config`. To promote the cluster, run `slotkeeper edit-config --set standby_cluster=null`.',
   },
-  sync_key_awaited: { means: 'The agent first writes down which standbys are synchronous. Then the server may write.' },
-  other_leads: { means: 'Another member leads.' },
-  led_since: { means: 'Another member has led in the meantime.' },
+  sync_key_awaited: { means: 'The agent records which standbys are synchronous before the server may accept writes.' },
+  other_leads: { means: 'Another member is the leader.' },
+  led_since: { means: 'Another member has been the leader in the meantime.' },
   positions_to_pass: {
-    means: 'The new primary opens for clients in a moment, when no consumer can skip a change any more.',
+    means:
+      'The new primary accepts clients shortly, once its WAL is past every position that a consumer may have read.',
   },
   positions_out_of_reach: {
-    means: 'Consumers have a position that is too far ahead to be reached, from before a restored backup perhaps.',
+    means: 'Consumers have a position too far ahead for the WAL skip to reach, possibly from before a restore.',
     toDo: 'Give those consumers new slots and a new snapshot.',
   },
   skip_exceeds_limit: {
@@ -94,29 +99,31 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     toDo: 'Free disk space for `pg_wal`, and check `slotkeeper slots --history` for gaps.',
   },
   no_privilege_to_pass: {
-    means: 'Consumers that were ahead of this primary skip changes.',
+    means:
+      "The agent's role lacks the privileges for the WAL skip. Consumers that were ahead of this primary miss changes.",
     toDo: 'Run the `GRANT` that `slotkeeper doctor` names, and give consumers that have read since the failover a new snapshot.',
   },
 
   failsafe_without_us: {
-    means: 'Consul is away, and this leader is not in the list of members that failsafe mode goes by. It stops.',
-    toDo: 'Bring Consul back.',
+    means: 'Consul is unreachable, and this leader is not in the member list of failsafe mode, so it stops.',
+    toDo: 'Restore Consul.',
   },
   failsafe_agreed: {
-    means: 'Consul is away, and this member has agreed that the leader goes on.',
-    toDo: 'Bring Consul back.',
+    means: 'Consul is unreachable, and this member has agreed that the leader may continue.',
+    toDo: 'Restore Consul.',
   },
   failsafe_may_have_agreed: {
-    means: 'The agent was restarted, and may have let the former leader go on. It waits until that is over.',
+    means:
+      'The agent was restarted, and may have agreed earlier that the former leader may continue. It waits for that agreement to expire.',
   },
 
   patroni_is_primary: {
     means: 'A server that Patroni manages is the primary.',
-    toDo: 'Hand over with `patronictl switchover`, or stop that Patroni.',
+    toDo: 'Run `patronictl switchover`, or stop that Patroni.',
   },
   former_may_write: {
-    means: 'The former leader may still accept writes. Nobody takes over before it has stopped.',
-    byItself: 'That takes no longer than its lease.',
+    means: 'The former leader may still accept writes. No member takes over until it has stopped.',
+    byItself: 'The wait ends with its lease at the latest.',
   },
   former_lease_lasts: {
     means:
@@ -124,52 +131,55 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     toDo: 'Wait. The election starts within `ttl` plus any `watchdog.safety_margin`.',
   },
   former_may_write_restored: {
-    means: 'Consul was restored from a snapshot. The member that led last may still accept writes.',
-    byItself: 'It is over when the agent of that member has answered, or its lease has ended.',
+    means: 'Consul was restored from a snapshot. The last leader may still accept writes.',
+    byItself: "The wait ends when that member's agent responds or its lease expires.",
     toDo: startFormer,
   },
   former_may_write_paused: {
-    means: 'In a pause nobody stops the former leader, so nobody takes over.',
-    toDo: '`slotkeeper resume`, or `slotkeeper failover --candidate <member>` when that server is stopped.',
+    means: 'The former leader is not fenced while the cluster is paused, so no member takes over.',
+    toDo: 'Run `slotkeeper resume`. Or, once that server is stopped, run `slotkeeper failover --candidate <member>`.',
   },
   former_streams: {
-    means: 'The former leader still sends WAL, so it may still accept writes. Its lease is waited for.',
+    means:
+      'The former leader is still sending WAL, so it may still accept writes. This member waits for its lease to expire.',
   },
   former_streams_without_patroni: {
-    means: 'The former leader still runs, and no Patroni stops it.',
+    means: 'The former leader is still running, and its Patroni is not there to stop it.',
     toDo: 'Start that Patroni, or stop the server.',
   },
-  former_may_miss_resume: { means: 'The former leader has the time of a lease to hear that the pause is over.' },
+  former_may_miss_resume: {
+    means: 'The former leader is given one lease period to learn that the cluster was resumed.',
+  },
   former_awaited: {
-    means: 'This standby may lack what the former leader wrote last, so it gives that one time to come back.',
-    byItself: 'After `ttl` it leads without it.',
+    means: "This standby may lack the former leader's last commits, so it waits for that member to return.",
+    byItself: 'It takes over after `ttl`.',
   },
 
   server_down: {
-    means: 'PostgreSQL does not run on this member.',
+    means: 'PostgreSQL is not running on this member.',
     byItself: 'The agent starts it, unless the cluster is paused.',
-    toDo: "If it stays down, see PostgreSQL's log on that host.",
+    toDo: 'If it stays down, check the PostgreSQL log on that host.',
   },
-  not_known_standby: { means: 'The agent has still to find out what its server is.' },
+  not_known_standby: { means: "The agent has not determined its server's role yet." },
   tagged_nofailover: {
-    means: 'The tag `nofailover`, or a `failover_priority` of 0, keeps this member from leading.',
-    toDo: "To let it lead, take the tag out of its agent's file.",
+    means: 'The tag `nofailover`, or a `failover_priority` of 0, prevents this member from becoming the leader.',
+    toDo: "To make it eligible, remove the tag from its agent's file.",
   },
-  behind_offer: { means: 'The server has crashed, and replays first what it had when it was elected.' },
-  has_handed_over: { means: 'This member has just handed over. Another one is to lead.' },
+  behind_offer: { means: 'The server crashed, and must first replay the WAL that it had when it was elected.' },
+  has_handed_over: { means: 'This member has just handed over, so another member is to become the leader.' },
   lacks_data: {
-    means: 'This member lacks something that was written, or may lack it. It does not lead by itself.',
-    toDo: 'Start the member that has it. If that is lost: `slotkeeper failover --candidate <member>`, which loses what is lacking.',
+    means: 'This member lacks committed data, or may lack it. It does not become the leader automatically.',
+    toDo: 'Start the member that has the data. If that member is lost, run `slotkeeper failover --candidate <member>`, which loses the missing data.',
   },
   slots_required: {
-    means: 'Slots on this member are not ready, and `promotion_guard: require` keeps it from leading.',
+    means: 'Slots on this member are not ready, so `promotion_guard: require` prevents its promotion.',
     byItself: noNeed,
-    toDo: 'See `slotkeeper slots`. If nobody can lead: `slotkeeper edit-config --set promotion_guard=prefer`.',
+    toDo: 'Check `slotkeeper slots`. If no member is eligible, run `slotkeeper edit-config --set promotion_guard=prefer`.',
   },
   lags: {
     means: 'This member is further behind than `maximum_lag_on_failover` allows.',
     byItself: noNeed,
-    toDo: 'If nobody can lead, start the former leader, or `slotkeeper failover --candidate <member>`, which loses what is lacking.',
+    toDo: 'If no member is eligible, start the former leader. Or run `slotkeeper failover --candidate <member>`, which loses the missing data.',
   },
   old_timeline: {
     means: 'This member has missed the last failover, and lacks what was written since.',
@@ -178,12 +188,12 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
   quorum_commit: {
     means: 'With quorum commit, too few members have shown that they have no more WAL than this one.',
     byItself: 'The standby with the most WAL takes over once enough members of the key `sync` have voted.',
-    toDo: 'Start one of the named members. If they are lost: `slotkeeper failover --candidate <member>`, which may lose commits.',
+    toDo: 'Start one of the named members. If they are lost, run `slotkeeper failover --candidate <member>`, which may lose commits.',
   },
   not_synchronous: {
-    means: 'Synchronous mode is on, and this member may lack commits that were acknowledged.',
+    means: 'Synchronous mode is on, and this member may lack acknowledged commits.',
     byItself: 'A synchronous member takes over.',
-    toDo: 'If none is left: `slotkeeper failover --candidate <member>`, which may lose commits.',
+    toDo: 'If none is left, run `slotkeeper failover --candidate <member>`, which may lose commits.',
   },
   sync_unreadable: {
     means: 'The key `sync` is missing or invalid, so it is unknown which standby has every commit.',
@@ -204,64 +214,66 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     toDo: 'Check the passwords in `postgresql.authentication`, `pg_hba` and `max_wal_senders`.',
   },
   superseded_wal: {
-    means: 'This member has WAL that a later leader did not build on. It does not lead with it.',
+    means: 'This member has WAL that a later leader abandoned, so it cannot become the leader.',
     byItself: noNeed,
   },
   starved: {
-    means: 'This standby gets nothing, though the leader writes.',
-    toDo: "See PostgreSQL's log here. If the leader has removed the WAL that is needed: `slotkeeper reinit <member>`.",
+    means: 'This standby receives no WAL, although the leader is writing.',
+    toDo: 'Check the PostgreSQL log on this host. If the leader has removed the required WAL, run `slotkeeper reinit <member>`.',
   },
   stray_wal_of_last: {
-    means: 'This member has WAL that the last leader never wrote. It does not lead with it.',
+    means: 'This member has WAL that the last leader never wrote, so it cannot become the leader.',
     byItself: noNeed,
   },
 
   position_provisional: {
-    means: 'The agent looks once more how far its server has got, before it takes part in the election.',
+    means: "The agent checks its server's WAL position once more before it takes part in the election.",
   },
-  candidate_asked: { means: 'An operator has named another member, which goes first.' },
-  bids_awaited: { means: 'An election goes on. Others have a second to say how far they have got.' },
-  better_awaited: { means: 'Slots on this member are not ready. One on which they are may take over first.' },
-  others_first: { means: 'An election goes on, and a member that has more goes first.' },
+  candidate_asked: { means: 'An operator has named another member as the candidate, which takes precedence.' },
+  bids_awaited: {
+    means: 'An election is in progress. The other members have one second to report their WAL positions.',
+  },
+  better_awaited: { means: 'Slots on this member are not ready. A member with ready slots may take over first.' },
+  others_first: { means: 'An election is in progress, and a better candidate takes precedence.' },
 
-  switchover: { means: 'An operator has asked this leader to hand over.' },
-  no_data: { means: 'The leader has lost its data, and gives the lead to another member.' },
+  switchover: { means: 'An operator has requested a switchover.' },
+  no_data: { means: 'The leader has lost its data, and releases the leader key for another member.' },
   down_too_long: {
-    means: "The leader's server did not come back within `primary_start_timeout`. Another member takes over.",
+    means: "The leader's server did not recover within `primary_start_timeout`. Another member takes over.",
   },
   server_unstartable: {
-    means: "The leader's server does not start. Another member takes over.",
-    toDo: "Mend what PostgreSQL's log on that host names.",
+    means: "The leader's server fails to start. Another member takes over.",
+    toDo: 'Fix the error in the PostgreSQL log on that host.',
   },
-  release_waits: { means: 'This member gives the lead back as soon as its server is known not to write.' },
+  release_waits: { means: 'This member releases the leader key as soon as its server is known to accept no writes.' },
 
   time_unreadable: {
-    means: 'The time of the planned switchover is not one.',
-    toDo: 'Plan it anew: `slotkeeper switchover`.',
+    means: 'The time of the scheduled switchover is invalid.',
+    toDo: 'Schedule it again with `slotkeeper switchover`.',
   },
   does_not_lead: {
-    means: 'The member that is to hand over does not lead.',
-    toDo: 'See with `slotkeeper list` who does.',
+    means: 'The member that the switchover names as the leader is not the leader.',
+    toDo: 'Find the current leader with `slotkeeper list`.',
   },
   paused_without_candidate: {
-    means: 'In a pause a switchover needs a candidate.',
-    toDo: 'Name one, or `slotkeeper resume`.',
+    means: 'While the cluster is paused, a switchover requires a candidate.',
+    toDo: 'Name a candidate, or run `slotkeeper resume`.',
   },
   paused_with_time: {
-    means: 'In a pause nothing is done at a given time.',
-    toDo: '`slotkeeper resume`, or switch over now.',
+    means: 'Scheduled actions do not run while the cluster is paused.',
+    toDo: 'Run `slotkeeper resume`, or switch over now.',
   },
-  no_other_member: { means: 'Nobody is there to take over.', toDo: 'Start another member.' },
+  no_other_member: { means: 'There is no other member to take over.', toDo: 'Start another member.' },
   nobody_at_site: {
-    means: 'A switchover names a site at which nobody can take over.',
-    toDo: 'See with `slotkeeper list` who is where, and name another site.',
+    means: 'The switchover names a site at which no member can take over.',
+    toDo: "Check the members' sites with `slotkeeper list`, and name another site.",
   },
   none_ready: {
-    means: 'No member can take over now. The message says of each why.',
+    means: 'No member can take over now. The message gives the reason for each.',
     byItself: 'A member that is behind catches up.',
-    toDo: "Mend what is said of one of them. Where the lag grows, see PostgreSQL's log on that host.",
+    toDo: "Fix the cause for one of them. If a member's lag keeps growing, check the PostgreSQL log on its host.",
   },
-  checkpoint_first: { means: 'The leader writes a checkpoint, so that it can stop quickly. That takes up to minutes.' },
+  checkpoint_first: { means: 'The leader runs a checkpoint so that it can shut down quickly. This can take minutes.' },
   request_unreadable: {
     means: 'The key `failover` is invalid. The leader deletes it and keeps running.',
     toDo: 'Correct the value, or use `slotkeeper switchover`.',
@@ -295,20 +307,23 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     means: "The candidate's agent or server does not respond, so the primary keeps running.",
     toDo: 'Check that host, then repeat the request.',
   },
-  candidate_absent: { means: 'The candidate is not there.', toDo: 'Start its agent, or name another one.' },
-  candidate_nofailover: { means: 'The candidate is tagged `nofailover`.', toDo: 'Name another one.' },
-  candidate_down: { means: "The candidate's server does not run.", toDo: 'Start it, or name another one.' },
-  candidate_not_streaming: {
-    means: 'The candidate does not stream from the leader, and would lack what is written last.',
-    toDo: 'If it lasts, see `slotkeeper doctor`, or name another one.',
+  candidate_absent: {
+    means: 'The candidate is not a current member of the cluster.',
+    toDo: 'Start its agent, or name another member.',
   },
-  candidate_lags: { means: 'The candidate catches up first.', toDo: 'If that takes too long, name another one.' },
+  candidate_nofailover: { means: 'The candidate is tagged `nofailover`.', toDo: 'Name another member.' },
+  candidate_down: { means: "The candidate's server is not running.", toDo: 'Start it, or name another member.' },
+  candidate_not_streaming: {
+    means: 'The candidate is not streaming from the leader, and would miss the last commits.',
+    toDo: 'If this persists, run `slotkeeper doctor`, or name another member.',
+  },
+  candidate_lags: { means: 'The candidate must catch up first.', toDo: 'If that takes too long, name another member.' },
   candidate_not_synchronous: {
     means: 'Synchronous mode is on, and the candidate is not synchronous.',
-    toDo: 'Name a synchronous one. `slotkeeper list` shows them.',
+    toDo: 'Name a synchronous standby. `slotkeeper list` shows them.',
   },
   candidate_slots_unready: {
     means: 'Slots on the candidate are not ready. Their consumers would lose changes.',
-    toDo: 'See `slotkeeper slots`. `slotkeeper switchover --unready-slots` does not wait for them.',
+    toDo: 'Check `slotkeeper slots`. To switch over without waiting for them, run `slotkeeper switchover --unready-slots`.',
   },
 };

@@ -3,28 +3,29 @@ import type { ProblemCode } from '../problem.ts';
 import type { Entry } from './entry.ts';
 
 const inDoubt: Entry = {
-  means: 'The data here may have gone another way than that of the leader.',
-  byItself: 'It is compared with the leader, and rewound or copied anew where it has.',
+  means: "This member's data may have diverged from the leader's.",
+  byItself: 'The agent compares it with the leader. If it has diverged, it is rewound or cloned again.',
 };
 const comparison: Entry = {
-  means: 'The agent finds out whether the data here is part of what the leader has. Then the server follows.',
+  means:
+    "The agent is checking that this member's WAL is part of the leader's history. The server then follows the leader.",
 };
 
 /** What is done to a managed server and its data, and what that waits for (`ha: manage`). */
 export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverReasons, ProblemCode>, Entry>> = {
-  disk_not_looked_at: { means: 'The agent has still to look at the data directory.' },
+  disk_not_looked_at: { means: 'The agent has not inspected the data directory yet.' },
   directory_holds_other: {
-    means: "The data directory holds something that is not PostgreSQL's. The agent puts nothing there.",
-    toDo: "Correct `postgresql.data_dir` in the agent's file, or move away what is there.",
+    means: 'The data directory contains files that are not a PostgreSQL cluster. The agent writes nothing there.',
+    toDo: "Correct `postgresql.data_dir` in the agent's file, or move those files away.",
   },
   unfinished: {
-    means: 'A copy or a bootstrap was interrupted. The agent removes what is left of it, and begins again.',
+    means: 'A clone or a bootstrap was interrupted. The agent removes the partial data and starts again.',
   },
   down_in_pause: {
-    means: 'PostgreSQL does not run, and in a pause nobody starts it.',
-    toDo: '`slotkeeper resume`, or start it by hand.',
+    means: 'PostgreSQL is not running, and is not started while the cluster is paused.',
+    toDo: 'Run `slotkeeper resume`, or start the server manually.',
   },
-  stop_timeout: { means: 'The server takes too long to stop, and is stopped at once.' },
+  stop_timeout: { means: 'The shutdown takes too long, so the server is stopped immediately.' },
   start_timeout: {
     means: "The leader's server has accepted no connections for `primary_start_timeout`, and its processes are idle.",
   },
@@ -44,57 +45,57 @@ export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverRe
     means: 'The postmaster has exited. Its remaining backends are terminated before the next start.',
   },
   primary_in_standby_cluster: {
-    means: 'In a standby cluster no server accepts writes, so this one is stopped and made a standby.',
+    means: 'No server of a standby cluster may accept writes, so this one is stopped and converted to a standby.',
   },
 
-  reinitialize: { means: 'An operator has asked for a fresh copy of the data.' },
+  reinitialize: { means: 'An operator has requested a new clone of the data.' },
   reinitialize_without_leader: {
-    means: 'Without a leader there is nobody to copy.',
-    toDo: 'Ask again when `slotkeeper list` shows one.',
+    means: 'There is no leader to clone from.',
+    toDo: 'Repeat the request when `slotkeeper list` shows a leader.',
   },
   reinitialize_leader: {
-    means: 'The leader has the data that all others copy.',
-    toDo: 'First `slotkeeper switchover`.',
+    means: 'The leader cannot be reinitialized, because the other members clone its data.',
+    toDo: 'Run `slotkeeper switchover` first.',
   },
 
   may_not_bootstrap: {
-    means: "There is no cluster yet, and this agent's file has no section `bootstrap`.",
-    toDo: 'Start the agent of the member that is to make the cluster.',
+    means: "The cluster does not exist yet, and this agent's file has no `bootstrap` section.",
+    toDo: 'Start the agent of the member that is to bootstrap the cluster.',
   },
-  being_bootstrapped: { means: 'Another member makes the cluster. This one copies it then.' },
+  being_bootstrapped: { means: 'Another member is bootstrapping the cluster. This member clones it afterwards.' },
   bootstrapped_in_vain: {
-    means: 'Two members made a cluster. This one removes its own, which nobody has used, and copies the other.',
+    means: "Two members bootstrapped a cluster. This member removes its own unused data and clones the other's.",
   },
   initialize_lock_gone: {
-    means: 'Consul has taken the lock under which the cluster was being made. It is made again.',
+    means: 'The bootstrap lock in Consul was lost during the bootstrap. The bootstrap is repeated.',
   },
   cluster_data_awaited: {
-    means: 'There has been a cluster in this scope, so no new one is made over it.',
+    means: 'A cluster has existed in this scope, so no new one is bootstrapped in its place.',
     toDo: 'Start a member that has its data.',
   },
   data_elsewhere: {
-    means: 'Another member has the data of a cluster, so no new one is made.',
+    means: 'Another member has the data of a cluster, so no new one is bootstrapped.',
     toDo: 'Start that member. If its data is not wanted, remove it there.',
   },
   no_leader_to_copy: {
-    means: 'This member has no data, and nobody leads whom it could copy.',
-    toDo: 'If it lasts, see `slotkeeper explain no_leader`.',
+    means: 'This member has no data, and there is no leader to clone from.',
+    toDo: 'If this persists, see `slotkeeper explain no_leader`.',
   },
   no_leader_to_copy_synchronous: {
-    means: 'This member was synchronous and has lost its data. Nobody leads whom it could copy.',
-    toDo: 'Start the member that led last. If it is lost: `slotkeeper failover --candidate <member>`, which may lose commits.',
+    means: 'This member was a synchronous standby and has lost its data. There is no leader to clone from.',
+    toDo: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`, which may lose commits.',
   },
   no_remote_host: {
-    means: 'This standby cluster does not say what it is to copy.',
-    toDo: '`slotkeeper edit-config --set standby_cluster.host=<host>`.',
+    means: 'The configuration of this standby cluster names no host to clone from.',
+    toDo: 'Run `slotkeeper edit-config --set standby_cluster.host=<host>`.',
   },
-  leader_server_awaited: { means: 'The copy begins when the server of the leader runs.' },
+  leader_server_awaited: { means: "The clone starts once the leader's server is running." },
 
   upstream_overruled: {
-    means: 'The standby streams from another server than the agent has told it.',
-    toDo: 'Take `primary_conninfo` out of the options with which the server is started.',
+    means: 'The standby streams from a different server than the agent configured.',
+    toDo: "Remove `primary_conninfo` from the server's command-line options.",
   },
-  leader_address_unknown: { means: 'The leader has just started, and says in a moment where it is reached.' },
+  leader_address_unknown: { means: 'The leader has just started, and has not published its address yet.' },
 
   remote_timeline_unknown: comparison,
   remote_not_compared: comparison,
@@ -105,7 +106,7 @@ export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverRe
   stray_wal: inDoubt,
   wal_not_comparable: {
     ...inDoubt,
-    toDo: "If it lasts, see that the agent's role may replicate from the leader (`pg_hba.conf`), or `slotkeeper reinit <member>`.",
+    toDo: "If this persists, check that the agent's role may open a replication connection to the leader (`pg_hba.conf`), or run `slotkeeper reinit <member>`.",
   },
   written_under_unlisted_term: inDoubt,
   written_without_term: inDoubt,
@@ -114,25 +115,27 @@ export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverRe
   other_history: inDoubt,
   wal_beyond_switch: inDoubt,
   unproven_without_leader: {
-    means: 'Nobody leads, and the data here may lack what was written last. The server waits for a leader.',
-    toDo: 'Start the member that led last. If it is lost: `slotkeeper failover --candidate <member>`.',
+    means: 'There is no leader, and this member may lack the latest commits. The server waits for a leader.',
+    toDo: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`.',
   },
 
   rewind_needs_hints: {
     means: '`pg_rewind` works only with data checksums or `wal_log_hints`.',
-    toDo: 'Take a fresh copy: `slotkeeper reinit <member>`. For the next time: `slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`.',
+    toDo: 'Clone the member again with `slotkeeper reinit <member>`. To allow future rewinds, run `slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`.',
   },
   rewind_off: {
     means: 'The configuration does not allow `pg_rewind`.',
-    toDo: 'Take a fresh copy: `slotkeeper reinit <member>`. For the next time: `slotkeeper edit-config --set postgresql.use_pg_rewind=true`.',
+    toDo: 'Clone the member again with `slotkeeper reinit <member>`. To allow future rewinds, run `slotkeeper edit-config --set postgresql.use_pg_rewind=true`.',
   },
   diverged_unmended: {
-    means: 'The data here has gone another way than that of the leader, and nothing may be done about it.',
-    toDo: 'If you need nothing that only this member has: `slotkeeper reinit <member>`.',
+    means: "This member's data has diverged from the leader's, and the agent is not allowed to repair it.",
+    toDo: 'If you need none of the data that only this member has, run `slotkeeper reinit <member>`.',
   },
-  diverged_without_source: { means: "The data here is rewound or copied as soon as the leader's server runs." },
+  diverged_without_source: {
+    means: "This member's data is rewound or cloned as soon as the leader's server is running.",
+  },
   rewound_in_vain: {
-    means: 'The server was rewound, and still can not follow. It is rewound again later.',
-    toDo: "See PostgreSQL's log here, or take a fresh copy: `slotkeeper reinit <member>`.",
+    means: 'The server was rewound, but still cannot follow the leader. The rewind is retried later.',
+    toDo: 'Check the PostgreSQL log on this host, or clone the member again with `slotkeeper reinit <member>`.',
   },
 };

@@ -3,7 +3,7 @@ import type { Entry } from './entry.ts';
 /** Problems of a server, its role in the database, and its data. */
 export const serverProblems = {
   server_too_old: {
-    means: 'This PostgreSQL is too old to move a logical slot. The agent leaves the server alone.',
+    means: 'This PostgreSQL version is too old to advance a logical slot. The agent does not change the server.',
     toDo: 'Upgrade PostgreSQL.',
   },
   login_refused: {
@@ -19,63 +19,63 @@ export const serverProblems = {
   },
   wal_level: {
     means:
-      'The server does not write what logical decoding needs. No logical slot can be made, or works after a failover to it.',
-    toDo: 'Set `wal_level = logical` on every member and restart them. With `ha: manage`: `slotkeeper edit-config --set postgresql.parameters.wal_level=logical`, then `slotkeeper restart`.',
+      '`wal_level` is too low for logical decoding. No logical slot can be created on this server, or used after a failover to it.',
+    toDo: 'Set `wal_level = logical` on every member and restart them. With `ha: manage`, run `slotkeeper edit-config --set postgresql.parameters.wal_level=logical`, then `slotkeeper restart`.',
   },
   system_identifier: {
-    means: 'This server belongs to another cluster than the one that this scope is for. The agent leaves it alone.',
-    toDo: "Correct `scope` or `namespace` in the agent's file. If the scope is right, rebuild the server from the primary.",
+    means: 'This server does not belong to the cluster of this scope. The agent does not change it.',
+    toDo: "Correct `scope` or `namespace` in the agent's file. If the scope is correct, rebuild the server from the primary.",
   },
   privilege_replication: {
-    means: "The agent's role may do nothing with replication slots.",
-    toDo: 'On the primary: `ALTER ROLE <role> REPLICATION`.',
+    means: "The agent's role lacks the privilege to use replication slots.",
+    toDo: 'Run `ALTER ROLE <role> REPLICATION` on the primary.',
   },
   privilege_read_file: {
     means:
-      "The agent's role may not read slot files. While this server is the primary, no standby can copy a slot from it.",
+      "The agent's role lacks the privilege to read slot files. While this server is the primary, no standby can copy a slot from it.",
     toDo: 'Run the `GRANT` in the message on the primary, in the database that the agent connects to.',
   },
   privilege_log_snapshot: {
     means:
-      "The agent's role may not log which transactions run. While this server is an idle primary, new slots do not get onto standbys.",
-    byItself: 'On a busy primary PostgreSQL does it every 15 seconds.',
+      "The agent's role lacks the privilege to log the running transactions. While this server is an idle primary, new slots do not reach the standbys.",
+    byItself: 'On a busy primary, PostgreSQL logs them every 15 seconds.',
     toDo: 'Run the `GRANT` in the message on the primary, in the database that the agent connects to.',
   },
   privilege_switch_wal: {
     means:
-      "The agent's role may not switch WAL files. If this server is promoted, consumers that were ahead of it skip changes.",
+      "The agent's role lacks the privilege to switch WAL files. If this server is promoted, consumers that were ahead of it miss changes.",
     toDo: 'Run the `GRANT` in the message on the primary, in the database that the agent connects to, before the next failover.',
   },
   privilege_monitor: {
     means:
-      "The agent's role may not see the replication connections of other roles. It cannot tell who streams from here.",
-    toDo: 'On the primary: `GRANT pg_monitor TO <role>`.',
+      "The agent's role lacks the privilege to see other roles' replication connections, so it cannot tell which standbys stream from this server.",
+    toDo: 'Run `GRANT pg_monitor TO <role>` on the primary.',
   },
   fsync: {
     means:
-      '`fsync` is off, and the configuration does not say so. A crash of the machine can damage the data without a sign.',
-    toDo: 'Switch it on with the statement in the message. If the machine has crashed since it was off, take a fresh copy of a sound member: `slotkeeper reinit <member>`.',
+      '`fsync` is off, although the configuration does not ask for that. An operating system crash can silently corrupt the data.',
+    toDo: 'Enable it with the statement in the message. If the machine has crashed while it was off, clone a healthy member with `slotkeeper reinit <member>`.',
   },
   full_page_writes: {
     means:
-      '`full_page_writes` is off, and the configuration does not say so. A crash of the machine can leave pages half written.',
-    toDo: 'Switch it on with the statement in the message.',
+      '`full_page_writes` is off, although the configuration does not ask for that. An operating system crash can leave partially written pages.',
+    toDo: 'Enable it with the statement in the message.',
   },
   synchronous_commit: {
     means:
-      'Synchronous mode is on, and `synchronous_commit` makes it useless: commits are acknowledged before a standby has them. A failover may lose them.',
-    toDo: 'Take the setting back with the statement in the message, and from `postgresql.parameters` if it is there.',
+      'Synchronous mode is on, but `synchronous_commit` defeats it: commits are acknowledged before a standby has them. A failover may lose them.',
+    toDo: 'Reset the setting with the statement in the message, and remove it from `postgresql.parameters` if it is there.',
   },
   synchronous_standby_names: {
     means:
-      'The server does not take the list of synchronous standbys from slotkeeper. No standby counts as synchronous, so none may take over.',
-    toDo: 'Take away the option that sets `synchronous_standby_names` at the start of the server, then `slotkeeper restart`.',
+      'The list of synchronous standbys that slotkeeper sets is overridden on this server. No standby is treated as synchronous, so none may take over.',
+    toDo: 'Remove the command-line option that sets `synchronous_standby_names`, then run `slotkeeper restart`.',
   },
   no_synchronous_standby: {
     means:
       'Synchronous mode is on, and no standby is synchronous. The primary has the only copy of new commits, or commits wait (`synchronous_mode_strict`).',
     byItself: 'A standby becomes synchronous as soon as it has caught up.',
-    toDo: 'See with `slotkeeper list` which standby does not stream, and start it.',
+    toDo: 'Use `slotkeeper list` to find the standby that is not streaming, and start it.',
     over: '`slotkeeper list` shows a synchronous standby.',
   },
   standby_silent: {
@@ -94,12 +94,12 @@ export const serverProblems = {
     over: '`slotkeeper list` shows quorum standbys.',
   },
   not_rewindable: {
-    means: 'After a failover this server can not be rewound. It is copied anew, or stays down.',
-    toDo: '`slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`, then `slotkeeper restart`.',
+    means: 'This server cannot be rewound after a failover. It would be cloned again, or stay down.',
+    toDo: 'Run `slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`, then `slotkeeper restart`.',
   },
   pending_restart: {
-    means: 'Settings have changed that count only after a restart of the server.',
-    toDo: '`slotkeeper restart`.',
+    means: 'Some changed settings take effect only after a server restart.',
+    toDo: 'Run `slotkeeper restart`.',
     over: '`slotkeeper list` shows no pending restart.',
   },
   settings_reverted: {
@@ -116,48 +116,49 @@ export const serverProblems = {
   },
   server_start: {
     means:
-      'The server runs, but would not start again with the files that slotkeeper found. Only `plan` and `doctor` say this.',
+      'The server is running, but would fail to restart with the files that slotkeeper found. Only `plan` and `doctor` report this.',
     toDo: "Correct what the message names, or `postgresql.config_dir` in the agent's file, before the agent manages this server.",
   },
   server_start_failed: {
-    means: 'PostgreSQL does not start.',
-    byItself: 'The agent tries again. If this was the leader, another member takes over after `primary_start_timeout`.',
-    toDo: "Mend what PostgreSQL's log on this host names. Often it is a full disk, a wrong setting or a missing file.",
+    means: 'PostgreSQL fails to start.',
+    byItself:
+      'The agent retries. If this member was the leader, another member takes over after `primary_start_timeout`.',
+    toDo: 'Fix the error in the PostgreSQL log on this host. Common causes are a full disk, an invalid setting and a missing file.',
     over: '`slotkeeper list` shows the member as running.',
   },
   server_stop_failed: {
-    means: 'PostgreSQL does not stop, though it has to.',
-    byItself: 'The agent tries again.',
-    toDo: "See PostgreSQL's log on this host, and look for a hanging disk.",
+    means: 'PostgreSQL must be stopped, but does not shut down.',
+    byItself: 'The agent retries.',
+    toDo: 'Check the PostgreSQL log on this host, and check for stalled storage.',
   },
   promotion_failed: {
-    means: 'This member was about to become the primary, and PostgreSQL could not be promoted.',
-    byItself: 'Another member that can lead takes over.',
-    toDo: "Mend what PostgreSQL's log on this host names. If nobody leads: `slotkeeper failover --candidate <member>`.",
+    means: 'This member was elected, but PostgreSQL could not be promoted.',
+    byItself: 'Another eligible member takes over.',
+    toDo: 'Fix the error in the PostgreSQL log on this host. If there is no leader, run `slotkeeper failover --candidate <member>`.',
     over: '`slotkeeper list` shows a leader.',
   },
   bootstrap_failed: {
-    means: 'A new cluster could not be made here.',
-    byItself: 'The agent, or another member, tries again.',
-    toDo: "Correct the section `bootstrap` in the agent's file.",
+    means: 'A new cluster could not be bootstrapped on this member.',
+    byItself: 'This agent or another member retries.',
+    toDo: "Correct the `bootstrap` section in the agent's file.",
     over: '`slotkeeper list` shows a leader.',
   },
   clone_failed: {
     means: "The leader's data could not be copied to this member.",
-    byItself: 'The agent tries again, less and less often.',
-    toDo: "See the agent's log here and PostgreSQL's log on the leader. Often it is a full disk, `pg_hba.conf` or a wrong password.",
+    byItself: 'The agent retries at increasing intervals.',
+    toDo: "Check the agent's log on this host and the PostgreSQL log on the leader. Common causes are a full disk, `pg_hba.conf` and a wrong password.",
     over: '`slotkeeper list` shows the member as streaming.',
   },
   restore_failed: {
     means: 'The data could not be restored from a backup.',
-    byItself: 'The agent tries again, less and less often.',
-    toDo: "See the agent's log, and try the restore command by hand.",
+    byItself: 'The agent retries at increasing intervals.',
+    toDo: "Check the agent's log, and run the restore command manually.",
     over: '`slotkeeper list` shows the member as running.',
   },
   rewind_failed: {
-    means: 'This former primary has WAL that the leader does not have, and `pg_rewind` could not take it back.',
-    byItself: 'The agent tries again, less and less often.',
-    toDo: "See the agent's log. If the leader no longer has the WAL that is needed, take a fresh copy: `slotkeeper reinit <member>`.",
+    means: 'This former primary has WAL that the leader lacks, and `pg_rewind` failed.',
+    byItself: 'The agent retries at increasing intervals.',
+    toDo: "Check the agent's log. If the leader no longer has the required WAL, clone the member again with `slotkeeper reinit <member>`.",
     over: '`slotkeeper list` shows the member as streaming.',
   },
   data_removal_failed: {
@@ -171,39 +172,40 @@ export const serverProblems = {
     means: 'This former primary has WAL that never reached the archive. A backup cannot be recovered across the gap.',
     byItself:
       'The agent keeps the files in a spool directory and retries `archive_command`. It never archives WAL of an abandoned timeline.',
-    toDo: 'Fix `archive_command` on this member. With `archive_library`, archive the files yourself or take a new backup, and then delete the spool directory. Delete a directory of diverged WAL once nobody needs its transactions.',
+    toDo: 'Fix `archive_command` on this member. With `archive_library`, archive the files yourself or take a new backup, and then delete the spool directory. Delete a directory of diverged WAL once its transactions are no longer needed.',
     over: 'The spool directory is gone.',
   },
   configuration_failed: {
     means:
       'A part of the configuration is invalid or could not be applied. An invalid parameter keeps its previous value.',
-    byItself: 'The agent tries again.',
-    toDo: "Correct the setting in the message: `slotkeeper edit-config`, or `postgresql` in the agent's file.",
+    byItself: 'The agent retries.',
+    toDo: "Correct the setting in the message, with `slotkeeper edit-config` or under `postgresql` in the agent's file.",
   },
   data_directory_foreign: {
-    means: "The data directory holds something that is not PostgreSQL's. The agent puts nothing there.",
-    toDo: "Correct `postgresql.data_dir` in the agent's file, or move away what is in the directory.",
+    means: 'The data directory contains files that are not a PostgreSQL cluster. The agent writes nothing there.',
+    toDo: "Correct `postgresql.data_dir` in the agent's file, or move those files away.",
   },
   data_directory_unreadable: {
-    means: 'The agent can not read the data directory of a server that does not run. It starts nothing.',
-    byItself: 'The agent looks again.',
-    toDo: "See whether the disk is mounted, and whether the directory belongs to the agent's user.",
+    means: 'The server is stopped, and the agent cannot read its data directory. The server is not started.',
+    byItself: 'The agent retries.',
+    toDo: "Check that the file system is mounted, and that the agent's user owns the directory.",
   },
   notes_unreadable: {
     means:
-      'The agent can not read what it has noted beside the data. Without that it does not know whether this data may be led with.',
-    byItself: 'The agent tries again.',
-    toDo: 'Correct the rights of the file in the message, or see whether the disk is sound.',
+      'The agent cannot read the state that it keeps next to the data. Without it, the agent cannot tell whether this member may become the leader.',
+    byItself: 'The agent retries.',
+    toDo: 'Correct the permissions of the file in the message, or check the disk.',
   },
   ledger_unreadable: {
-    means: 'The file in which the agent notes its slots is damaged or can not be read.',
-    byItself: 'The agent begins a new one, and proves each slot again. Until then slots may say `not_ready`.',
-    toDo: 'If it happens again, see whether the disk is sound.',
+    means: 'The ledger, the file in which the agent records its slots, is corrupt or unreadable.',
+    byItself:
+      'The agent starts a new ledger and verifies each slot again. Until then, slots may be shown as `not_ready`.',
+    toDo: 'If this recurs, check the disk.',
   },
   timeline_history_unreadable: {
     means:
-      'The agent can not ask this primary for the history of its timeline. A failover is not recorded in `slotkeeper history`.',
-    byItself: 'The agent tries again.',
-    toDo: 'Give the role `REPLICATION`, and a line for `replication` in `pg_hba.conf`.',
+      "The agent cannot read this primary's timeline history, so a failover is not recorded in `slotkeeper history`.",
+    byItself: 'The agent retries.',
+    toDo: 'Give the role the `REPLICATION` attribute, and add a `replication` entry for it to `pg_hba.conf`.',
   },
 } satisfies Readonly<Record<string, Entry>>;

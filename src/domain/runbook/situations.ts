@@ -4,26 +4,26 @@ import type { Entry } from './entry.ts';
 export const situationEntries = {
   agent_down: {
     means:
-      'Prometheus gets no answer from this agent. Slots on that host are not looked after. With `ha: manage` the member can not take over.',
-    toDo: 'See `systemctl status slotkeeper` on that host and the log (`journalctl -u slotkeeper`), and start the agent.',
+      'Prometheus cannot reach this agent. Slots on that host are not maintained. With `ha: manage`, the member cannot take over.',
+    toDo: 'On that host, check `systemctl status slotkeeper` and the log (`journalctl -u slotkeeper`), then start the agent.',
     over: '`slotkeeper list` shows the member as running.',
   },
   server_silent: {
-    means: 'The agent runs, and PostgreSQL beside it has not answered for minutes.',
-    byItself: 'With `ha: manage` the agent starts a server that is down, unless the cluster is paused.',
-    toDo: "See PostgreSQL's log on that host. `slotkeeper doctor` says what the agent gets for an answer.",
+    means: 'The agent is running, but its PostgreSQL server has not responded for several minutes.',
+    byItself: 'With `ha: manage`, the agent starts a stopped server, unless the cluster is paused.',
+    toDo: 'Check the PostgreSQL log on that host. `slotkeeper doctor` shows the error that the agent gets.',
     over: '`slotkeeper list` shows the member as running.',
   },
   consumer_behind: {
     means:
-      'The consumer of this slot does not keep up, or is gone. The primary keeps all WAL for it, until the disk is full or `max_slot_wal_keep_size` is reached.',
-    toDo: "Start the consumer, or find out why it is slow. If nobody needs the slot any more, take it out of the configuration, or drop it: `SELECT pg_drop_replication_slot('<slot>')`.",
-    over: 'The lag of the slot in `slotkeeper slots` goes down.',
+      'The consumer of this slot is lagging or disconnected. The primary retains WAL for it until the disk is full or `max_slot_wal_keep_size` is reached.',
+    toDo: "Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or drop it: `SELECT pg_drop_replication_slot('<slot>')`.",
+    over: "The slot's lag in `slotkeeper slots` decreases.",
   },
   slot_without_standby: {
-    means: 'No standby has a usable copy of this slot. If the primary dies now, its consumer loses changes.',
-    byItself: 'Most reasons pass. This one has lasted.',
-    toDo: '`slotkeeper slots` gives the reason for each standby, and `slotkeeper slots --json` its code. `slotkeeper explain <code>` says what to do.',
-    over: '`slotkeeper slots` says `ready` for the slot on a standby.',
+    means: "No standby has a usable copy of this slot. If the primary fails now, the slot's consumer loses changes.",
+    byItself: 'Most causes are temporary, but this one has persisted.',
+    toDo: '`slotkeeper slots` shows the reason for each standby, and `slotkeeper slots --json` its code. Run `slotkeeper explain <code>` for the fix.',
+    over: '`slotkeeper slots` shows the slot as `ready` on a standby.',
   },
 } satisfies Readonly<Record<string, Entry>>;

@@ -1,12 +1,12 @@
 import type { Entry } from './entry.ts';
 
-const slotsSayReady = '`slotkeeper slots` says `ready` for the slot on every standby.';
+const slotsSayReady = '`slotkeeper slots` shows the slot as `ready` on every standby.';
 
 /** Problems of logical slots and of what standbys need for them. */
 export const slotProblems = {
   slot_unprotected: {
-    means: 'A consumer has made this slot itself, and no standby has it. The next failover loses it.',
-    toDo: 'Declare the slot with the command in the message. Up to PostgreSQL 15 each standby restarts once for it. A slot that need not survive a failover belongs into `ignore_slots`.',
+    means: 'A consumer created this slot, and no standby has a copy. The next failover loses it.',
+    toDo: 'Declare the slot with the command in the message. On PostgreSQL 15 and older, each standby restarts once to copy it. If the slot need not survive a failover, add it to `ignore_slots`.',
     over: slotsSayReady,
   },
   slot_retiring: {
@@ -17,31 +17,32 @@ export const slotProblems = {
   },
   slot_conflict: {
     means:
-      'The configuration declares a slot, and the primary has another one under that name: of another type, plugin or database.',
-    byItself: 'The slot that is there stays, and keeps its copies. The declared one is not made.',
-    toDo: 'Correct the declaration with `slotkeeper edit-config`. If nobody needs the slot that is there, drop it on the primary.',
+      'The configuration declares a slot, but the primary has a slot of that name with a different type, plugin or database.',
+    byItself: 'The existing slot and its copies are kept. The declared slot is not created.',
+    toDo: 'Correct the declaration with `slotkeeper edit-config`. If the existing slot is not needed, drop it on the primary.',
   },
   slot_creation_failed: {
-    means: 'PostgreSQL refused to make a declared slot on the primary. The message has its words.',
-    byItself: 'The agent tries again, less and less often.',
+    means: "A declared slot could not be created on the primary. The message quotes PostgreSQL's error.",
+    byItself: 'The agent retries at increasing intervals.',
     toDo: 'Correct the declaration with `slotkeeper edit-config`, or install the output plugin on every host.',
     over: slotsSayReady,
   },
   slot_database_missing: {
     means: 'A declared slot names a database that does not exist.',
-    byItself: 'The slot is made as soon as the database is there.',
+    byItself: 'The slot is created as soon as the database exists.',
     toDo: 'Create the database, or correct the name with `slotkeeper edit-config`.',
     over: slotsSayReady,
   },
   slot_waits_for_transaction: {
-    means: 'PostgreSQL makes a logical slot only when all transactions that run have ended. An old one holds this up.',
-    byItself: 'The slot is made when that transaction ends.',
-    toDo: 'Wait, or end the transaction with the statement in the message. Forgotten prepared transactions never end by themselves.',
+    means:
+      'A long-running transaction blocks the creation of a logical slot. PostgreSQL waits for all running transactions to end.',
+    byItself: 'The slot is created when that transaction ends.',
+    toDo: 'Wait, or end the transaction with the statement in the message. An abandoned prepared transaction never ends by itself.',
     over: slotsSayReady,
   },
   max_replication_slots: {
-    means: 'All places for replication slots on this server are taken. Another slot does not fit.',
-    toDo: 'Drop slots that nobody needs, or raise `max_replication_slots` on every member and restart them.',
+    means: 'This server has reached `max_replication_slots`, so no further slot can be created.',
+    toDo: 'Drop unused slots, or raise `max_replication_slots` on every member and restart them.',
     inShort: 'raise `max_replication_slots` on every member and restart them',
   },
   wal_skip_limited: {
@@ -52,29 +53,29 @@ export const slotProblems = {
   },
   wal_retention: {
     means:
-      'A slot holds more WAL than `max_slot_wal_keep_size` allows. The next checkpoint may remove it, and then the consumer loses changes.',
-    toDo: 'At once: raise `max_slot_wal_keep_size` (`ALTER SYSTEM`, then `SELECT pg_reload_conf()`), if the disk has room. Then start the consumer, or find out why it is slow.',
-    over: 'The lag of the slot in `slotkeeper slots` goes down.',
+      'A slot retains more WAL than `max_slot_wal_keep_size` allows. The next checkpoint may invalidate it, and its consumer then loses changes.',
+    toDo: 'If the disk has room, immediately raise `max_slot_wal_keep_size` (`ALTER SYSTEM`, then `SELECT pg_reload_conf()`). Then start the consumer, or find out why it is slow.',
+    over: "The slot's lag in `slotkeeper slots` decreases.",
   },
   restart_never: {
     means:
-      'Some slots can get onto this standby only by a restart, which `failover_slots.restart` forbids, or when their consumers go on.',
-    byItself: 'Each slot is made as soon as its consumer has confirmed something newer.',
-    toDo: "Start the consumer. If it is connected but has nothing to read, write a heartbeat into its database: `SELECT pg_logical_emit_message(true, 'heartbeat', '')`. Or allow the restart: `slotkeeper edit-config --set failover_slots.restart=allow`.",
+      'Some slots cannot be copied to this standby until their consumers advance or you allow a restart. `failover_slots.restart` forbids the restart.',
+    byItself: 'Each slot is copied as soon as its consumer confirms a newer position.',
+    toDo: "Start the consumer. If it is connected but has nothing to read, write a heartbeat to its database: `SELECT pg_logical_emit_message(true, 'heartbeat', '')`. Or allow the restart: `slotkeeper edit-config --set failover_slots.restart=allow`.",
     inShort:
-      'let its consumer read a new change, or slotkeeper restart each standby once: `slotkeeper edit-config --set failover_slots.restart=allow`',
+      'let its consumer read a new change, or allow one restart of each standby: `slotkeeper edit-config --set failover_slots.restart=allow`',
     over: slotsSayReady,
   },
   consumer_on_standby: {
     means:
-      'A consumer reads its slot on this standby instead of on the primary, mostly because it kept an old address after a failover.',
-    byItself: 'The agent ends its connection, so that the consumer looks for the primary again.',
-    toDo: 'If it comes back: give it an address that follows the primary, such as `slotkeeper connect`. A JVM needs `-Dsun.net.inetaddr.ttl=1`.',
+      'A consumer is reading its slot on this standby instead of the primary, usually because it kept an old address after a failover.',
+    byItself: 'The agent terminates the connection, so that the consumer reconnects to the primary.',
+    toDo: 'If this recurs, give the consumer an address that follows the primary, such as that of `slotkeeper connect`. A JVM needs `-Dsun.net.inetaddr.ttl=1`.',
   },
   standby_slot_unused: {
     means:
-      'Somebody made a logical slot on this standby, and nobody reads from it. It holds WAL here and dead rows on the primary.',
-    toDo: 'If its consumer does not come back, drop the slot with the statement in the message. Otherwise start the consumer.',
+      'A logical slot was created directly on this standby and is unused. It retains WAL here and dead rows on the primary.',
+    toDo: 'Start its consumer. If the consumer will not return, drop the slot with the statement in the message.',
   },
   idle_slot_wal: {
     means:
@@ -83,108 +84,108 @@ export const slotProblems = {
     over: 'The warning disappears from `slotkeeper status`.',
   },
   idle_slot_xmin: {
-    means:
-      'Nobody streams through this physical slot any more, but it still keeps vacuum on the primary from removing dead rows.',
-    toDo: 'Drop it on this server with the statement in the message. slotkeeper makes a declared one anew, without the old xid.',
+    means: 'This physical slot is no longer used, but still prevents VACUUM on the primary from removing dead rows.',
+    toDo: 'Drop it on this server with the statement in the message. If it is declared, slotkeeper recreates it without the old xmin.',
   },
   primary_slot_name: {
     means:
-      'This standby streams without a physical slot. Vacuum on the primary may remove catalog rows that its logical slots need, so none of them is `ready`.',
+      'This standby streams without a physical slot. VACUUM on the primary may remove catalog rows that its logical slots need, so none of them is `ready`.',
     toDo: 'Declare a physical slot for the member, and set `primary_slot_name` to it, as the message says.',
     inShort: 'set `primary_slot_name` there (`slotkeeper doctor` says how)',
     over: slotsSayReady,
   },
   hot_standby_feedback: {
     means:
-      '`hot_standby_feedback` is off on this standby, and the agent could not switch it on. Without it no logical slot here is `ready`.',
-    byItself: 'The agent tries again.',
-    toDo: 'Switch it on with the statement in the message. If it stays off, take the option away with which the server is started.',
+      '`hot_standby_feedback` is off on this standby, and the agent could not enable it. Without it, no logical slot here is `ready`.',
+    byItself: 'The agent retries.',
+    toDo: 'Enable it with the statement in the message. If it stays off, remove the command-line option that overrides it.',
     inShort: 'switch `hot_standby_feedback` on there (`slotkeeper doctor` says how)',
     over: slotsSayReady,
   },
   output_plugin_refused: {
     means:
-      'This server does not load the output plugin, since `output_plugin_libraries` does not list it. Consumers get nothing here, now or after a failover.',
-    toDo: 'Run the command in the message. Every member needs it, since each can become the primary.',
+      'This server refuses to load the output plugin, because `output_plugin_libraries` does not list it. Consumers cannot read from this server, now or after a failover.',
+    toDo: 'Run the command in the message. Every member needs the setting, because any of them can become the primary.',
   },
   output_plugin_missing: {
-    means: 'The output plugin is not installed on this host. Consumers get nothing here, now or after a failover.',
-    toDo: 'Install the package with the plugin on this host, in the version of this PostgreSQL.',
+    means:
+      'The output plugin is not installed on this host. Consumers cannot read from this server, now or after a failover.',
+    toDo: "Install the plugin's package for this PostgreSQL version on this host.",
   },
   consumers_ahead: {
     means:
-      'Consumers have read more from the former primary than this one has. PostgreSQL skips everything that commits before the new primary has reached their position.',
-    toDo: "Give the agent's role the privileges in the message: then the agent moves the WAL past that position. Consumers that have read since the failover need a new snapshot.",
-    over: '`slotkeeper slots --history` names the ranges that are lost.',
+      "Consumers have read further on the former primary than this primary's WAL extends. They miss every transaction that commits before the new primary reaches their position.",
+    toDo: "Grant the agent's role the privileges in the message, so that it can advance the WAL past that position. Consumers that have read since the failover need a new snapshot.",
+    over: '`slotkeeper slots --history` shows the lost ranges.',
   },
   down_after_copy: {
-    means: 'This standby was stopped to copy slots onto it, and PostgreSQL does not start again.',
-    byItself: 'The agent goes on trying to start it. No other standby is stopped for a copy meanwhile.',
-    toDo: "Mend what PostgreSQL's log on this host names, and start the server.",
+    means: 'This standby was stopped for a slot copy, and PostgreSQL fails to start again.',
+    byItself: 'The agent keeps trying to start it. No other standby is stopped for a copy in the meantime.',
+    toDo: 'Fix the error in the PostgreSQL log on this host, and start the server.',
     over: '`slotkeeper list` shows the member as running.',
   },
   native_setting: {
-    means: "PostgreSQL's own slot synchronisation needs a setting on this standby that the agent could not make.",
-    toDo: 'Make it with the statement in the message. If it has no effect, take away the option with which the server is started.',
+    means: "PostgreSQL's native slot synchronization needs a setting on this standby that the agent could not apply.",
+    toDo: 'Apply it with the statement in the message. If that has no effect, remove the command-line option that overrides it.',
     over: slotsSayReady,
   },
   native_orphan: {
     means:
-      "A slot on this standby was not made by PostgreSQL's slot synchronisation, and stops it for all slots. The agent may not drop it, for the reason in the message.",
-    toDo: 'If nobody needs the slot, drop it with the statement in the message.',
+      "A slot on this standby was not created by PostgreSQL's slot synchronization, and blocks the synchronization of all slots. The message says why the agent cannot drop it.",
+    toDo: 'If the slot is not needed, drop it with the statement in the message.',
     over: slotsSayReady,
   },
   native_orphan_in_use: {
-    means: "A consumer uses a slot on this standby that stops PostgreSQL's slot synchronisation for all slots.",
-    byItself: 'The agent drops the slot when the consumer has gone.',
-    toDo: 'Stop that consumer, and have it read from the primary.',
+    means: "A consumer is using a slot on this standby that blocks PostgreSQL's synchronization of all slots.",
+    byItself: 'The agent drops the slot when the consumer disconnects.',
+    toDo: 'Stop that consumer, and connect it to the primary.',
     over: slotsSayReady,
   },
   native_stuck: {
     means:
-      'PostgreSQL synchronised this slot while the standby streamed from the primary. Now the standby streams from another standby, and nobody can move or drop the slot.',
-    toDo: 'Let the standby stream from the primary again, or rebuild it. Otherwise its disk fills with WAL.',
+      'PostgreSQL synchronized this slot while the standby streamed from the primary. The standby now streams from another standby, so the slot can be neither advanced nor dropped.',
+    toDo: 'Make the standby stream from the primary again, or rebuild it. Otherwise its disk fills with WAL.',
   },
   gate_setting: {
     means: 'The agent could not change the list of standbys that consumers wait for.',
-    byItself: 'The list stays as it is. A standby that dies keeps its place, and then consumers stand still.',
-    toDo: "Give the agent's role the privilege in the message, or take away the option with which the server is started.",
+    byItself: 'The list stays unchanged. If a listed standby fails, consumers stall.',
+    toDo: "Grant the agent's role the privilege in the message, or remove the command-line option that overrides the setting.",
   },
   gate_not_enforced: {
     means:
-      'The configuration asks consumers to wait for standbys, and nothing on this server makes them wait. A consumer can get ahead of the next primary.',
-    toDo: 'Use PostgreSQL 17 with slots that have `failover`, or load `pg_failover_slots`. If you do not need this, take `failover_slots.standby_slot_names` away.',
-    over: '`slotkeeper slots` says that the gate is enforced.',
+      'The configuration requires consumers to wait for standbys, but nothing on this server enforces that. A consumer can get ahead of the next primary.',
+    toDo: 'Use PostgreSQL 17 with `failover` slots, or load `pg_failover_slots`. If you do not need the gate, remove `failover_slots.standby_slot_names`.',
+    over: '`slotkeeper slots` shows the gate as enforced.',
   },
   gate_incomplete: {
     means:
-      'Consumers wait for fewer standbys than the configuration asks for. The others are down or too far behind. A consumer can get ahead of the next primary.',
-    byItself: 'A standby is waited for again when it has caught up.',
-    toDo: 'Start the standbys that are named. Each needs a physical slot on the primary (`primary_slot_name`).',
-    over: '`slotkeeper slots` names them among those that consumers wait for.',
+      'Consumers wait for fewer standbys than the configuration requires. The others are down or too far behind. A consumer can get ahead of the next primary.',
+    byItself: 'A standby is added again once it has caught up.',
+    toDo: 'Start the standbys named in the message. Each needs a physical slot on the primary (`primary_slot_name`).',
+    over: '`slotkeeper slots` lists them among the standbys that consumers wait for.',
   },
   gate_waits: {
-    means: 'Consumers get nothing new: they wait for a standby that is down or behind.',
-    toDo: 'Start the standby, or run the command in the message, which lets consumers go on without it.',
-    over: 'The lag of the slots in `slotkeeper slots` goes down.',
+    means: 'Consumers receive no new changes, because they wait for a standby that is down or lagging.',
+    toDo: 'Start the standby, or run the command in the message to let consumers continue without it.',
+    over: "The slots' lag in `slotkeeper slots` decreases.",
   },
   gate_name_unknown: {
-    means: '`failover_slots.standby_slot_names` has a name that is neither a living member nor a physical slot.',
+    means: '`failover_slots.standby_slot_names` contains a name that is neither a live member nor a physical slot.',
     toDo: 'Correct it with `slotkeeper edit-config`, or start the member.',
   },
   patroni_drops_slots: {
-    means: 'Patroni drops the logical slots that slotkeeper makes on standbys. They are never `ready` for long.',
-    toDo: "Tell Patroni to leave them alone: `slotkeeper edit-config --set 'ignore_slots=[{type: logical}]'`.",
+    means: 'Patroni drops the logical slots that slotkeeper creates on standbys, so they never stay `ready`.',
+    toDo: "Make Patroni ignore them: `slotkeeper edit-config --set 'ignore_slots=[{type: logical}]'`.",
     over: slotsSayReady,
   },
   patroni_copies_slots: {
-    means: 'Patroni copies these slots itself, and restarts standbys for it.',
+    means: 'Patroni copies these slots itself, and restarts standbys to do so.',
     toDo: 'Move them from `slots` to `failover_slots.slots` with `slotkeeper edit-config`.',
   },
   slots_ignored: {
     means:
-      '`ignore_slots` covers all logical slots, as a Patroni needs it. No Patroni is here any more, so the next failover loses them.',
-    toDo: '`slotkeeper edit-config --set ignore_slots=null`.',
+      '`ignore_slots` matches all logical slots, as is required beside Patroni. Patroni no longer runs here, so the next failover loses them.',
+    toDo: 'Run `slotkeeper edit-config --set ignore_slots=null`.',
     over: slotsSayReady,
   },
 } satisfies Readonly<Record<string, Entry>>;

@@ -1,6 +1,7 @@
 import { runbookCodes } from '../runbook.ts';
 import { html } from './html.ts';
 import { entryOn } from './runbook.ts';
+import { symptomIndex } from './symptom-index.ts';
 
 /** The runbook for browsers. Alerts link to its entries, because a person who is woken by one does not have the documents at hand. */
 export const runbookPage = html`<!doctype html>
@@ -17,6 +18,7 @@ export const runbookPage = html`<!doctype html>
       <main class="runbook">
         <h1>When something is wrong</h1>
         <p><a href=".">The cluster now</a></p>
+        ${symptomIndex}
         ${runbookCodes.map(
           (code) =>
             html`<section id="${code}">

@@ -63,7 +63,7 @@ describe('slotkeeper leads', () => {
     expect(say(cluster({ beta: standby('beta', { slots, problems: ['restart_never'] }) }))).toBe(
       'If the primary (alpha) died now: beta takes over in about 3 s (30 s if the host is gone); 2 of 3 slots go on; ' +
         'billing would lose its place, because it is not on beta yet; do: let its consumer read a new change, ' +
-        'or slotkeeper restart each standby once: `slotkeeper edit-config --set failover_slots.restart=allow`.',
+        'or allow one restart of each standby: `slotkeeper edit-config --set failover_slots.restart=allow`.',
     );
   });
 

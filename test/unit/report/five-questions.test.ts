@@ -24,8 +24,8 @@ const answers: Readonly<Partial<Record<StateName, readonly [sentence: string, re
   ],
   'at risk': [
     'If the primary (node1) died now: node2 takes over in about 3 s (30 s if the host is gone); 2 of 4 slots go on; billing and search ' +
-      'would lose their places, because they are not on node2 yet; do: let its consumer read a new change, or slotkeeper ' +
-      'restart each standby once: `slotkeeper edit-config --set failover_slots.restart=allow`.',
+      'would lose their places, because they are not on node2 yet; do: let its consumer read a new change, or allow one ' +
+      'restart of each standby: `slotkeeper edit-config --set failover_slots.restart=allow`.',
     'possible, but nobody can take over meanwhile: node3 cannot lead: it is 858 MB behind, and maximum_lag_on_failover allows 1 MB',
   ],
   'a lone standby far behind': [

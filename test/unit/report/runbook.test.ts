@@ -4,6 +4,8 @@ import { expect, test } from 'vitest';
 import { explain } from '../../../src/cli/reference/explain.ts';
 import { processTerminal } from '../../../src/cli/terminal/terminal.ts';
 import { problemEntries } from '../../../src/domain/runbook/problems.ts';
+import { symptoms } from '../../../src/domain/runbook/symptoms.ts';
+import { runbookPage } from '../../../src/report/page/runbook-page.ts';
 import { entryOf, runbookCodes, runbookDocument } from '../../../src/report/runbook.ts';
 
 const root = new URL('../../../', import.meta.url);
@@ -19,6 +21,18 @@ function said(code: string, how: { readonly json?: boolean } = {}) {
 test('the document has the entries as they are declared', async () => {
   // slotkeeper explain all --markdown > docs/operate.md
   expect(await readFile(new URL('docs/operate.md', root), 'utf8')).toBe(runbookDocument());
+});
+
+const indexed: readonly string[] = symptoms.flatMap(({ codes }) => codes);
+
+test.each([
+  ['document', runbookDocument(), /\]\(#(\w+)\)/g, /^### (\w+)$/gm],
+  ['page', runbookPage, /<a href="#(\w+)">/g, /<section id="(\w+)">/g],
+])('the %s starts with the index by symptom, and each code in it links to an entry', (_, text, link, entry) => {
+  const codesOf = (part: string, pattern: RegExp) => [...part.matchAll(pattern)].map(([, code]) => code);
+  expect(codesOf(text.slice(0, text.search(entry)), link)).toEqual(indexed);
+  const entries = codesOf(text, entry);
+  expect(indexed.filter((code) => !entries.includes(code))).toEqual([]);
 });
 
 test('every entry is short: sentences of at most 35 words', () => {
@@ -46,14 +60,19 @@ test('no entry is for a problem that nobody reports', () => {
 });
 
 test('explain says what a code means and what to do, in words and for programs', () => {
-  expect(said('gate_waits').text).toMatch(/^gate_waits: Consumers get nothing new.*\n {2}To do: {5}Start the standby/);
+  expect(said('gate_waits').text).toMatch(
+    /^gate_waits: Consumers receive no new changes.*\n {2}To do: {5}Start the standby/,
+  );
   expect(JSON.parse(said('lease_short', { json: true }).text)).toEqual({
-    ...{ code: 'lease_short', means: 'The lease is renewed first.' },
+    ...{ code: 'lease_short', means: 'The lease must be renewed first.' },
     ...{ by_itself: null, to_do: null, over: null },
   });
 });
 
 test('explain names the code that a slip was meant to be', () => {
-  expect(said('gate_wait')).toEqual({ ended: 1, text: 'slotkeeper: there is no code "gate_wait"; gate_waits is one' });
-  expect(said('nonsense').text).toContain('slotkeeper explain all lists them');
+  expect(said('gate_wait')).toEqual({
+    ended: 1,
+    text: 'slotkeeper: unknown code "gate_wait"; did you mean gate_waits?',
+  });
+  expect(said('nonsense').text).toContain('slotkeeper explain all lists the codes');
 });
