@@ -44,7 +44,7 @@ export async function agentConfig(
   const loaded = await load(options, terminal);
   if ('config' in loaded) return besideWhoLeads(loaded.config, terminal.stop);
   if (loaded.isEmpty === true)
-    throw new ConfigurationError(`nothing is set in ${options.configFile} yet: slotkeeper init writes it`, []);
+    throw new ConfigurationError(`${options.configFile} has no settings yet; run slotkeeper init to write them`, []);
   throw new ConfigurationError(`${mistakes(loaded.problems)} in ${options.configFile}`, loaded.problems);
 }
 

@@ -67,6 +67,6 @@ export async function accessFor(options: AccessOptions, { env }: Terminal): Prom
   const loaded = await loadClusterAccess(options, env, defaultConfigFile);
   if ('access' in loaded) return loaded.access;
   const file = loaded.file === null ? '' : ` in ${loaded.file}`;
-  const what = `it is not clear which cluster is meant: ${mistakes(loaded.problems)}${file}`;
+  const what = `could not determine the cluster: ${mistakes(loaded.problems)}${file}`;
   throw new ConfigurationError(what, loaded.problems);
 }

@@ -36,7 +36,7 @@ export async function runCommandLine(
     .command(
       'agent [config]',
       'Run the agent beside a PostgreSQL server, until SIGTERM or SIGINT',
-      (y) => configArgument(y).example('$0 agent', 'The file has the names of patroni.yml'),
+      (y) => configArgument(y).example('$0 agent', 'The file uses the setting names of patroni.yml'),
       run(async ({ config, ha }) => (await import('./agent.ts')).agent(fileOptions(config, ha), terminal)),
     )
     .command(
@@ -61,7 +61,7 @@ export async function runCommandLine(
     )
     .command(
       'plan [config]',
-      'Look once, and tell what the agent would do now and why not more; changes nothing',
+      'Show what the agent would do now, and why other actions wait; changes nothing',
       (y) => jsonOption(configArgument(y)).example('$0 plan', 'Before the first start of an agent'),
       run(async ({ config, ha, json }) =>
         (await import('./status/plan.ts')).plan({ ...fileOptions(config, ha), json }, terminal),
@@ -69,64 +69,74 @@ export async function runCommandLine(
     )
     .command(
       'doctor [config]',
-      'Check every prerequisite of every member, and tell what mends what is missing',
-      (y) => jsonOption(configArgument(y)).example('$0 doctor', 'Ends with 1 when there are errors'),
+      'Check the prerequisites of every member, and show how to fix each problem',
+      (y) => jsonOption(configArgument(y)).example('$0 doctor', 'Exits with status 1 if there are errors'),
       run(async ({ config, ha, json }) =>
         (await import('./doctor/doctor.ts')).doctor({ ...fileOptions(config, ha), json }, terminal),
       ),
     )
     .command(
       'ready [config]',
-      "For Patroni's pre_promote: ends with 1 while another standby would lose fewer slots",
-      (y) => configArgument(y).example('pre_promote: slotkeeper ready', "In Patroni's section postgresql"),
+      "For Patroni's pre_promote: exit with status 1 while another standby would lose fewer slots",
+      (y) => configArgument(y).example('pre_promote: slotkeeper ready', 'In the postgresql section of patroni.yml'),
       run(async ({ config, ha }) => (await import('./slots/ready.ts')).ready(fileOptions(config, ha), terminal)),
     )
     .command(
       'explain [code]',
-      'Say what a code means and what to do; without one, show the states of an agent that leads',
+      'Explain a code and what to do about it; without a code, show the states of ha: manage',
       (y) =>
         jsonOption(y)
-          .positional('code', { type: 'string', describe: 'From doctor, the log, an alert or JSON; all = every one' })
-          .option('markdown', { type: 'boolean', default: false, describe: 'As a document' })
-          .example('$0 explain gate_waits', 'What do I do about it?')
-          .example('$0 explain', 'Why does a stopped server stay down?'),
+          .positional('code', {
+            type: 'string',
+            describe: 'A code from doctor, the log, an alert or JSON output, or "all"',
+          })
+          .option('markdown', { type: 'boolean', default: false, describe: 'Print Markdown' })
+          .example('$0 explain gate_waits', 'Show the runbook entry of that code')
+          .example('$0 explain', 'Show what the agent does in each state'),
       run(async ({ code = null, json, markdown }) =>
         (await import('./reference/explain.ts')).explain({ code, json, markdown }, terminal),
       ),
     )
     .command(
       'settings [name]',
-      "Show what the agent's file and the cluster configuration may hold, and what holds without it",
+      "Show the settings of the agent's file and the cluster configuration, with their defaults",
       (y) =>
         jsonOption(y)
-          .positional('name', { type: 'string', default: '', describe: 'Only settings with this in their name' })
-          .option('markdown', { type: 'boolean', default: false, describe: 'As tables for a document' })
-          .example('$0 settings standby', 'Which settings are about standbys?'),
+          .positional('name', {
+            type: 'string',
+            default: '',
+            describe: 'Show only settings whose name contains this text',
+          })
+          .option('markdown', { type: 'boolean', default: false, describe: 'Print Markdown tables' })
+          .example('$0 settings standby', 'Show the settings about standbys'),
       run(async ({ name, json, markdown }) =>
         (await import('./reference/settings.ts')).settings({ name, json, markdown }, terminal),
       ),
     )
     .command(
       'metrics [document]',
-      'Show the metrics for Prometheus, or print alerts or a Grafana dashboard for them',
+      'List the Prometheus metrics, or print alert rules or a Grafana dashboard',
       (y) =>
         y
-          .positional('document', { choices: ['alerts', 'dashboard'] as const, describe: 'A file to use as it is' })
-          .example('$0 metrics alerts > /etc/prometheus/slotkeeper.yml', 'For rule_files'),
+          .positional('document', {
+            choices: ['alerts', 'dashboard'] as const,
+            describe: 'Print this ready-to-use file',
+          })
+          .example('$0 metrics alerts > /etc/prometheus/slotkeeper.yml', 'Add the file to rule_files'),
       run(async ({ document = null }) => (await import('./status/metrics.ts')).showMetrics(document, terminal)),
     )
     .command(
       'demo',
-      'In a clone of the repository: run a cluster on this machine through a failover',
+      'Run a local cluster through a failover (needs a clone of the repository)',
       (y) =>
         jsonOption(y)
           .option('keep', { type: 'boolean', default: false, describe: 'Leave the cluster running at the end' })
-          .option('rows-per-second', { type: 'number', default: 200, describe: 'How fast rows are written' })
-          .option('major', { type: 'number', describe: "PostgreSQL's major version (default: what is found)" }),
+          .option('rows-per-second', { type: 'number', default: 200, describe: 'Rows to write per second' })
+          .option('major', { type: 'number', describe: 'PostgreSQL major version (default: detected)' }),
       run(async (options) => (await import('./demo.ts')).demo(options, terminal)),
     )
-    .completion('completion', 'Print what lets bash or zsh complete commands and options')
-    .option('debug', { type: 'boolean', default: false, describe: 'Show where in the program an error arose' })
+    .completion('completion', 'Print a completion script for bash or zsh')
+    .option('debug', { type: 'boolean', default: false, describe: 'Show stack traces of errors' })
     .middleware(({ _: [name] }) => onCommand(String(name)))
     .demandCommand(1, 'no command was given')
     .strict()
@@ -136,7 +146,7 @@ export async function runCommandLine(
     .alias('help', 'h')
     .wrap(terminal.columns ?? 80)
     .epilogue(
-      'Exit codes: 0 done, 1 failed, 2 wrong command line, 3 wrong configuration, 4 Consul does not answer.\n' +
+      'Exit codes: 0 success, 1 failure, 2 invalid command line, 3 invalid configuration, 4 Consul unreachable.\n' +
         'Environment: PATRONICTL_CONFIG_FILE, PATRONI_*, SLOTKEEPER_HA, CONSUL_HTTP_ADDR, CONSUL_HTTP_TOKEN, CONSUL_HTTP_TOKEN_FILE.',
     )
     .exitProcess(false)
@@ -144,7 +154,7 @@ export async function runCommandLine(
     .fail((message: string | null, error: Error | undefined) => {
       // For its own findings, yargs passes a message or a YError. Every other error comes from a command.
       if (error !== undefined && error.name !== 'YError') throw error;
-      throw new UsageError(message ?? error?.message ?? 'the command line cannot be read');
+      throw new UsageError(message ?? error?.message ?? 'could not parse the command line');
     });
   await program.parseAsync();
   return ended;
@@ -165,7 +175,7 @@ function configArgument<T>(y: Argv<T>) {
   return y.positional('config', configFileArgument).option('ha', {
     type: 'string',
     requiresArg: true,
-    describe: "manage, observe or beside, over SLOTKEEPER_HA and the file's own",
+    describe: 'manage, observe or beside; overrides SLOTKEEPER_HA and the file',
   });
 }
 

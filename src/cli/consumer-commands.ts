@@ -10,7 +10,7 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
   return program
     .command(
       'subscriptions <subscribers..>',
-      'Show where subscriptions to this cluster lead, and whether their slots are ready on the standbys',
+      'Show which server each subscription to this cluster connects to, and whether its slot is ready on the standbys',
       (y) =>
         placeOptions(y)
           .alias('config', 'c')
@@ -18,22 +18,22 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
             type: 'string',
             array: true,
             default: [],
-            describe: 'Each as for psql: a connection string without password, or a service',
+            describe: 'Subscribers, as for psql: a connection string without a password, or a service name',
           })
           .option('redirect', {
             type: 'boolean',
             default: false,
-            describe: 'Let those that stay with one member follow the primary',
+            describe: 'Make subscriptions that are tied to one member follow the primary',
           })
           .option('to', {
             type: 'string',
             requiresArg: true,
             describe: 'With --redirect: host:port of slotkeeper connect or a proxy (default: the members)',
           })
-          .option('force', { type: 'boolean', default: false, describe: 'Do not ask' })
-          .option('json', { type: 'boolean', default: false, describe: 'For programs' })
-          .example("$0 subscriptions 'host=dwh user=postgres'", 'All databases of that server')
-          .example('$0 subscriptions dwh --redirect', 'dwh is in ~/.pg_service.conf'),
+          .option('force', { type: 'boolean', default: false, describe: 'Do not ask for confirmation' })
+          .option('json', { type: 'boolean', default: false, describe: 'Print JSON' })
+          .example("$0 subscriptions 'host=dwh user=postgres'", 'Check all databases of that server')
+          .example('$0 subscriptions dwh --redirect', 'dwh is a service in ~/.pg_service.conf'),
       run(async (args) => {
         const { subscriptions } = await import('./clients/subscriptions.ts');
         const { subscribers, redirect, force, json } = args;
@@ -46,10 +46,18 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
       (y) =>
         placeOptions(y)
           .alias('config', 'c')
-          .positional('slot', { type: 'string', demandOption: true, describe: 'The lost slot' })
-          .option('database', { type: 'string', requiresArg: true, describe: 'Its database, if it is not declared' })
-          .option('plugin', { type: 'string', requiresArg: true, describe: 'Its output plugin, if it is not declared' })
-          .option('force', { type: 'boolean', default: false, describe: 'Do not ask' })
+          .positional('slot', { type: 'string', demandOption: true, describe: 'Name of the lost slot' })
+          .option('database', {
+            type: 'string',
+            requiresArg: true,
+            describe: 'Database of the slot, if it is not declared',
+          })
+          .option('plugin', {
+            type: 'string',
+            requiresArg: true,
+            describe: 'Output plugin of the slot, if it is not declared',
+          })
+          .option('force', { type: 'boolean', default: false, describe: 'Do not ask for confirmation' })
           .example('$0 recreate-slot orders', 'Waits until the slot exists'),
       run(async (args) => {
         const { recreateSlot } = await import('./slots/recreate-slot.ts');
@@ -60,18 +68,21 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'connect [cluster]',
-      'Lead TCP connections to the present primary, until SIGTERM or SIGINT; cut them when it changes',
+      'Proxy TCP connections to the current primary, and close them when it changes; runs until SIGTERM or SIGINT',
       (y) =>
         accessOptions(y)
-          .option('listen', { ...addresses, describe: 'host:port that leads to the primary; may be given again' })
-          .option('replica', { ...addresses, describe: 'host:port that leads to a standby; may be given again' })
+          .option('listen', { ...addresses, describe: 'host:port to proxy to the primary; may be repeated' })
+          .option('replica', { ...addresses, describe: 'host:port to proxy to a standby; may be repeated' })
           .option('wait', {
             type: 'number',
             default: 30,
-            describe: 'Seconds for which a connection waits while there is no primary',
+            describe: 'Seconds that a connection waits while there is no primary',
           })
           .example('$0 connect --listen 127.0.0.1:6432', 'Then: psql -h 127.0.0.1 -p 6432')
-          .example('$0 connect --consul 10.0.0.1:8500 --scope shop --listen [::1]:6432', 'Without a file'),
+          .example(
+            '$0 connect --consul 10.0.0.1:8500 --scope shop --listen [::1]:6432',
+            'Without a configuration file',
+          ),
       run(async (args) => {
         const { connect } = await import('./clients/connect.ts');
         const { listen, replica, wait } = args;
@@ -80,32 +91,37 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'dsn [cluster]',
-      'Show host and port of the leader, or of another member',
+      'Show the host and port of the leader or another member',
       (y) =>
         serverOptions(accessOptions(y))
           .example('$0 dsn', 'host=10.0.0.1 port=5432')
-          .example('psql "$($0 dsn -r replica) dbname=shop"', 'On a standby'),
+          .example('psql "$($0 dsn -r replica) dbname=shop"', 'Connect to a standby'),
       run(async (args) => (await import('./clients/dsn.ts')).dsn({ ...accessOf(args), ...serverOf(args) }, terminal)),
     )
     .command(
       'query [cluster]',
-      'Run SQL on the leader, or on another member',
+      'Run SQL on the leader or another member',
       (y) =>
         watchOptions(serverOptions(clusterArgument(placeOptions(y))))
-          .option('command', { alias: 'c', type: 'string', requiresArg: true, describe: 'The SQL' })
-          .option('file', { alias: 'f', type: 'string', requiresArg: true, describe: 'Its file (- = standard input)' })
-          .option('dbname', { alias: 'd', type: 'string', requiresArg: true, describe: 'The database' })
-          .option('username', { alias: 'U', type: 'string', requiresArg: true, describe: 'The role in PostgreSQL' })
-          .option('password', { type: 'boolean', default: false, describe: 'Ask for its password' })
-          .option('format', { choices: formats, default: 'tsv' as const, describe: 'How the answer is written' })
+          .option('command', { alias: 'c', type: 'string', requiresArg: true, describe: 'SQL to run' })
+          .option('file', {
+            alias: 'f',
+            type: 'string',
+            requiresArg: true,
+            describe: 'File with the SQL (- = standard input)',
+          })
+          .option('dbname', { alias: 'd', type: 'string', requiresArg: true, describe: 'Database name' })
+          .option('username', { alias: 'U', type: 'string', requiresArg: true, describe: 'PostgreSQL user name' })
+          .option('password', { type: 'boolean', default: false, describe: 'Prompt for the password' })
+          .option('format', { choices: formats, default: 'tsv' as const, describe: 'Output format' })
           .option('delimiter', {
             type: 'string',
             default: '\t',
             defaultDescription: 'a tab',
-            describe: 'Between columns',
+            describe: 'Column separator',
           })
-          .example('$0 query -c "select 1"', 'Passwords: PGPASSWORD, PGPASSFILE, or they are asked for')
-          .example('$0 query shop -r replica -d shop -f report.sql', 'On a standby of the cluster shop'),
+          .example('$0 query -c "select 1"', 'The password comes from PGPASSWORD, PGPASSFILE or a prompt')
+          .example('$0 query shop -r replica -d shop -f report.sql', 'Run a file on a standby of the cluster shop'),
       run(async (args) => {
         const { query } = await import('./clients/query.ts');
         const { password, format, delimiter } = args;
@@ -119,8 +135,8 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
 
 function serverOptions<T>(y: Argv<T>) {
   return y
-    .option('role', { alias: 'r', choices: roleWords, describe: 'A member with this role (default: the leader)' })
-    .option('member', { alias: 'm', type: 'string', requiresArg: true, describe: 'This member' });
+    .option('role', { alias: 'r', choices: roleWords, describe: 'Use a member with this role (default: the leader)' })
+    .option('member', { alias: 'm', type: 'string', requiresArg: true, describe: 'Use this member' });
 }
 
 function serverOf({ role, member }: { readonly role: RoleWord | undefined; readonly member: string | undefined }) {

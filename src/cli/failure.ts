@@ -41,7 +41,7 @@ export function problemLines(problems: readonly Problem[]): readonly string[] {
   });
 }
 
-/** "1 mistake", "3 mistakes". */
+/** "1 error", "3 errors". */
 export function mistakes(problems: readonly Problem[]): string {
-  return problems.length === 1 ? '1 mistake' : `${problems.length} mistakes`;
+  return problems.length === 1 ? '1 error' : `${problems.length} errors`;
 }

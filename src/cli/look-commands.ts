@@ -9,12 +9,16 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
   return program
     .command(
       'status [cluster]',
-      'Show what happens if the primary dies now, what is wrong and what mends it, members and slots in short',
+      'Summarize the cluster: the effect of a failover now, problems and their fixes, members and slots',
       (y) =>
         jsonOption(accessOptions(y))
-          .option('check', { type: 'boolean', default: false, describe: 'One line and an exit code for monitoring' })
-          .example('$0 status', 'Is everything as it should be?')
-          .example('$0 status --check', 'Ends with 0 OK, 1 WARNING, 2 CRITICAL or 3 UNKNOWN'),
+          .option('check', {
+            type: 'boolean',
+            default: false,
+            describe: 'Print one line and set the exit status, for monitoring',
+          })
+          .example('$0 status', 'Check the health of the cluster')
+          .example('$0 status --check', 'Exits with status 0 OK, 1 WARNING, 2 CRITICAL or 3 UNKNOWN'),
       run(async (args) => {
         if (args.check) return (await import('./status/status-check.ts')).statusCheck(accessOf(args), terminal);
         return (await import('./status/status.ts')).status({ ...accessOf(args), json: args.json }, terminal);
@@ -22,15 +26,20 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
     )
     .command(
       'list [clusters..]',
-      'Show the members of the cluster and everything that is wrong with it',
+      'Show the members of the cluster and its problems',
       (y) =>
         jsonOption(formatOption(watchOptions(clustersOptions(y))))
-          .option('extended', { alias: 'e', type: 'boolean', default: false, describe: 'With the tags of members' })
-          .option('timestamp', { alias: 't', type: 'boolean', default: false, describe: 'With the time' })
-          .example('$0 list', "The cluster of this host's agent")
-          .example('$0 list shop -W', 'Another one, again and again')
-          .example('$0 list -c /etc/patroni/patroni.yml', 'The cluster of that file')
-          .example('$0 list --consul 10.0.0.1:8500 shop', 'Without a file'),
+          .option('extended', {
+            alias: 'e',
+            type: 'boolean',
+            default: false,
+            describe: 'Also show the tags of members',
+          })
+          .option('timestamp', { alias: 't', type: 'boolean', default: false, describe: 'Also show the current time' })
+          .example('$0 list', "Show the cluster of this host's agent")
+          .example('$0 list shop -W', 'Watch the cluster shop')
+          .example('$0 list -c /etc/patroni/patroni.yml', 'Show the cluster of that file')
+          .example('$0 list --consul 10.0.0.1:8500 shop', 'Without a configuration file'),
       run(async (args) => {
         const { list } = await import('./status/list.ts');
         const { json, format, extended: isExtended, timestamp: withTime } = args;
@@ -40,8 +49,8 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
     )
     .command(
       'topology [clusters..]',
-      'Show the members of the cluster, each below the one that it streams from',
-      (y) => watchOptions(clustersOptions(y)).example('$0 topology', 'Cascades are indented'),
+      'Show the replication tree of the cluster',
+      (y) => watchOptions(clustersOptions(y)).example('$0 topology', 'Each standby is indented below its upstream'),
       run(async (args) => {
         const { list } = await import('./status/list.ts');
         const shown = { json: false, format: 'pretty', isExtended: false, withTime: false } as const;
@@ -53,12 +62,16 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
     )
     .command(
       'slots [cluster]',
-      'Show each slot on each member: verdict, method, lag, why it is not ready; templates, gate, what is lost',
+      'Show each slot on each member (verdict, method, lag, reason), plus templates, the gate and lost slots',
       (y) =>
         jsonOption(formatOption(watchOptions(accessOptions(y))))
-          .option('history', { type: 'boolean', default: false, describe: 'What became of the slots at promotions' })
-          .example('$0 slots', 'Would a consumer lose anything if this member were promoted?')
-          .example('$0 slots --history', 'With the gaps, where a slot was lost'),
+          .option('history', {
+            type: 'boolean',
+            default: false,
+            describe: 'Show what happened to the slots at each promotion',
+          })
+          .example('$0 slots', 'Check whether a promotion would lose changes')
+          .example('$0 slots --history', 'Includes the gaps where a slot was lost'),
       run(async (args) => {
         const { slots } = await import('./slots/slots.ts');
         const { json, format, history } = args;
@@ -67,8 +80,8 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
     )
     .command(
       'history [cluster]',
-      'Show the failovers of the cluster: the end of each timeline',
-      (y) => jsonOption(formatOption(accessOptions(y))).example('$0 history', 'LSN in bytes, as in patronictl'),
+      'Show the failover history: where each timeline ended',
+      (y) => jsonOption(formatOption(accessOptions(y))).example('$0 history', 'LSNs are in bytes, as in patronictl'),
       run(async (args) => {
         const { history } = await import('./status/history.ts');
         return history({ ...accessOf(args), json: args.json, format: args.format }, terminal);
@@ -76,20 +89,20 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
     )
     .command(
       'backup-info [cluster]',
-      'Show which WAL a backup needs, so that the slots can be used after a restore',
+      'Show which WAL a backup needs for the slots to be usable after a restore',
       (y) =>
         jsonOption(accessOptions(y))
           .option('keep-from', {
             type: 'string',
             requiresArg: true,
-            describe: 'Print this WAL file, or an older one that a slot needs',
+            describe: 'Print this WAL file name, or an older one if a slot needs it',
           })
           .option('restore-command', {
             type: 'string',
             requiresArg: true,
-            describe: 'Ask the archive for the oldest file; ends with 1 where it is not there',
+            describe: 'Fetch the oldest required file with this command; exit with status 1 if it is missing',
           })
-          .example('pg_archivecleanup /archive "$($0 backup-info --keep-from %r)"', 'Keeps what slots need'),
+          .example('pg_archivecleanup /archive "$($0 backup-info --keep-from %r)"', 'Keep the WAL that slots need'),
       run(async (args) => {
         const { backupInfo } = await import('./backup/backup-info.ts');
         const asked = { keepFrom: args.keepFrom ?? null, restoreCommand: args.restoreCommand ?? null };
@@ -98,8 +111,8 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
     )
     .command(
       'show-config [cluster]',
-      'Show the cluster configuration, and what is wrong with it',
-      (y) => jsonOption(accessOptions(y)).example('$0 show-config --json > config.json', 'As it is in Consul'),
+      'Show the cluster configuration and any errors in it',
+      (y) => jsonOption(accessOptions(y)).example('$0 show-config --json > config.json', 'Save it as stored in Consul'),
       run(async (args) => {
         const { showConfig } = await import('./config/show-config.ts');
         return showConfig({ ...accessOf(args), json: args.json }, terminal);
@@ -112,7 +125,7 @@ function clustersOptions<T>(y: Argv<T>) {
     type: 'string',
     array: true,
     default: [],
-    describe: "Their names (default: the file's)",
+    describe: 'Cluster names (default: from the configuration file)',
   });
 }
 

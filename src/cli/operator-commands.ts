@@ -14,14 +14,21 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
   return program
     .command(
       'switchover [cluster]',
-      'Hand over to another member in order, now or later',
+      'Hand over to another member gracefully, now or at a scheduled time',
       (y) =>
         handoverOptions(accessOptions(y))
-          .option('leader', { type: 'string', requiresArg: true, describe: 'Only if this member leads' })
-          .option('site', { type: 'string', requiresArg: true, describe: 'To the best candidate of this site' })
+          .option('leader', {
+            type: 'string',
+            requiresArg: true,
+            describe: 'Proceed only if this member is the leader',
+          })
+          .option('site', { type: 'string', requiresArg: true, describe: 'Choose the best candidate at this site' })
           .option('scheduled', scheduledOption)
-          .example('$0 switchover --candidate node2', 'Asks, and waits until node2 leads')
-          .example('$0 switchover --force --scheduled 2030-01-02T03:04+00:00', 'To the best candidate at that time'),
+          .example('$0 switchover --candidate node2', 'Asks for confirmation, then waits until node2 is the leader')
+          .example(
+            '$0 switchover --force --scheduled 2030-01-02T03:04+00:00',
+            'Switch over to the best candidate at that time',
+          ),
       run(async (args) => {
         const { switchover } = await import('./handover/switchover.ts');
         return switchover(
@@ -35,14 +42,14 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'failover [cluster]',
-      'Let a candidate take over, also where nobody leads or cluster management is paused',
+      'Promote a candidate, even if there is no leader or the cluster is paused',
       (y) =>
         handoverOptions(accessOptions(y)).example('$0 failover --candidate node2', 'node2 need not be synchronous'),
       run(async (args) => (await import('./handover/failover.ts')).failover(handoverOf(args), terminal)),
     )
     .command(
       'promote-cluster [cluster]',
-      'Let a standby cluster go on by itself',
+      'Promote a standby cluster to an independent cluster',
       (y) =>
         accessOptions(y)
           .option('force', forceOption)
@@ -52,7 +59,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
             describe: 'Skip WAL up to this position, or by this size, before accepting writes',
           })
           .example('$0 promote-cluster', 'After the other site is lost')
-          .example('$0 promote-cluster --beyond 16/B374D848', 'The highest position that a consumer has stored'),
+          .example('$0 promote-cluster --beyond 16/B374D848', 'Pass the highest position that a consumer has stored'),
       run(async (args) => {
         const { promoteCluster } = await import('./sites/cluster-role.ts');
         return promoteCluster({ ...accessOf(args), force: args.force, beyond: args.beyond }, terminal);
@@ -60,14 +67,26 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'demote-cluster [cluster]',
-      'Make a standby cluster of it, which follows another cluster',
+      'Convert the cluster to a standby cluster of another one',
       (y) =>
         accessOptions(y)
-          .option('host', { type: 'string', requiresArg: true, describe: 'Where the other cluster’s primary is' })
-          .option('port', { type: 'number', requiresArg: true, describe: 'Its port' })
-          .option('restore-command', { type: 'string', requiresArg: true, describe: 'Gets WAL from an archive' })
-          .option('primary-slot-name', { type: 'string', requiresArg: true, describe: 'The physical slot there' })
-          .option('follow-slots', { type: 'boolean', default: false, describe: 'Keep copies of its logical slots' })
+          .option('host', { type: 'string', requiresArg: true, describe: "Host of the other cluster's primary" })
+          .option('port', { type: 'number', requiresArg: true, describe: "Port of the other cluster's primary" })
+          .option('restore-command', {
+            type: 'string',
+            requiresArg: true,
+            describe: 'Command that fetches WAL from an archive',
+          })
+          .option('primary-slot-name', {
+            type: 'string',
+            requiresArg: true,
+            describe: "Physical slot on the other cluster's primary",
+          })
+          .option('follow-slots', {
+            type: 'boolean',
+            default: false,
+            describe: "Keep copies of the other cluster's logical slots",
+          })
           .option('force', forceOption)
           .example('$0 demote-cluster --host 10.1.0.1 --port 5432', 'Before the other cluster is promoted'),
       run(async (args) => {
@@ -81,13 +100,21 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'restart [cluster] [members..]',
-      'Restart PostgreSQL on members, now or later',
+      'Restart PostgreSQL on members, now or at a scheduled time',
       (y) =>
         memberOptions(accessOptions(y))
-          .option('any', { type: 'boolean', default: false, describe: 'Only one of them' })
+          .option('any', { type: 'boolean', default: false, describe: 'Restart only one of the matching members' })
           .option('scheduled', scheduledOption)
-          .option('pg-version', { type: 'string', requiresArg: true, describe: 'Only where it is older, e.g. 15.3' })
-          .option('pending', { type: 'boolean', default: false, describe: 'Only where a restart is pending' })
+          .option('pg-version', {
+            type: 'string',
+            requiresArg: true,
+            describe: 'Restart only servers older than this version, e.g. 15.3',
+          })
+          .option('pending', {
+            type: 'boolean',
+            default: false,
+            describe: 'Restart only servers with a pending restart',
+          })
           .option('rolling', { type: 'boolean', default: false, describe: 'Switch over before the leader restarts' })
           .option('unready-slots', {
             type: 'boolean',
@@ -95,9 +122,9 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
             describe: 'With --rolling: switch over even if slots are not ready',
           })
           .option('timeout', { type: 'string', requiresArg: true, describe: 'Give up after this time, e.g. 60s' })
-          .example('$0 restart --pending', 'After settings were changed that need it')
-          .example('$0 restart --rolling', 'The standbys one at a time, then a switchover')
-          .example('$0 restart node2 --force', 'Without asking'),
+          .example('$0 restart --pending', 'Apply settings that require a restart')
+          .example('$0 restart --rolling', 'Restart the standbys one at a time, then switch over')
+          .example('$0 restart node2 --force', 'Without confirmation'),
       run(async (args) => {
         const { restart } = await import('./restart/restart.ts');
         const { role, any, pending, rolling, unreadySlots, force } = args;
@@ -111,8 +138,12 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'reload [cluster] [members..]',
-      'Let members read their configuration again',
-      (y) => memberOptions(accessOptions(y)).example('$0 reload node2', 'Its file and PostgreSQL’s'),
+      'Reload the configuration on members',
+      (y) =>
+        memberOptions(accessOptions(y)).example(
+          '$0 reload node2',
+          "Reloads the agent's file and PostgreSQL's configuration",
+        ),
       run(async (args) => {
         const { reload } = await import('./maintenance/reload.ts');
         const { role, force } = args;
@@ -121,17 +152,17 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'reinit [cluster] [members..]',
-      'Let standbys throw their data away and copy it anew',
+      'Delete the data of standbys and clone it again',
       (y) =>
         membersArgument(accessOptions(y))
-          .option('from-leader', { type: 'boolean', default: false, describe: 'Copy from the leader' })
-          .option('wait', { type: 'boolean', default: false, describe: 'Wait until the copy is there' })
+          .option('from-leader', { type: 'boolean', default: false, describe: 'Clone from the leader' })
+          .option('wait', { type: 'boolean', default: false, describe: 'Wait until the clone has finished' })
           .option('force', {
             type: 'boolean',
             default: false,
-            describe: 'Do not ask, and put it before everything else',
+            describe: 'Do not ask for confirmation, and preempt other actions',
           })
-          .example('$0 reinit node2 --wait', 'After its data was found to be broken'),
+          .example('$0 reinit node2 --wait', 'Replace corrupt data on node2'),
       run(async (args) => {
         const { reinit } = await import('./maintenance/reinit.ts');
         const { fromLeader, wait, force } = args;
@@ -140,33 +171,33 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'pause [cluster]',
-      'Leave servers as they are: no promotion, no restart, nothing dropped',
-      (y) => waitOption(accessOptions(y)).example('$0 pause --wait', 'Before something is done to the servers by hand'),
+      'Pause cluster management: no promotions, restarts or dropped slots',
+      (y) => waitOption(accessOptions(y)).example('$0 pause --wait', 'Before manual maintenance'),
       run(async (args) =>
         (await import('./maintenance/pause.ts')).pause({ ...accessOf(args), wait: args.wait }, terminal),
       ),
     )
     .command(
       'resume [cluster]',
-      'End the pause',
-      (y) => waitOption(accessOptions(y)).example('$0 resume', 'Whatever was held back is done now'),
+      'Resume cluster management',
+      (y) => waitOption(accessOptions(y)).example('$0 resume', 'Postponed actions run now'),
       run(async (args) =>
         (await import('./maintenance/pause.ts')).resume({ ...accessOf(args), wait: args.wait }, terminal),
       ),
     )
     .command(
       'flush <what..>',
-      'Cancel what is pending: [cluster] [members..] restart, or [cluster] switchover',
+      'Cancel a pending action: [cluster] [members..] restart, or [cluster] switchover',
       (y) =>
         roleOptions(placeOptions(y).alias('config', 'c'))
           .positional('what', {
             type: 'string',
             array: true,
             demandOption: true,
-            describe: 'restart or switchover, last',
+            describe: 'The last word is restart or switchover',
           })
-          .example('$0 flush switchover', "Of this host's cluster")
-          .example('$0 flush shop node2 restart', 'Of a member of the cluster shop'),
+          .example('$0 flush switchover', "Cancel the switchover in this host's cluster")
+          .example('$0 flush shop node2 restart', 'Cancel the restart of node2 in the cluster shop'),
       run(async (args) => {
         const { flush } = await import('./maintenance/flush.ts');
         const { what: members, role, force } = args;
@@ -175,11 +206,11 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'upgrade [config]',
-      "Make the leader's data that of a newer PostgreSQL, with every logical slot",
+      'Upgrade the leader to a newer PostgreSQL major version, keeping every logical slot',
       (y) =>
         upgradeOptions(y)
-          .example('$0 upgrade --to 18 --dry-run', 'Could it be done? Changes nothing')
-          .example('$0 upgrade --undo', 'Back to the old data'),
+          .example('$0 upgrade --to 18 --dry-run', 'Check the prerequisites; changes nothing')
+          .example('$0 upgrade --undo', 'Revert to the old data directory'),
       run(async (args) => {
         const { config: configFile, undo, force } = args;
         if (undo)
@@ -189,11 +220,15 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'remove [cluster]',
-      'Let Consul forget a cluster whose agents are gone; its servers stay as they are',
+      'Remove a cluster from Consul after its agents have stopped; its servers are not changed',
       (y) =>
         accessOptions(y)
-          .option('while-alive', { type: 'boolean', default: false, describe: 'Although agents of it still run' })
-          .example('$0 remove shop', 'Asks for its name, and whether you are aware'),
+          .option('while-alive', {
+            type: 'boolean',
+            default: false,
+            describe: 'Proceed even if its agents are still running',
+          })
+          .example('$0 remove shop', 'Asks for the cluster name and a confirmation'),
       run(async (args) => {
         const { remove } = await import('./maintenance/remove.ts');
         return remove({ ...accessOf(args), whileAlive: args.whileAlive }, terminal);
@@ -201,7 +236,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'edit-config [cluster]',
-      'Change the cluster configuration, in an editor or by options; a wrong one is refused',
+      'Change the cluster configuration in an editor or with options; invalid changes are rejected',
       (y) => editOptions(accessOptions(y)),
       run(async (args) => {
         const { editConfig } = await import('./config/edit-config.ts');
@@ -215,18 +250,23 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
 function upgradeOptions<T>(y: Argv<T>) {
   return y
     .positional('config', configFileArgument)
-    .option('to', { type: 'string', requiresArg: true, describe: 'The new major version' })
-    .option('dry-run', { type: 'boolean', default: false, describe: 'Only look whether it can be done' })
-    .option('undo', { type: 'boolean', default: false, describe: 'Go back to the old data' })
-    .option('bin-dir', { type: 'string', requiresArg: true, describe: 'Programs of the new version' })
-    .option('data-dir', { type: 'string', requiresArg: true, describe: 'Where the new data goes' })
-    .option('wal-dir', { type: 'string', requiresArg: true, describe: 'Where its WAL goes, if not with the data' })
+    .option('to', { type: 'string', requiresArg: true, describe: 'New major version' })
+    .option('dry-run', { type: 'boolean', default: false, describe: 'Only check whether the upgrade is possible' })
+    .option('undo', { type: 'boolean', default: false, describe: 'Revert to the old data directory' })
+    .option('bin-dir', { type: 'string', requiresArg: true, describe: "Directory with the new version's programs" })
+    .option('data-dir', { type: 'string', requiresArg: true, describe: 'New data directory' })
+    .option('wal-dir', { type: 'string', requiresArg: true, describe: 'New WAL directory, if separate from the data' })
     .option('clone', { type: 'boolean', default: false, describe: 'Share blocks with the old data (XFS, Btrfs)' })
-    .option('jobs', { alias: 'j', type: 'number', default: 1, describe: 'Databases and files at once' })
+    .option('jobs', {
+      alias: 'j',
+      type: 'number',
+      default: 1,
+      describe: 'Number of databases and files to process in parallel',
+    })
     .option('drain-timeout', {
       type: 'number',
       default: 60,
-      describe: 'Seconds in which consumers have to get what was written',
+      describe: 'Seconds to wait for consumers to catch up',
     })
     .option('force', forceOption);
 }
@@ -245,29 +285,29 @@ async function upgradeOf(args: {
 }) {
   const { config: configFile, binDir = null, dataDir = null, walDir = null, drainTimeout: drainSeconds } = args;
   const { clone, jobs, dryRun, force } = args;
-  if (args.to === undefined) throw new UsageError('the new version is missing: --to 18');
+  if (args.to === undefined) throw new UsageError('the new major version is required, e.g. --to 18');
   const to = (await import('./upgrade/upgrade-words.ts')).askedMajor(args.to);
   return { configFile, ha: null, to, binDir, dataDir, walDir, clone, jobs, drainSeconds, dryRun, force };
 }
 
-const forceOption = { type: 'boolean', default: false, describe: 'Do not ask' } as const;
+const forceOption = { type: 'boolean', default: false, describe: 'Do not ask for confirmation' } as const;
 
 const scheduledOption = {
   type: 'string',
   requiresArg: true,
-  describe: 'At this time (ISO 8601; without a zone in ours)',
+  describe: 'Run at this time (ISO 8601; local time if no zone is given)',
 } as const;
 
 function handoverOptions<T>(y: Argv<T>) {
   return y
-    .option('candidate', { type: 'string', requiresArg: true, describe: 'Who takes over' })
+    .option('candidate', { type: 'string', requiresArg: true, describe: 'Member to promote' })
     .option('unready-slots', {
       type: 'boolean',
       default: false,
-      describe: 'Do not wait for slots that are not ready there',
+      describe: 'Do not wait for slots that are not ready on the candidate',
     })
-    .option('wait', { type: 'boolean', default: true, describe: 'Wait until another member leads' })
-    .option('force', { type: 'boolean', default: false, describe: 'Do not ask' });
+    .option('wait', { type: 'boolean', default: true, describe: 'Wait until another member is the leader' })
+    .option('force', { type: 'boolean', default: false, describe: 'Do not ask for confirmation' });
 }
 
 function handoverOf(
@@ -283,7 +323,7 @@ function handoverOf(
 }
 
 function membersArgument<T>(y: Argv<T>) {
-  return y.positional('members', { type: 'string', array: true, default: [], describe: 'Their names' });
+  return y.positional('members', { type: 'string', array: true, default: [], describe: 'Member names' });
 }
 
 /** The first word may be a cluster or a member: that is decided when the cluster is known. */
@@ -307,11 +347,11 @@ function roleOptions<T>(y: Argv<T>) {
       default: 'any' as const,
       describe: 'Only members with this role',
     })
-    .option('force', { type: 'boolean', default: false, describe: 'Do not ask' });
+    .option('force', { type: 'boolean', default: false, describe: 'Do not ask for confirmation' });
 }
 
 function waitOption<T>(y: Argv<T>) {
-  return y.option('wait', { type: 'boolean', default: false, describe: 'Wait until every member knows' });
+  return y.option('wait', { type: 'boolean', default: false, describe: 'Wait until every member has seen the change' });
 }
 
 function editOptions<T>(y: Argv<T>) {
@@ -322,7 +362,7 @@ function editOptions<T>(y: Argv<T>) {
       array: true,
       nargs: 1,
       default: [],
-      describe: 'path=value; null takes it away',
+      describe: 'Set path=value; the value null removes the key',
     })
     .option('pg', {
       alias: 'p',
@@ -336,12 +376,16 @@ function editOptions<T>(y: Argv<T>) {
       alias: 'patch',
       type: 'string',
       requiresArg: true,
-      describe: 'File to lay over it (- = standard input); null takes a key away',
+      describe: 'Merge this file (- = standard input); the value null removes a key',
     })
-    .option('replace', { type: 'string', requiresArg: true, describe: 'File to put in its place (- = standard input)' })
-    .option('force', { type: 'boolean', default: false, describe: 'Do not ask' })
-    .option('quiet', { alias: 'q', type: 'boolean', default: false, describe: 'Do not show the difference' })
+    .option('replace', {
+      type: 'string',
+      requiresArg: true,
+      describe: 'Replace the configuration with this file (- = standard input)',
+    })
+    .option('force', { type: 'boolean', default: false, describe: 'Do not ask for confirmation' })
+    .option('quiet', { alias: 'q', type: 'boolean', default: false, describe: 'Do not show the diff' })
     .example('$0 edit-config -s slots.orders.plugin=pgoutput -s slots.orders.database=shop', 'Declare a logical slot')
     .example('$0 edit-config -s failover_slots.restart=never', 'Never restart a standby for a slot')
-    .example('$0 edit-config', 'In an editor');
+    .example('$0 edit-config', 'Open an editor');
 }

@@ -9,14 +9,14 @@ export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Termin
   const text = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const;
   const withRestore = program.command(
     'restore-slots',
-    'Give a restored server its slots back, before its first start',
+    'Restore the slots of a server restored from a backup, before its first start',
     (y) =>
       y
-        .option('pgdata', { ...text('Its data directory'), alias: 'D', demandOption: true })
-        .option('beyond', text('A position that no consumer of the original has got past'))
-        .option('bin-dir', text("PostgreSQL's programs"))
-        .option('config-dir', text('Where postgresql.conf is, if not with the data'))
-        .option('username', { ...text('A superuser of the server'), alias: 'U', default: 'postgres' })
+        .option('pgdata', { ...text('Data directory of the restored server'), alias: 'D', demandOption: true })
+        .option('beyond', text('A WAL position that no consumer of the original server has passed'))
+        .option('bin-dir', text("Directory with PostgreSQL's programs"))
+        .option('config-dir', text('Directory of postgresql.conf, if not the data directory'))
+        .option('username', { ...text('Superuser name'), alias: 'U', default: 'postgres' })
         .option('json', { type: 'boolean', default: false, describe: 'Print JSON' })
         .example('$0 restore-slots -D /var/lib/postgresql/15/main', 'After pgbackrest restore'),
     run(async (args): Promise<ExitCode> => {
@@ -28,22 +28,27 @@ export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Termin
   );
   return withRestore.command(
     'init [config]',
-    "Write the agent's configuration file from what this host and Consul say, and ask for the rest",
+    "Write the agent's configuration file: detect settings from this host and Consul, and ask for the rest",
     (y) =>
       y
-        .positional('config', { ...configFileArgument, describe: 'The file to write' })
-        .option('yes', { alias: 'y', type: 'boolean', default: false, describe: 'Ask nothing, take what is found' })
-        .option('force', { type: 'boolean', default: false, describe: 'Write over a file that is there' })
+        .positional('config', { ...configFileArgument, describe: 'File to write' })
+        .option('yes', {
+          alias: 'y',
+          type: 'boolean',
+          default: false,
+          describe: 'Do not ask; accept the detected values',
+        })
+        .option('force', { type: 'boolean', default: false, describe: 'Overwrite an existing file' })
         .option('scope', text('Name of the cluster'))
-        .option('name', text("This member's name in it"))
-        .option('connect-address', text('How other hosts reach this one: host or host:port'))
-        .option('ha', text('manage: slotkeeper promotes; observe: something else does'))
+        .option('name', text('Name of this member'))
+        .option('connect-address', text('Address at which other hosts reach this one: host or host:port'))
+        .option('ha', text('manage: slotkeeper promotes; observe: another tool does'))
         .option('consul', text('Consul: host:port or URL'))
         .option('token-file', text("File with the agent's ACL token for Consul"))
-        .option('host', text("PostgreSQL's host, or the folder of its socket"))
-        .option('port', { type: 'number', requiresArg: true, describe: "PostgreSQL's port" })
-        .option('username', { ...text("The agent's role in PostgreSQL"), alias: 'U' })
-        .example('$0 init', 'Looks around, and asks')
+        .option('host', text('PostgreSQL host or socket directory'))
+        .option('port', { type: 'number', requiresArg: true, describe: 'PostgreSQL port' })
+        .option('username', { ...text('PostgreSQL user name of the agent'), alias: 'U' })
+        .example('$0 init', 'Detect settings and ask for the rest')
         .example('$0 init --yes --scope shop', 'For scripts: the same result each time'),
     run(async (args): Promise<ExitCode> => {
       const { init } = await import('./init/init.ts');

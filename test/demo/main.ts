@@ -6,10 +6,10 @@ import { runDemo } from './demo.ts';
 const program = yargs(process.argv.slice(2))
   .scriptName('npm run demo --')
   .usage('$0\n\nShows it all on this machine: Consul, three servers, three agents, a failover, nothing lost.')
-  .option('json', { type: 'boolean', default: false, describe: 'For programs' })
+  .option('json', { type: 'boolean', default: false, describe: 'Print JSON' })
   .option('keep', { type: 'boolean', default: false, describe: 'Leave the cluster running at the end' })
-  .option('rows-per-second', { type: 'number', default: 200, describe: 'How fast rows are written' })
-  .option('major', { type: 'number', describe: "PostgreSQL's major version (default: what is found)" })
+  .option('rows-per-second', { type: 'number', default: 200, describe: 'Rows to write per second' })
+  .option('major', { type: 'number', describe: 'PostgreSQL major version (default: detected)' })
   .strict()
   .help();
 const { json, keep, major, rowsPerSecond } = await program.parseAsync();

@@ -14,17 +14,17 @@ export function placeOptions<T>(y: Argv<T>) {
     .option('config', {
       type: 'string',
       requiresArg: true,
-      describe: `An agent configuration, patroni.yml or patronictl.yaml (default: ${defaultConfigFile}, if it is there)`,
+      describe: `Agent configuration file, patroni.yml or patronictl.yaml (default: ${defaultConfigFile}, if it exists)`,
     })
     .option('consul', { type: 'string', requiresArg: true, describe: 'Consul: host:port or URL' })
     .option('scope', { type: 'string', requiresArg: true, describe: 'Name of the cluster' })
-    .option('namespace', { type: 'string', requiresArg: true, describe: 'Where its keys are (default: service)' })
+    .option('namespace', { type: 'string', requiresArg: true, describe: 'Key prefix in Consul (default: service)' })
     .option('token-file', { type: 'string', requiresArg: true, describe: "File with Consul's ACL token" })
     .option('insecure', { alias: 'k', type: 'boolean', describe: 'Do not verify the certificates of members' });
 }
 
 export function clusterArgument<T>(y: Argv<T>) {
-  return y.positional('cluster', { type: 'string', describe: "Its name (default: the file's)" });
+  return y.positional('cluster', { type: 'string', describe: 'Cluster name (default: from the configuration file)' });
 }
 
 /** The values of these options. Throws UsageError when two clusters are named. */
@@ -39,7 +39,7 @@ export function accessOf(args: {
 }): AccessOptions {
   const { scope, cluster } = args;
   if (scope !== undefined && cluster !== undefined && scope !== cluster)
-    throw new UsageError(`two clusters are named: ${cluster}, and ${scope} by --scope`);
+    throw new UsageError(`conflicting cluster names: ${cluster}, and ${scope} from --scope`);
   return {
     configFile: args.config ?? null,
     consul: args.consul ?? null,

@@ -6,7 +6,7 @@ export type Format = (typeof formats)[number];
 
 /** Everything that is known, in slotkeeper's own format. */
 export function jsonOption<T>(y: Argv<T>) {
-  return y.option('json', { type: 'boolean', default: false, describe: 'All that is known, for programs' });
+  return y.option('json', { type: 'boolean', default: false, describe: 'Print all details as JSON' });
 }
 
 /** What is in the table, as patronictl writes it. */
@@ -15,14 +15,19 @@ export function formatOption<T>(y: Argv<T>) {
     alias: 'f',
     choices: formats,
     default: 'pretty' as const,
-    describe: 'How the table is written',
+    describe: 'Output format',
   });
 }
 
 export function watchOptions<T>(y: Argv<T>) {
   return y
-    .option('watch', { alias: 'w', type: 'number', requiresArg: true, describe: 'Look again every so many seconds' })
-    .option('W', { type: 'boolean', default: false, describe: 'Look again every 2 seconds' });
+    .option('watch', {
+      alias: 'w',
+      type: 'number',
+      requiresArg: true,
+      describe: 'Refresh at this interval, in seconds',
+    })
+    .option('W', { type: 'boolean', default: false, describe: 'Refresh every 2 seconds' });
 }
 
 /** Null = look once. */

@@ -94,7 +94,7 @@ describe('edit-config on a real Consul', () => {
   it('refuses what is wrong with all that is wrong, and writes nothing', async () => {
     await store('{"ttl":30}');
     const wrong = edit({ set: ['slots.a.type=logical', 'failover_slots.restart=maybe'] });
-    await expect(wrong).rejects.toThrow('the new configuration has 3 mistakes; nothing was written');
+    await expect(wrong).rejects.toThrow('the new configuration has 3 errors; nothing was written');
     await wrong.catch((error: unknown) => {
       expect((error as ConfigurationError).problems.map(({ what }) => what).join()).toContain(
         'slots.a.plugin is missing',
@@ -157,7 +157,7 @@ describe('edit-config on a real Consul', () => {
     expect(await edit({ force: false }, at)).toBe(exitCodes.ok);
     expect(await stored()).toEqual({ ttl: 30, loop_wait: 5 });
     expect(await seen()).toMatch(
-      /^ttl: 30\n#! the edited text is not YAML[^]*\nttl: 30\n {2}loop: \{\n#! the new configuration has 1 mistake/,
+      /^ttl: 30\n#! the edited text is not YAML[^]*\nttl: 30\n {2}loop: \{\n#! the new configuration has 1 error/,
     );
   });
 

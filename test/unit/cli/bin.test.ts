@@ -98,7 +98,7 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
       );
       const { code, out, err } = await slotkeeper([command, path]);
       expect(code).toBe(3);
-      expect(err).toContain(`slotkeeper: 6 mistakes in ${path}\n`);
+      expect(err).toContain(`slotkeeper: 6 errors in ${path}\n`);
       expect(err.match(/^ {2}- /gm)).toHaveLength(6);
       expect(err).toContain('consul.token (line 2) is ***');
       expect(out + err).not.toContain('HUSH]');
@@ -211,7 +211,7 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
     expect(err).toContain('[slotkeeper init writes one]');
     expect(code).toBe(3);
     const empty = await slotkeeper(['doctor', await file('empty.yml', '# nothing yet\n')]);
-    expect(empty.err).toMatch(/^slotkeeper: nothing is set in .*empty\.yml yet: slotkeeper init writes it\n$/);
+    expect(empty.err).toMatch(/^slotkeeper: .*empty\.yml has no settings yet; run slotkeeper init to write them\n$/);
     expect(empty.code).toBe(3);
   });
 
