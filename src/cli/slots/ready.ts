@@ -6,6 +6,7 @@ import { isUnready } from '../../domain/slot.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
 import { withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { explainFailure } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 /** Notes when this command first refused a promotion. In the data directory, which only this member uses. */
@@ -26,6 +27,16 @@ export interface Readiness {
  * gives it the leader key. That is limited to twice `loop_wait` in one failover: a cluster without a primary is worse.
  */
 export async function ready(options: AgentFileOptions, terminal: Terminal): Promise<ExitCode> {
+  // After a takeover the hook may still be configured. slotkeeper's own election has already considered the slots.
+  if (terminal.env['PROMOTED_BY_SLOTKEEPER'] !== undefined) return exitCodes.ok;
+  return checkReadiness(options, terminal).catch((error: unknown) => {
+    // Status 1 vetoes the promotion, and only a refusal is limited in time.
+    const code = explainFailure(error, terminal, false);
+    return code === exitCodes.failure ? exitCodes.ok : code;
+  });
+}
+
+async function checkReadiness(options: AgentFileOptions, terminal: Terminal): Promise<ExitCode> {
   const { name, scope, namespace, postgresql } = await agentConfig(options, terminal);
   const access = { configFile: options.configFile, consul: null, scope, namespace, tokenFile: null };
   return withCluster(access, terminal, async ({ keys }) => {
