@@ -1,7 +1,9 @@
 import { agentCredentials } from './agent-credentials.ts';
+import { serviceReporter } from './act/service.ts';
 import type { AgentPorts, AgentSettings } from './agent.ts';
 import type { AgentConfig } from './config/agent.ts';
 import { decodeKeys } from './consul/codec.ts';
+import type { ServiceSpec } from './consul/port.ts';
 import { credentialProblems } from './credentials/problems.ts';
 import type { Problem } from './domain/problem.ts';
 import type { Turn } from './plan/plan.ts';
@@ -80,6 +82,24 @@ export async function dryTurn(
   } finally {
     await server.close();
   }
+}
+
+/** The services that the agent would register in this turn. Nothing is sent to Consul. */
+export async function dryServices(
+  { plan: { actions } }: Turn,
+  { service }: AgentSettings,
+  signal: AbortSignal,
+): Promise<readonly ServiceSpec[]> {
+  const specs = new Map<string, ServiceSpec>();
+  const reporter = serviceReporter(
+    {
+      registerService: (spec) => Promise.resolve(void specs.set(spec.id, spec)),
+      updateTtlCheck: () => Promise.resolve('updated'),
+    },
+    service,
+  );
+  for (const action of actions) if (action.kind === 'register_service') await reporter.register(action.service, signal);
+  return [...specs.values()];
 }
 
 /** The server runs now, but slotkeeper will have to restart it some day. */

@@ -41,7 +41,10 @@ export interface ServiceReporter {
   report(check: CheckState, signal: AbortSignal): Promise<'updated' | 'unknown'>;
 }
 
-export function serviceReporter(consul: ConsulPort, service: ServiceConfig): ServiceReporter {
+export function serviceReporter(
+  consul: Pick<ConsulPort, 'registerService' | 'updateTtlCheck'>,
+  service: ServiceConfig,
+): ServiceReporter {
   const { monitoring } = service;
   let registered: ServiceState | null = null;
   let hasFormerNames = false;

@@ -5,6 +5,7 @@ import Consul from 'consul';
 import { waitAtMost } from '../credentials/coalesced.ts';
 import { combined, type Credential } from '../credentials/credential.ts';
 import { toConsulError, toTtlRefusal } from './failure.ts';
+import { localServicesIn, type LocalService } from './local-services.ts';
 import { ConsulError, type ConsulPort, type TxnResult } from './port.ts';
 import { keepRegistrations, type Registry } from './registrations.ts';
 import { withAccess, type ConsulEndpoint, type ConsulSecrets } from './request.ts';
@@ -25,6 +26,8 @@ export interface ConsulClientConfig extends ConsulEndpoint {
 export interface ConsulClient extends ConsulPort {
   /** The configuration of the Consul agent. Throws ConsulError: a token without agent:read may not read it. */
   agentSetup(signal: AbortSignal): Promise<wire.AgentSetup>;
+  /** The services that are registered with the Consul agent, as far as the token may read them. */
+  localServices(signal: AbortSignal): Promise<readonly LocalService[]>;
   /** The token, the TLS files, and the services registered with the token. */
   readonly credential: Credential;
   secretsInUse(): ConsulSecrets;
@@ -209,6 +212,14 @@ export function createConsulClient(
       const what = "ask for the agent's configuration";
       const answer: unknown = await send(what, timeoutMs, signal, (common) => client.agent.self(common as object));
       return wire.agentSetup(answer as wire.Answer);
+    },
+
+    async localServices(signal) {
+      const [services, checks]: unknown[] = await Promise.all([
+        send('list the services', timeoutMs, signal, (common) => client.agent.service.list({ ...common, filter: '' })),
+        send('list the checks', timeoutMs, signal, (common) => client.agent.check.list({ ...common, filter: '' })),
+      ]);
+      return localServicesIn(services as wire.Answer, checks as wire.Answer);
     },
 
     credential: { ...combined([secrets, registrations]), refresh },

@@ -77,6 +77,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'reload.ts',
   ],
   'dry-turn.ts': [
+    'act',
     'agent-credentials.ts',
     'credentials',
     'base',

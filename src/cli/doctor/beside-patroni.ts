@@ -14,15 +14,21 @@ const limitMs = 3_000;
  */
 export async function besideWhoLeads(config: AgentConfig, signal: AbortSignal): Promise<AgentConfig> {
   if (config.ha === 'manage') return config;
+  const keys = await patroniKeys(config, signal);
+  return keys === null ? config : told(besidePatroni(config, patroniPort(config, keys)));
+}
+
+/** The scope's keys as Patroni has them; null = no Patroni runs, or Consul does not answer. */
+export async function patroniKeys(config: AgentConfig, signal: AbortSignal): Promise<ClusterKeys | null> {
   const names = scopeKeys(config.namespace, config.scope);
   const consul = createConsulClient({ ...config.consul, requestTimeoutMs: limitMs });
   try {
     const read = await consul.readPrefix(names.prefix, { index: 0, waitMs: 0, signal });
     const { keys } = decodeKeys(names, read, () => ({ config: null, problems: [] }));
-    return hasPatroni(keys) ? told(besidePatroni(config, patroniPort(config, keys))) : config;
+    return hasPatroni(keys) ? keys : null;
   } catch {
-    // If Consul does not answer, the agent itself deals with that.
-    return config;
+    // The caller's own requests report that.
+    return null;
   } finally {
     consul.close();
   }

@@ -1,4 +1,4 @@
-import { serverIdentifier, sql, typed } from '../../base/command.ts';
+import { inProse, serverIdentifier, sql, typed } from '../../base/command.ts';
 import { failsafeLeaderIn } from '../../cluster/failsafe-leader.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
@@ -32,29 +32,19 @@ export function findingOf(member: string | null, { code, severity, what, fix }: 
   return { member, subject: code, state: severity, found: what, fix };
 }
 
-/** The checks of the cluster as a whole: its leader, its configuration, the gate, and lost changes. */
-export function clusterFindings(keys: ClusterKeys): readonly Finding[] {
-  const about = (subject: string, state: Finding['state'], found: string, fix: string | null = null): Finding => ({
-    ...{ member: null, subject, state, found, fix },
-  });
-  const leader = leaderName(keys);
+function about(subject: string, state: Finding['state'], found: string, fix: string | null = null): Finding {
+  return { member: null, subject, state, found, fix };
+}
+
+/**
+ * The checks of the cluster as a whole: its leader, its configuration, the gate, and lost changes. `ofPatroni`: Patroni's keys,
+ * if it manages the cluster. `keys` are then those of the agents beside it.
+ */
+export function clusterFindings(keys: ClusterKeys, ofPatroni: ClusterKeys | null = null): readonly Finding[] {
   const status = currentStatus(keys);
-  const cutOff = failsafeLeaderIn(keys)?.name;
-  const vacant =
-    cutOff === undefined
-      ? about('leader', 'error', 'nobody holds the leader key', 'start the agent beside the primary')
-      : about(
-          'leader',
-          'error',
-          `${cutOff} runs in failsafe mode, without the leader key`,
-          'restore its connection to Consul',
-        );
   const toMendGate = gateFix(keys, status?.extras?.gate ?? null);
   return [
-    leader === null ? vacant : about('leader', 'ok', leader),
-    ...(leader !== null && status === null
-      ? [about('status', 'error', `${leader} has not published its slots`, `see what ${leader} says below`)]
-      : []),
+    ...(ofPatroni === null ? leaderFindings(keys) : patroniLeaderFindings(keys, ofPatroni)),
     // A wrong configuration is reported by every agent already.
     ...(keys.config === null
       ? [about('configuration', 'ok', 'none in Consul: everything has its default')]
@@ -69,7 +59,9 @@ export function clusterFindings(keys: ClusterKeys): readonly Finding[] {
         'rename all of them but one: slot names know neither capitals nor hyphens and dots',
       ),
     ),
-    about('gate', toMendGate === null ? 'ok' : 'warning', describeGate(keys), toMendGate),
+    ...(ofPatroni !== null && status === null
+      ? []
+      : [about('gate', toMendGate === null ? 'ok' : 'warning', describeGate(keys), toMendGate)]),
     ...[...(status?.extras?.lost ?? [])].map(([slot, { from, why }]) =>
       about(
         'lost slot',
@@ -79,6 +71,32 @@ export function clusterFindings(keys: ClusterKeys): readonly Finding[] {
       ),
     ),
   ];
+}
+
+function leaderFindings(keys: ClusterKeys): readonly Finding[] {
+  const leader = leaderName(keys);
+  if (leader !== null) return [about('leader', 'ok', leader), ...statusFindings(keys, leader)];
+  const cutOff = failsafeLeaderIn(keys)?.name;
+  if (cutOff === undefined) return [about('leader', 'error', 'there is no leader', 'start the agent on the primary')];
+  const found = `${cutOff} runs in failsafe mode, without the leader key`;
+  return [about('leader', 'error', found, 'restore its connection to Consul')];
+}
+
+function patroniLeaderFindings(keys: ClusterKeys, ofPatroni: ClusterKeys): readonly Finding[] {
+  const leader = leaderName(ofPatroni);
+  if (leader === null) return [about('leader', 'error', 'Patroni has no leader', '`patronictl list`')];
+  const led = about('leader', 'ok', `${leader} (Patroni)`);
+  // A cluster without any agent is only being previewed.
+  if (keys.members.size === 0) return [led];
+  const publisher = leaderName(keys);
+  if (publisher !== null) return [led, ...statusFindings(keys, publisher)];
+  const found = "no slotkeeper agent publishes the primary's slots, so standbys cannot follow them";
+  return [led, about('status', 'error', found, `start the agent on ${inProse(leader)}`)];
+}
+
+function statusFindings(keys: ClusterKeys, leader: string): readonly Finding[] {
+  if (currentStatus(keys) !== null) return [];
+  return [about('status', 'error', `${leader} has not published its slots`, `see the findings for ${leader} below`)];
 }
 
 /** Names of members that PostgreSQL cannot tell apart, because they result in the same slot name. */

@@ -2,11 +2,13 @@ import { onlyCommandIn } from '../../base/advice.ts';
 import { printable } from '../../base/printable.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
+import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { Turn } from '../../plan/plan.ts';
 import { setprivFile } from '../../postgres/control/server-program.ts';
 import { entryOf, runbookAt } from '../../report/runbook.ts';
 import { adviceLines } from '../terminal/advice-lines.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
+import { patroniKeys } from './beside-patroni.ts';
 import { bootUnitFinding, bootUnits } from './boot-units.ts';
 import { clusterFindings, localFindings, merged, restFinding, type Finding } from './checkup.ts';
 import { consulFindings } from './consul-checkup.ts';
@@ -17,6 +19,8 @@ import { groupsFinding } from './server-groups.ts';
 import { paint, type Colour, type Fitting } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { subscriptionFindings } from './subscription-checkup.ts';
+import { takeoverLines } from './takeover/difference.ts';
+import { previewTakeover } from './takeover/preview.ts';
 import { upkeepFindings } from './upkeep-checkup.ts';
 import { programVersion } from '../version.ts';
 
@@ -29,7 +33,9 @@ export async function doctor(
   terminal: Terminal,
 ): Promise<ExitCode> {
   const config = await agentConfig(options, terminal);
-  const findings = await diagnose(config, terminal.stop);
+  const checked = await diagnose(config, terminal.stop);
+  const takeover = await previewTakeover(options.configFile, config, terminal);
+  const findings = [...checked, ...(takeover?.findings ?? [])];
   const { scope, name } = config;
   const explained = findings.filter(({ state, subject }) => state !== 'ok' && entryOf(subject) !== null);
   if (options.json) {
@@ -40,8 +46,9 @@ export async function doctor(
       advice: finding.fix,
       runbook: explained.includes(finding) ? `${runbookAt(config.restapi.apiUrl)}#${finding.subject}` : null,
     }));
-    terminal.out(toJson({ scope, findings: said }));
+    terminal.out(toJson({ scope, findings: said, takeover: takeover?.differences ?? null }));
   } else {
+    for (const line of takeoverLines(name, takeover?.differences ?? null)) terminal.out(line);
     for (const line of findingLines(findings, scope, name, terminal)) terminal.out(line);
     if (explained[0] !== undefined) terminal.out(`More on each: slotkeeper explain ${explained[0].subject}`);
   }
@@ -57,6 +64,7 @@ export async function diagnose(config: AgentConfig, signal: AbortSignal): Promis
 /** The same, from a turn that has been made already. */
 export async function diagnoseFrom(turn: Turn, config: AgentConfig, signal: AbortSignal): Promise<readonly Finding[]> {
   const units = config.managed === null ? [] : await bootUnits(config.postgresql.dataDir);
+  const ofPatroni = config.ha === 'beside' ? await patroniKeys(config, signal) : null;
   const isRoot = process.geteuid?.() === 0;
   const groups = groupsFinding(config.name, { isRoot, isThere: setprivFile() !== null });
   return [
@@ -66,7 +74,7 @@ export async function diagnoseFrom(turn: Turn, config: AgentConfig, signal: Abor
     ...(await consulFindings(config, signal)),
     ...(await upkeepFindings(config, signal)),
     ...(await subscriptionFindings(turn.view, config, signal)),
-    ...(await examine(turn, signal, memberAccess(config))),
+    ...(await examine(turn, signal, memberAccess(config), ofPatroni)),
   ];
 }
 
@@ -76,7 +84,12 @@ function memberAccess({ managed, restapi: { tls } }: AgentConfig): RestAccess | 
 }
 
 /** All findings on the cluster, from one turn here and from the other members' reports. Never rejects. */
-export async function examine(turn: Turn, signal: AbortSignal, rest?: RestAccess): Promise<readonly Finding[]> {
+export async function examine(
+  turn: Turn,
+  signal: AbortSignal,
+  rest?: RestAccess,
+  ofPatroni: ClusterKeys | null = null,
+): Promise<readonly Finding[]> {
   const { self, consul } = turn.view;
   if (consul.keys === null) return localFindings(turn);
   const here = localFindings(turn);
@@ -86,7 +99,7 @@ export async function examine(turn: Turn, signal: AbortSignal, rest?: RestAccess
   // A setting may be off for now, but not if the agent has failed to switch it on.
   const failing = new Set(remembered.map(({ subject }) => subject));
   const standing = here.filter(({ state, subject }) => state !== 'ok' || !failing.has(subject));
-  return merged([...clusterFindings(consul.keys), ...standing, ...remembered, ...theirs.flat()]);
+  return merged([...clusterFindings(consul.keys, ofPatroni), ...standing, ...remembered, ...theirs.flat()]);
 }
 
 /** One look shows only the present state. The running agent also knows what has failed, or has lasted too long. */

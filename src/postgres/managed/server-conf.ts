@@ -125,7 +125,11 @@ export function configOptions({ place }: Pick<ManagedContext, 'place'>): readonl
   return place.configDir === place.directory.root ? [] : ['-c', `config_file=${join(place.configDir, mainName)}`];
 }
 
-function wantedSettings({ place }: ManagedContext, plan: ServerPlan, major: number): ReadonlyMap<string, string> {
+export function wantedSettings(
+  { place }: ManagedContext,
+  plan: ServerPlan,
+  major: number,
+): ReadonlyMap<string, string> {
   const wanted = settingsOfMajor(
     {
       ...(plan.hba === null ? {} : { hba_file: join(place.configDir, hbaName) }),
@@ -159,7 +163,7 @@ function sortedLines(values: ReadonlyMap<string, string>): readonly string[] {
   return [...values].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, value]) => settingLine(name, value));
 }
 
-function serverConf(
+export function serverConf(
   work: ManagedContext,
   values: ReadonlyMap<string, string>,
   major: number,

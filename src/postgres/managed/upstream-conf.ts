@@ -109,7 +109,11 @@ function standbyPath(work: ManagedContext, major: number): string {
   return major >= signalFilesSince ? upstreamPath(work) : join(work.place.directory.root, recoveryConf);
 }
 
-function standbySettings(work: ManagedContext, plan: ServerPlan, major: number): Readonly<Record<string, string>> {
+export function standbySettings(
+  work: ManagedContext,
+  plan: ServerPlan,
+  major: number,
+): Readonly<Record<string, string>> {
   const { settings } = work;
   const { upstream } = plan;
   const given = { ...(major < signalFilesSince ? ofRecovery(plan.parameters) : {}), ...settings.recoveryConf };

@@ -128,7 +128,7 @@ describe('init on real servers', () => {
     expect(out).toContain('second (127.0.0.1) streams from it through the slot second');
     expect(out).toContain(`${path} is written.`);
     expect(out.trimEnd().split('\n').at(-1)).toMatch(/^Next: .*slotkeeper agent .*first\.yml$/);
-    expect(out).not.toContain('nobody holds the leader key');
+    expect(out).not.toContain('there is no leader');
     expect(out).not.toMatch(/\berror\b {3}(?!restapi)/);
     expect(code).toBe(exitCodes.ok);
     const { mode, gid } = await stat(path);

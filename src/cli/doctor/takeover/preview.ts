@@ -1,0 +1,110 @@
+import { describeError } from '../../../base/errors.ts';
+import { loadAgentConfig, type AgentConfig } from '../../../config/agent.ts';
+import { createConsulClient } from '../../../consul/client.ts';
+import type { Problem } from '../../../domain/problem.ts';
+import { wantedServerPlan } from '../../../plan/lead/server-plan.ts';
+import type { Turn } from '../../../plan/plan.ts';
+import { previewConf } from '../../../postgres/managed/conf-preview.ts';
+import { workOn } from '../../../postgres/managed/work-on.ts';
+import { redact } from '../../../report/redact.ts';
+import { configOf, freshLook } from '../../../view/select.ts';
+import { excludedBecause } from '../../../view/slots/exclusion.ts';
+import { needsFeedback } from '../../../view/slots/feedback.ts';
+import type { Terminal } from '../../terminal/terminal.ts';
+import { programVersion } from '../../version.ts';
+import { patroniKeys } from '../beside-patroni.ts';
+import type { Finding } from '../checkup.ts';
+import { difference, type Difference } from './difference.ts';
+import { hookFindings } from './hook.ts';
+import { serverDifferences } from './server-differences.ts';
+import { serviceDifferences } from './service-differences.ts';
+
+export interface Takeover {
+  /** Null = they could not all be determined; a finding says why. */
+  readonly differences: readonly Difference[] | null;
+  /** Warnings only, because they do not affect the cluster while Patroni manages it. */
+  readonly findings: readonly Finding[];
+}
+
+/** What `ha: manage` would change on this member; null = Patroni does not manage it. `config`: as read from `file`. */
+export async function previewTakeover(
+  file: string,
+  config: AgentConfig,
+  { env, stop }: Pick<Terminal, 'env' | 'stop'>,
+): Promise<Takeover | null> {
+  const keys = await patroniKeys(config, stop);
+  if (keys === null || keys.members.get(config.name)?.value?.extras != null) return null;
+  const loaded = await loadAgentConfig(file, env, [['--ha', ['ha'], 'manage']]);
+  if ('problems' in loaded)
+    return { differences: null, findings: loaded.problems.map((problem) => obstacle(config.name, problem)) };
+  const hook = hookFindings(config.name, loaded.config.managed?.postgresql.prePromote ?? null);
+  try {
+    const { differences, findings } = await previewWith(loaded.config, config.ha === 'manage', stop);
+    return { differences, findings: [...hook, ...findings] };
+  } catch (error) {
+    stop.throwIfAborted();
+    const what = `the changes cannot be previewed: ${redact(describeError(error))}`;
+    const fix = "run `slotkeeper doctor` as the server's user or as root, while the server is running";
+    return { differences: null, findings: [...hook, obstacle(config.name, { what, fix })] };
+  }
+}
+
+/** `isDiagnosed`: the other findings were made with this configuration, and include its problems. */
+async function previewWith(config: AgentConfig, isDiagnosed: boolean, signal: AbortSignal): Promise<Takeover> {
+  const { dryServices, dryTurn } = await import('../../../dry-turn.ts');
+  const { agentSettings, managedServerSettings } = await import('../../../ports.ts');
+  const turn = await dryTurn(config, programVersion(), 'assumed', signal);
+  const problems = isDiagnosed ? [] : turn.plan.problems.filter(({ code }) => /^config_|^server_start$/.test(code));
+  const findings = problems.map((problem) => obstacle(config.name, problem));
+  const [cluster, server] = [configOf(turn.view), managedServerSettings(config)];
+  if (cluster === null || server === null) return { differences: null, findings };
+  if (freshLook(turn.view.local) === null) throw new Error('PostgreSQL does not answer');
+
+  const conf = await previewConf(await workOn(server), wantedServerPlan(turn.view, cluster), alteredIn(turn), signal);
+  const agent = agentSettings(config, programVersion());
+  const ids = [agent.service.id, agent.service.monitoring?.id];
+  const consul = createConsulClient({ ...config.consul, requestTimeoutMs: 5_000 });
+  const services = await consul.localServices(signal).finally(() => consul.close());
+  const refused = conf.refused.map((name) =>
+    obstacle(config.name, { what: `PostgreSQL would not accept ${name}`, fix: 'correct it in postgresql.parameters' }),
+  );
+  return {
+    differences: [
+      ...serverDifferences(conf),
+      ...callbackDifferences(config),
+      ...serviceDifferences(
+        services.filter(({ id }) => ids.includes(id)),
+        await dryServices(turn, agent, signal),
+      ),
+      ...(agent.sessionNode == null
+        ? []
+        : [difference('node', agent.sessionNode.name, null, 'registered for sessions')]),
+      ...config.unused.map((name) => difference('ignored', name, 'set', 'ignored')),
+    ],
+    findings: [...findings, ...refused],
+  };
+}
+
+/** The settings that the agent would make with ALTER SYSTEM. */
+function alteredIn({ view, plan }: Turn): ReadonlyMap<string, string> {
+  const changes = plan.actions.flatMap((action) => (action.kind === 'alter_settings' ? action.changes : []));
+  const altered = new Map<string, string>(
+    changes.flatMap(({ name, value }) => (value === null ? [] : [[name, value]])),
+  );
+  // Patroni's leader does not publish which slots are logical, so the declared ones stand in for them.
+  const isDeclared = [...(configOf(view)?.slots.values() ?? [])].some(({ type }) => type === 'logical');
+  const willFollow = isDeclared && freshLook(view.local)?.role === 'standby' && excludedBecause(view) === null;
+  return needsFeedback(view) || willFollow ? altered.set('hot_standby_feedback', 'on') : altered;
+}
+
+/** The commands and their arguments stay the same. */
+function callbackDifferences({ managed }: AgentConfig): readonly Difference[] {
+  const to = 'without CONSUL_*, and without variables named like passwords, tokens or secrets';
+  return Object.entries(managed?.postgresql.callbacks ?? {})
+    .filter(([, command]) => command !== null)
+    .map(([name]) => difference('script', `callbacks.${name}`, "Patroni's", to, 'environment'));
+}
+
+function obstacle(member: string, { what, fix }: Pick<Problem, 'what' | 'fix'>): Finding {
+  return { member, subject: 'takeover', state: 'warning', found: what, fix };
+}
