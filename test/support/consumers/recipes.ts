@@ -126,15 +126,16 @@ function receivedInALoop(): Recipe {
     const script = join(home, 'pg_recvlogical.sh');
     await writeFile(
       script,
-      await sample('pg_recvlogical.sh', { [sampleHosts]: hostList(place), '=orders ': `=${slot} ` }),
+      await sample('pg_recvlogical.sh', { [sampleHosts]: hostList(place), '--slot=orders': `--slot=${slot}` }),
     );
     await chmod(script, 0o755);
     const path = `${place.subscriber.binDir}:${process.env['PATH'] ?? ''}`;
     const logFile = join(home, 'log');
     await sandbox.spawn({ name: slot, command: script, args: [], logFile, cwd: home, env: { PATH: path } });
-    return fileOf(join(home, 'orders.out'), /INSERT: id\[bigint\]:(\d+)$/gm);
+    // The end of pgoutput's Insert message: N, the number of columns, t, the length of the value, and the value as text.
+    return fileOf(join(home, 'orders.out'), /N\0.t\0{3}.(\d+)$/gms);
   };
-  return { title: 'pg_recvlogical in a loop', slot, plugin: 'test_decoding', start };
+  return { title: 'pg_recvlogical in a loop', slot, plugin: 'pgoutput', start };
 }
 
 async function psycopg2(major: number): Promise<Recipe> {
