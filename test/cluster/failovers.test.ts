@@ -23,7 +23,7 @@ import { trackStarts } from '../support/server-starts.ts';
 import { slowdown } from '../support/slowdown.ts';
 import { overlappingTransactions, type Transactions } from '../support/transactions.ts';
 
-/** A position takes up to a second to be published under load (DECISIONS 1), and as long again on a busy machine. */
+/** A position takes up to a second to be published under load (DECISIONS.md), and as long again on a busy machine. */
 const duplicatesConfirmedWithinMs = 3_000;
 /** From a slot that is usable on the primary to one that is ready on every standby. PostgreSQL's own takes its time. */
 const slotReadyWithinMs = { file_copy: 15_000, template: 5_000, native: 2 * timeoutMs };
