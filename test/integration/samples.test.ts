@@ -56,6 +56,8 @@ test('HAProxy accepts compose/haproxy.cfg', async () => {
 test.each([
   ['docs/beside-patroni.md', 'postgresql'],
   ['docs/monitoring.md', 'restapi'],
+  ['docs/security.md', 'consul'],
+  ['docs/security.md', 'restapi'],
 ])("the fragment in %s fits into an agent's file", async (page, section) => {
   const file = parseDocument(/^```yaml\n(.*?)^```$/ms.exec(await textOf('docs/leading.md'))?.[1] ?? '');
   const fragment = parse(await blockOf(page, section)) as Record<string, object>;
@@ -64,7 +66,7 @@ test.each([
 });
 
 test('the samples of the cluster configuration are valid', async () => {
-  const standby = JSON.stringify(parse(await blockOf('docs/leading.md', 'standby_cluster')));
+  const standby = JSON.stringify(parse(await blockOf('docs/standby-cluster.md', 'standby_cluster')));
   for (const sample of [standby, await textOf('consul/config.json')])
     expect(decodeDynamicConfig(sample)).toMatchObject({ problems: [] });
 });

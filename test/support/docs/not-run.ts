@@ -31,6 +31,10 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/scale.md': 'there are few slots: test/cluster/many-slots.test.ts',
   'docs/FACTS.md': 'it has no commands',
   'docs/development.md': 'for a clone of this repository',
+  'docs/tutorial.md': 'it makes its own cluster: test/suites/network/tutorial.test.ts',
+  'docs/manual-failover.md': 'the primary stays up: test/cluster/promote.test.ts',
+  'docs/standby-cluster.md': 'there is one site: test/cluster/long/lost-site.test.ts',
+  'docs/glossary.md': 'it only names commands',
   'docs/benchmarks.md': 'for a clone of this repository',
   'docs/network-lab.md': 'for a clone of this repository',
   'docs/verdict.md': 'it has no commands',
@@ -53,7 +57,6 @@ const notRun: readonly (readonly [command: RegExp, why: string])[] = [
 ];
 
 const notAnswers: readonly (readonly [text: RegExp, why: string])[] = [
-  [/^\s*rows written and acknowledged/, 'the demonstration'],
   [/^\s*restapi:/, "a part of the agent's file"],
   [/^\s*scrape_configs:/, "a file of Prometheus'"],
   [/^\s*CREATE SUBSCRIPTION/, 'SQL, which test:consumers runs'],
