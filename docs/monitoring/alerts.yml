@@ -57,6 +57,15 @@ groups:
           summary: A slot on {{ $labels.name }} ({{ $labels.scope }}) is about to lose the WAL that its consumer needs
           description: If the disk has room, immediately raise `max_slot_wal_keep_size` (`ALTER SYSTEM`, then `SELECT pg_reload_conf()`). Then start the consumer, or find out why it is slow.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#wal_retention'
+      - alert: SlotkeeperSlotInvalidationNear
+        expr: slotkeeper_slot_invalidation_seconds < 3600
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Slot {{ $labels.slot }} on {{ $labels.name }} ({{ $labels.scope }}) will exceed max_slot_wal_keep_size in about {{ $value | humanizeDuration }}
+          description: "Start the consumer, or find out why it is slow. If nobody needs the slot any more, take it out of the configuration, or drop it: `SELECT pg_drop_replication_slot('<slot>')`."
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumer_behind'
       - alert: SlotkeeperConsumersAhead
         expr: slotkeeper_problems{code="consumers_ahead"} > 0
         for: 0s

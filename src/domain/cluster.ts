@@ -1,4 +1,5 @@
 import type { DynamicConfig, Tags } from './config.ts';
+import type { ConsumerReport } from './consumer.ts';
 import type { FormerPrimaryReport, Unverified } from './former-primary.ts';
 import type { Bid, Candidacy, FailoverRequest, RestartRequest, SyncState, Term, Vote } from './lead.ts';
 import type { LeaseRecord } from './lease.ts';
@@ -186,6 +187,8 @@ export interface MemberExtras {
   readonly silentStandbys?: ReadonlyMap<string, bigint>;
   /** Present while `slot_history` lacks what this member knows from its time as the primary. */
   readonly formerPrimary?: FormerPrimaryReport;
+  /** Primary: the consumers of its logical slots, by slot; absent = none, or the agent does not report them. */
+  readonly consumers?: ReadonlyMap<string, ConsumerReport>;
   readonly problems: readonly string[];
 }
 

@@ -74,6 +74,8 @@ export interface ServerSettings {
   readonly outputPlugins: readonly string[] | null;
   /** `max_slot_wal_keep_size`; null = unlimited, or older than PostgreSQL 13. */
   readonly maxSlotWalKeepBytes: bigint | null;
+  /** `wal_keep_size` where it exceeds that limit, and so replaces it; otherwise absent. */
+  readonly walKeepBytes?: bigint;
   /** Skipped WAL that is kept in addition to that limit; absent = none. */
   readonly walReserve?: HeldReserve;
   /** `allow_alter_system` is off. */

@@ -26,6 +26,7 @@ import { ownVote } from './lead/quorum-votes.ts';
 import { ownBid, ownCandidacy } from './lead/race.ts';
 import { handoverWaits } from './lead/switchover.ts';
 import { isTakenByAnother, mayPublish, severalPrimaries } from './leadership.ts';
+import { publishedConsumers, withPublishedGrowth } from './slots/consumer-reports.ts';
 import { lockedOutStatus } from './slots/locked-out-status.ts';
 import { isStatusEvidence, wantedSlotHistory } from './slots/slot-history.ts';
 import type { StatusChange } from './slots/status.ts';
@@ -48,6 +49,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const formerPrimary = formerPrimaryReport(view);
   const vote = ownVote(view);
   const silent = silentStandbys(view.memory.lead.replies);
+  const consumers = publishedConsumers(view);
   return {
     connUrl: self.connUrl,
     apiUrl: self.apiUrl,
@@ -88,6 +90,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(formerPrimary === null ? {} : { formerPrimary }),
       ...(vote === null ? {} : { vote }),
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),
+      ...(consumers.size === 0 ? {} : { consumers }),
       wantsSnapshot: waitsForSnapshot(view) || nativeWantsSnapshot(view),
       problems,
     },
@@ -153,13 +156,15 @@ function withoutDrift(before: Member, member: Member): Member {
     const xmin = was !== undefined && restartLsn === was.restartLsn ? was.xmin : report.xmin;
     return [name, { ...report, restartLsn, xmin }] as const;
   });
+  const reports = member.extras?.consumers;
+  const consumers = reports === undefined ? {} : { consumers: withPublishedGrowth(before.extras?.consumers, reports) };
   return {
     ...member,
     xlogLocation: told(before.xlogLocation, member.xlogLocation),
     receiveLsn: told(before.receiveLsn, member.receiveLsn),
     replayLsn: told(before.replayLsn, member.replayLsn),
     slots: new Map(slots),
-    extras: member.extras === null ? null : { ...member.extras, physical: new Map(physical) },
+    extras: member.extras === null ? null : { ...member.extras, physical: new Map(physical), ...consumers },
   };
 }
 
@@ -187,6 +192,7 @@ function withoutDetails(member: Member): unknown {
             candidacy: member.extras.candidacy?.unfitCode ?? member.extras.candidacy?.unfit != null,
             replay: member.extras.candidacy?.replay ?? null,
             silentStandbys: [...(member.extras.silentStandbys?.keys() ?? [])].sort(),
+            consumers: null,
             templates: [...member.extras.templates.keys()].sort(),
             physical: new Map(
               [...member.extras.physical].map(([name, slot]) => [name, [slot.active, slot.catalogXmin === null]]),

@@ -21,6 +21,7 @@ import {
 } from './select.ts';
 import { arrivalsAfterLook } from './slots/arrivals.ts';
 import { asPrimaryAfterLook } from './slots/as-primary.ts';
+import { consumerWatchAfterLook } from './slots/consumer-watch.ts';
 import { firstPositionsAtPromotion, firstPositionsBetween } from './slots/first-positions.ts';
 import { excludedBecause } from './slots/exclusion.ts';
 import { standingUnderNobody, withMissedPromotion } from './slots/missed-promotion.ts';
@@ -85,6 +86,7 @@ export function noMemory(nowMs: number): Memory {
     gate: { slots: null, lastChange: null },
     positions: noPositions,
     arrivals: null,
+    consumerWatch: null,
     asPrimary: null,
     statusBudget: { tokens: statusBurst, atMs: nowMs },
     statusWrittenAtMs: null,
@@ -126,7 +128,8 @@ export function memoryAfterLook(view: View, look: ServerLook, startedAtMs: numbe
   const membersIndex = { proven: startedAtMs >= nextAtMs ? next : proven, next, nextAtMs };
   const positions = positionsAfterLook(view, before, look);
   const [arrivals, asPrimary] = [arrivalsAfterLook(view, look, startedAtMs), asPrimaryAfterLook(view, look)];
-  const memory = { ...view.memory, feedback, membersIndex, positions, arrivals, asPrimary };
+  const consumerWatch = consumerWatchAfterLook(view, look);
+  const memory = { ...view.memory, feedback, membersIndex, positions, arrivals, asPrimary, consumerWatch };
   if (before !== null && before.systemIdentifier !== look.systemIdentifier) return memory;
   if (look.role === 'standby') {
     const movedAtMs = before !== null && movedSlots(before, look) ? view.nowMs : memory.movedAtMs;

@@ -3,6 +3,7 @@ import type { ClusterKeys, Key, Member, SlotHistoryEntry, Status } from '../doma
 import type { CommitRule } from '../domain/commit-rule.ts';
 import type { DynamicConfig, Tags } from '../domain/config.ts';
 import type { Arrivals, AsPrimary } from '../domain/consumer-memory.ts';
+import type { ConsumerWatch } from '../domain/consumer.ts';
 import type { DiskState } from '../domain/disk.ts';
 import type { FailsafeMemory } from '../domain/failsafe.ts';
 import type { Health } from '../domain/health.ts';
@@ -399,6 +400,8 @@ export interface Memory {
   readonly positions: PositionMemory;
   /** Null = this server is a standby. */
   readonly arrivals: Arrivals | null;
+  /** For reports only. Null = this server is a standby. */
+  readonly consumerWatch: ConsumerWatch | null;
   /** Null = this server is not known to have been a primary. */
   readonly asPrimary: AsPrimary | null;
   readonly native: NativeMemory;

@@ -33,6 +33,7 @@ const healthy: readonly Series[] = [
     ['slotkeeper_slot_consumer_lag_bytes', { ...member, ...orders }, 1_000],
   ]),
   ['slotkeeper_problems', { ...onAlpha, code: 'pending_restart', severity: 'warning' }, 1],
+  ['slotkeeper_slot_invalidation_seconds', { ...onAlpha, slot: 'orders' }, 86_400],
   ['slotkeeper_info', { ...onAlpha, version: '0.1.0', runbook }, 1],
 ];
 
@@ -53,6 +54,10 @@ const causes: Readonly<Record<string, { readonly series: readonly Series[]; read
   SlotkeeperFailsafeRefused: { series: [problem('failsafe_refused')], labels: of('failsafe_refused') },
   SlotkeeperConsumersWait: { series: [problem('gate_waits')], labels: of('gate_waits') },
   SlotkeeperWalRetention: { series: [problem('wal_retention')], labels: of('wal_retention') },
+  SlotkeeperSlotInvalidationNear: {
+    series: [['slotkeeper_slot_invalidation_seconds', { ...onAlpha, slot: 'orders' }, 1_800]],
+    labels: { ...onAlpha, slot: 'orders' },
+  },
   SlotkeeperConsumersAhead: { series: [problem('consumers_ahead')], labels: of('consumers_ahead') },
   SlotkeeperChangesLost: {
     series: [['slotkeeper_slot_verdict', { ...onAlpha, ...orders, verdict: 'lost' }, 1]],
@@ -121,6 +126,7 @@ async function expectAlerts(series: readonly Series[], firing: Readonly<Record<s
       text
         .replaceAll(/\{\{ \$labels\.(\w+) \}\}/g, (_, label: string) => labels[label] ?? '')
         .replace('{{ $value | humanize1024 }}', '20Gi')
+        .replace('{{ $value | humanizeDuration }}', '30m 0s')
         .replace(/\{\{ with query .*\{\{ end \}\}/, runbook);
     const expected = Object.fromEntries(Object.entries(annotations).map(([name, text]) => [name, said(text)]));
     return {

@@ -6,6 +6,7 @@ import type { ClusterKeys } from '../../domain/cluster.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { Method } from '../../domain/slot.ts';
 import { NewerFormatError } from '../../domain/stored-format.ts';
+import { consumersIn, consumerToJson } from '../../report/consumers.ts';
 import { describeGate, templateRows, type TemplateRow } from '../../report/explain.ts';
 import { gateToJson, historyToJson, lostToJson, templateToJson } from '../../report/slots-json.ts';
 import { withCluster } from '../cluster.ts';
@@ -13,6 +14,7 @@ import type { Format } from '../arguments/display-options.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { problemLines } from '../failure.ts';
 import { toJson } from '../terminal/json.ts';
+import { consumerLines } from './consumer-lines.ts';
 import { describeRange, slotHistoryLines, slotHistoryTable } from './slot-history.ts';
 import { slotRows, verdictColours, type SlotRow } from './slot-rows.ts';
 import { formatted } from '../terminal/table-format.ts';
@@ -56,6 +58,7 @@ function slotsOf(keys: ClusterKeys, { json, format }: Form, fitting: Fitting): r
   if (format !== 'pretty') return formatted(slotTable(slotRows(keys)), format, fitting);
   return [
     ...slotLines(slotRows(keys), fitting),
+    ...consumerLines(consumersIn(keys), fitting),
     ...lostLines(keys, fitting),
     ...templateLines(templateRows(keys), fitting),
     ...gateLines(keys, fitting),
@@ -67,6 +70,7 @@ export function slotsDocument(keys: ClusterKeys): Readonly<Record<string, unknow
   return {
     slots: slotRows(keys),
     templates: templateRows(keys).map(templateToJson),
+    consumers: consumersIn(keys).map(consumerToJson),
     gate: gateToJson(keys),
     lost: lostToJson(keys),
   };

@@ -3,6 +3,7 @@ import { noTags, type Tags } from '../../domain/config.ts';
 import { stamped } from '../../domain/stored-format.ts';
 import { tagsFrom } from '../../domain/tags.ts';
 import { splitLegacyUrl, withoutCredentials } from './connection-url.ts';
+import { consumersToJson, readConsumers } from './consumers.ts';
 import { formerPrimaryToJson, readFormerPrimary } from './former-primary.ts';
 import { bidToJson, candidacyToJson, readBid, readCandidacy } from './lead.ts';
 import { packedText, unpacked } from './packed.ts';
@@ -182,6 +183,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
   const formerPrimary = readFormerPrimary(objectField(object, 'former_primary', complain, place), complain);
   const leaseConsent = countField(object, 'lease_consent', [0, Number.MAX_SAFE_INTEGER], complain, place);
   const rollCall = countField(object, 'roll_call', [0, Number.MAX_SAFE_INTEGER], complain, place);
+  const consumers = readConsumers(object, complain);
   return {
     agentVersion: textField(object, 'agent_version', complain, place) ?? 'unknown',
     serverVersionNum: countField(object, 'server_version_num', [0, 9_999_999], complain, place),
@@ -206,6 +208,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
     ...(flagField(object, 'observes', complain, place) === true ? { observes: true } : {}),
     ...(formerPrimary === null ? {} : { formerPrimary }),
     ...readReplicationExtras(object, complain),
+    ...(consumers.size === 0 ? {} : { consumers }),
     problems: readProblems(object, complain),
   };
 }
@@ -239,6 +242,7 @@ function extrasToJson(extras: MemberExtras): JsonObject {
     observes: extras.observes ?? null,
     former_primary: extras.formerPrimary === undefined ? null : formerPrimaryToJson(extras.formerPrimary),
     ...replicationExtrasToJson(extras),
+    consumers: extras.consumers === undefined ? null : consumersToJson(extras.consumers),
     problems: extras.problems,
   });
 }

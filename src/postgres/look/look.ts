@@ -73,6 +73,9 @@ function settingsOf(row: LookRow['settings']): ServerSettings {
   const { primaryConninfo: conninfo, failoverSlotsExtension: extension, maxSlotWalKeepBytes: keepBytes } = row;
   const upstream = conninfo === null ? null : upstreamOf(conninfo);
   const walReserve = parseReserve(row.walReserve ?? '');
+  // PostgreSQL's word for "unlimited" is -1.
+  const limitBytes = keepBytes === null || keepBytes.startsWith('-') ? null : BigInt(keepBytes);
+  const walKeepBytes = BigInt(row.walKeepBytes ?? 0);
   return {
     walLevel: row.walLevel,
     effectiveWalLevel: row.effectiveWalLevel,
@@ -91,8 +94,8 @@ function settingsOf(row: LookRow['settings']): ServerSettings {
     failoverSlotsExtension:
       extension === null ? null : { ...extension, standbySlotNames: namesIn(extension.standbySlotNames) },
     outputPlugins: row.outputPlugins === null ? null : namesIn(row.outputPlugins),
-    // PostgreSQL's word for "unlimited" is -1.
-    maxSlotWalKeepBytes: keepBytes === null || keepBytes.startsWith('-') ? null : BigInt(keepBytes),
+    maxSlotWalKeepBytes: limitBytes,
+    ...(limitBytes !== null && walKeepBytes > limitBytes ? { walKeepBytes } : {}),
     ...(walReserve === undefined ? {} : { walReserve }),
     ...(row.allowAlterSystem === false ? { forbidsAlterSystem: true } : {}),
     synchronousStandbyNames: row.synchronousStandbyNames,

@@ -70,6 +70,7 @@ const lookRow = z.object({
       .string()
       .regex(/^-?\d+$/)
       .nullable(),
+    walKeepBytes: z.number().nullish(),
     synchronousStandbyNames: z.string(),
     synchronousCommit: z.string().nullable(),
     fsync: z.boolean(),
@@ -197,6 +198,7 @@ function newerSettings(major: number): string {
     'outputPlugins', CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE')
       THEN pg_catalog.current_setting('output_plugin_libraries', true) END,
     'idleSlotTimeoutSeconds', ${since(18, major, `extract(epoch FROM pg_catalog.current_setting('idle_replication_slot_timeout')::interval)::int`, 'NULL')},
+    'walKeepBytes', pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_keep_size', true)),
     'maxSlotWalKeepBytes',
       pg_catalog.pg_size_bytes(pg_catalog.current_setting('max_slot_wal_keep_size', true))::text`;
 }

@@ -5,6 +5,7 @@ import { freshLook } from '../../view/select.ts';
 import type { Contact, View, ConsulView } from '../../view/view.ts';
 import { ageMs } from '../rest/member-status.ts';
 import { runbookAt } from '../runbook.ts';
+import { consumerMetrics } from './consumer-metrics.ts';
 import { gateMetrics } from './gate-metrics.ts';
 import { outlookMetrics } from './outlook-metrics.ts';
 import { single, type Metric, type MetricSource, type Sample } from './metric.ts';
@@ -106,6 +107,7 @@ export const slotkeeperMetrics: readonly Metric[] = [
     samples: ({ view }) =>
       gapSamples(view.consul, ({ from, to }) => (to === null ? 0 : Math.max(0, Number(to - from)))),
   },
+  ...consumerMetrics,
   ...gateMetrics,
   ...outlookMetrics,
   {

@@ -1,4 +1,5 @@
 import { stringify } from 'yaml';
+import { invalidationAlarmSeconds } from '../../domain/consumer.ts';
 import type { ProblemCode } from '../../domain/problem.ts';
 import { problemEntries } from '../../domain/runbook/problems.ts';
 import { entryOf, type RunbookCode } from '../runbook.ts';
@@ -77,6 +78,14 @@ const named: readonly Alert[] = [
     expr: onMember('wal_retention'),
     for: '0s',
     summary: `A slot on ${place} is about to lose the WAL that its consumer needs`,
+  },
+  {
+    name: 'SlotkeeperSlotInvalidationNear',
+    severity: 'critical',
+    entry: 'consumer_behind',
+    expr: `slotkeeper_slot_invalidation_seconds < ${invalidationAlarmSeconds}`,
+    for: '2m',
+    summary: `Slot {{ $labels.slot }} on ${place} will exceed max_slot_wal_keep_size in about {{ $value | humanizeDuration }}`,
   },
   {
     name: 'SlotkeeperConsumersAhead',

@@ -51,6 +51,18 @@ export const panels: readonly Panel[] = [
     legend: '{{slot}}',
   },
   {
+    title: 'Connected consumers',
+    type: 'timeseries',
+    metric: 'slotkeeper_slot_consumer_connected',
+    legend: '{{slot}}',
+  },
+  {
+    title: 'Time until a slot exceeds max_slot_wal_keep_size',
+    type: 'timeseries',
+    metric: 'slotkeeper_slot_invalidation_seconds',
+    legend: '{{slot}}',
+  },
+  {
     title: 'Slots on standbys behind the primary',
     type: 'timeseries',
     metric: 'slotkeeper_slot_lag_bytes',

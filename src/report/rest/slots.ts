@@ -1,5 +1,6 @@
 import { leaderName } from '../../domain/cluster.ts';
 import { describeNewer } from '../../domain/stored-format.ts';
+import { consumersIn, consumerToJson } from '../consumers.ts';
 import { slotsUnknownBecause, slotSummaries, templateRows } from '../explain.ts';
 import { gateToJson, historyToJson, lostToJson, summaryToJson, templateToJson } from '../slots-json.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
@@ -8,7 +9,7 @@ import { contactStatus } from './member-status.ts';
 
 /**
  * `/slots`: every slot with its verdict, method, reason, position and lag on every member; the template slots of the
- * standbys; the gate; and lost changes. `?history` adds what each promotion did to the slots.
+ * standbys; the consumers; the gate; and lost changes. `?history` adds what each promotion did to the slots.
  */
 export function answerSlots({ turn: { view, plan }, nowMs }: AnswerContext, query: URLSearchParams): Answer {
   const { keys, contact } = view.consul;
@@ -25,6 +26,7 @@ export function answerSlots({ turn: { view, plan }, nowMs }: AnswerContext, quer
     templates: templateRows(keys, { member, templates: plan.member.extras?.templates ?? new Map() }).map(
       templateToJson,
     ),
+    consumers: consumersIn(keys).map(consumerToJson),
     gate: gateToJson(keys),
     lost: lostToJson(keys),
     ...(query.has('history') ? { history: historyToJson(keys.slotHistory?.value ?? []) } : {}),

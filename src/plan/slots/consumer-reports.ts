@@ -1,0 +1,46 @@
+import type { ConsumerReport } from '../../domain/consumer.ts';
+import { mostSlots } from '../../domain/slot-limit.ts';
+import { freshLook } from '../../view/select.ts';
+import type { View } from '../../view/view.ts';
+
+type Reports = ReadonlyMap<string, ConsumerReport>;
+
+/** The reports on the slots that have a verdict here. Empty on a standby, and while the server does not answer. */
+export function ownConsumers({ local, memory, verdicts }: View): Reports {
+  const reports = new Map<string, ConsumerReport>();
+  if (freshLook(local) === null || memory.consumerWatch === null) return reports;
+  for (const { slot } of verdicts) {
+    const report = memory.consumerWatch.reports.get(slot);
+    if (report !== undefined) reports.set(slot, report);
+  }
+  return reports;
+}
+
+/** The room in the member key for the addresses and names of all clients, which choose their names themselves. */
+const clientBytes = 64 * 1_024;
+
+/** The reports for the member key. They always fit into it: once the room is used up, further clients are not named. */
+export function publishedConsumers(view: View): Reports {
+  const reports = new Map<string, ConsumerReport>();
+  let room = clientBytes;
+  for (const [slot, report] of ownConsumers(view)) {
+    if (reports.size === mostSlots) break;
+    // PostgreSQL allows only ASCII in these, so characters are bytes.
+    room -= JSON.stringify([report.clientAddress, report.applicationName]).length;
+    reports.set(slot, room < 0 ? { ...report, clientAddress: null, applicationName: null } : report);
+  }
+  return reports;
+}
+
+/**
+ * The reports with their published rates. A moving average keeps changing after the server has become idle, so a new rate is
+ * no reason for a write. The beginning and the end of the growth are.
+ */
+export function withPublishedGrowth(before: Reports | undefined, now: Reports): Reports {
+  return new Map(
+    [...now].map(([slot, report]) => {
+      const growth = before?.get(slot)?.growth ?? 0;
+      return [slot, growth === 0 || report.growth === 0 ? report : { ...report, growth }];
+    }),
+  );
+}
