@@ -59,6 +59,7 @@ import type { Self, View } from './view/view.ts';
 import { keepLease } from './watch/lease.ts';
 import { watchLocal } from './watch/local.ts';
 import { watchPrefix } from './watch/prefix.ts';
+import { watchProgress } from './watch/progress.ts';
 import { watchRecovery } from './watch/recovery.ts';
 import { sessionSpec, type SessionTies } from './watch/session-spec.ts';
 import { keepSession } from './watch/session.ts';
@@ -197,6 +198,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         nudge$: outcomes$.pipe(filter((event) => touchesServer(event, last.view))),
       }),
       keepLease(views$, { consul, managed, lifeline: ports.lifeline, keys, clock, latest: () => last.view }),
+      watchProgress(views$, managed, clock),
       watchWatchdog(ports.lifeline, () => usualLeaseMs(last.view) - fenceMarginMs + lifelineGraceMs, clock),
       ports.requests$.pipe(map((request): Observation => ({ kind: 'request', request, ...now() }))),
       ports.reloads$.pipe(map((reloaded): Observation => ({ kind: 'reloaded', ...reloaded, ...now() }))),

@@ -6,6 +6,7 @@ import { decodeHistory, decodeSlotHistory } from './codec/history.ts';
 import { decodeFailover, decodeFailsafe, decodeSync, decodeTerms } from './codec/lead.ts';
 import { decodeLease } from './codec/lease.ts';
 import { decodeMember, decodeNewerMember } from './codec/member.ts';
+import { decodeUpgradeProgress } from './codec/progress.ts';
 import { describe, readWith, type Complain } from './codec/reading.ts';
 import { decodeRemovals } from './codec/slot-drops.ts';
 import { decodeSlotRequests } from './codec/slot-requests.ts';
@@ -133,6 +134,7 @@ const decoders: {
   slotRequests: decodeSlotRequests,
   lease: decodeLease,
   beat: (raw) => raw,
+  upgradeProgress: decodeUpgradeProgress,
 };
 
 function decodeConfigValue(entry: KvEntry, decodeConfig: DecodeConfig): Pick<Key<DynamicConfig>, 'value' | 'problem'> {

@@ -18,6 +18,7 @@ export interface ScopeKeys {
   readonly slotRequests: string;
   readonly lease: string;
   readonly beat: string;
+  readonly upgradeProgress: string;
   readonly membersPrefix: string;
 }
 
@@ -41,6 +42,7 @@ export type KeyPlace =
         | 'slotRequests'
         | 'lease'
         | 'beat'
+        | 'upgradeProgress'
         | 'terms';
     };
 
@@ -76,6 +78,7 @@ export function scopeKeys(namespace: string, scope: string, layout: KeyLayout = 
     slotRequests: `${prefix}slotkeeper/slot_requests`,
     lease: `${prefix}slotkeeper/lease`,
     beat: `${prefix}slotkeeper/beat`,
+    upgradeProgress: `${prefix}slotkeeper/upgrade_progress`,
     membersPrefix: `${home}members/`,
   };
 }
@@ -122,6 +125,8 @@ export function placeOf(keys: ScopeKeys, path: string): KeyPlace | null {
       return { kind: 'lease' };
     case keys.beat:
       return { kind: 'beat' };
+    case keys.upgradeProgress:
+      return { kind: 'upgradeProgress' };
     case keys.terms:
       return { kind: 'terms' };
   }

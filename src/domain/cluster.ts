@@ -5,6 +5,7 @@ import type { Bid, Candidacy, FailoverRequest, RestartRequest, SyncState, Term, 
 import type { LeaseRecord } from './lease.ts';
 import type { Lsn } from './lsn.ts';
 import type { PendingRestart } from './managed.ts';
+import type { Progress, UpgradeProgress } from './progress.ts';
 import type { FormerSite, RemoteReport } from './remote-slots.ts';
 import type { Removals, RetiringSlot, SlotDrop } from './slot-drop.ts';
 import type { SlotRequests } from './slot-requests.ts';
@@ -189,6 +190,8 @@ export interface MemberExtras {
   readonly formerPrimary?: FormerPrimaryReport;
   /** Primary: the consumers of its logical slots, by slot; absent = none, or the agent does not report them. */
   readonly consumers?: ReadonlyMap<string, ConsumerReport>;
+  /** The clone, restore or rewind that runs there; absent = none. */
+  readonly progress?: Progress;
   readonly problems: readonly string[];
 }
 
@@ -287,6 +290,8 @@ export interface ClusterKeys {
   readonly lease: Key<LeaseRecord> | null;
   /** The leader's heartbeat. Only its index matters. */
   readonly beat: Key<string> | null;
+  /** Written by `slotkeeper upgrade`; read it with `progressInCluster`. */
+  readonly upgradeProgress: Key<UpgradeProgress> | null;
 }
 
 export const noKeys: ClusterKeys = {
@@ -309,6 +314,7 @@ export const noKeys: ClusterKeys = {
   slotRequests: null,
   lease: null,
   beat: null,
+  upgradeProgress: null,
 };
 
 /** The member that holds the leader lock; null = nobody does. A leader key without a session counts as vacant. */

@@ -11,6 +11,7 @@ import { ownRollCall } from '../view/lead/handover.ts';
 import { silentStandbys } from '../view/lead/replies.ts';
 import { ownConsent } from '../view/lead/seen-lease.ts';
 import { statusTokens } from '../view/memory.ts';
+import { ownProgress } from '../view/progress.ts';
 import { isOutdated } from '../view/restored.ts';
 import { freshLook, holdsLeader, isPaused, ownUpstream, sessionId, timesOf } from '../view/select.ts';
 import { needsFeedback } from '../view/slots/feedback.ts';
@@ -50,6 +51,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const vote = ownVote(view);
   const silent = silentStandbys(view.memory.lead.replies);
   const consumers = publishedConsumers(view);
+  const progress = ownProgress(view);
   return {
     connUrl: self.connUrl,
     apiUrl: self.apiUrl,
@@ -91,6 +93,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(vote === null ? {} : { vote }),
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),
       ...(consumers.size === 0 ? {} : { consumers }),
+      ...(progress === null ? {} : { progress }),
       wantsSnapshot: waitsForSnapshot(view) || nativeWantsSnapshot(view),
       problems,
     },
@@ -193,6 +196,8 @@ function withoutDetails(member: Member): unknown {
             replay: member.extras.candidacy?.replay ?? null,
             silentStandbys: [...(member.extras.silentStandbys?.keys() ?? [])].sort(),
             consumers: null,
+            // The first figures are written at once.
+            progress: [member.extras.progress?.operation, (member.extras.progress?.bytesPerSecond ?? null) === null],
             templates: [...member.extras.templates.keys()].sort(),
             physical: new Map(
               [...member.extras.physical].map(([name, slot]) => [name, [slot.active, slot.catalogXmin === null]]),

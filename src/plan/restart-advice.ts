@@ -4,6 +4,7 @@ import { configIn } from '../cluster/config.ts';
 import { currentStatus, downstreamOf } from '../cluster/members.ts';
 import { memberSlotIn } from '../cluster/names.ts';
 import { isHarmless, outlookOf } from '../cluster/outlook.ts';
+import { isRebuilding } from '../cluster/progress.ts';
 import { splitIn } from '../cluster/split.ts';
 import { standbysUnder, syncLeaderIn, synchronyIn } from '../cluster/sync.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
@@ -29,6 +30,7 @@ export function restartAdvice(keys: ClusterKeys, name: string): RestartAdvice {
   const leader = leaderName(keys);
   if (splitIn(keys) !== null) return { may: 'no', why: 'there are several primaries' };
   if (leader === null) return { may: 'no', why: 'nobody leads now' };
+  if (isRebuilding(keys.members.get(name))) return { may: 'no', why: 'its data is being copied' };
   if (leader === name) {
     const { successor, reason } = outlookOf(keys);
     const isAlone = successor === null && reason?.code !== 'paused';

@@ -5,6 +5,7 @@ import type { CopyResult, FirstSlots } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { SkipWarning } from '../domain/wal-skip.ts';
 import type { ConfigureMode, PendingRestart, ServerPlan } from '../domain/managed.ts';
+import type { Measured } from '../domain/progress.ts';
 import type { RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from '../domain/remote-slots.ts';
 
 /**
@@ -40,6 +41,8 @@ export interface ManagedServer {
   bringSlots(request: FirstSlots, signal: AbortSignal): Promise<CopyResult>;
   /** Aborts a running `clone`, `restore` or `rewind`, which then throws soon; what it leaves behind counts as unfinished. */
   endCopy(): void;
+  /** How far the running `clone`, `restore` or `rewind` is. Never rejects. Absent = this server cannot tell. */
+  readonly measureCopy?: () => Promise<Measured>;
   /** Deletes the data, or moves it aside if a person may still need it. Never while a server runs there. */
   removeData(signal: AbortSignal, options?: DiscardOptions): Promise<void>;
   /** Why the data could not be replaced by a copy of `source`; null = no obstacle is known. */

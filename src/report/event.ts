@@ -4,6 +4,7 @@ import type { Leaving, ServerLeft } from '../domain/lead.ts';
 import type { CopiedSlot } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
+import type { Progress } from '../domain/progress.ts';
 import type { FormerSite } from '../domain/remote-slots.ts';
 import type { FeedbackMode, Role, ServerTrouble } from '../domain/server.ts';
 import type { Gap, Slot, Undone, Verdict } from '../domain/slot.ts';
@@ -76,6 +77,8 @@ export interface EventKinds {
   leadership_changed: LeadershipChange;
   /** What slotkeeper begins to do to the server that it manages. */
   server_work_begun: ServerWork;
+  /** Now and then during a long clone, restore or rewind. */
+  server_work_progress: Progress;
   /** That work is done. */
   server_managed: ServerWork & { tookMs: number };
   /** A message of the lifeline, the process that stops the server when the agent cannot. */

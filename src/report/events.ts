@@ -11,6 +11,7 @@ import type { AgentEvent } from './event.ts';
 import { gateEventsBetween } from './gate-events.ts';
 import { leaderEvents } from './leadership-events.ts';
 import { isSaidAgain, settledMs } from './loudness.ts';
+import { progressEvents } from './progress.ts';
 import { causeOf } from './words/attempts.ts';
 import { slotEventsBetween } from './slot-events.ts';
 
@@ -29,6 +30,7 @@ export function eventsBetween(previous: Turn | null, next: Turn): AgentEvent[] {
     ...leaderEvents(before, next.view),
     ...clusterEvents(before?.consul.keys ?? null, next.view),
     ...serverEvents(before, next.view),
+    ...progressEvents(before, next.view),
     ...slotEventsBetween(before, next.view),
     ...gateEventsBetween(before, next.view),
     ...holdEvents(previous?.plan ?? null, next.plan),

@@ -3,6 +3,7 @@ import type { ServerTrouble } from '../domain/server.ts';
 import type { AgentEvent, EventKind, EventOf } from './event.ts';
 import { settledMs } from './loudness.ts';
 import { plainObject } from './plain.ts';
+import { progressText } from './progress.ts';
 import { attemptOf } from './words/attempts.ts';
 import { beginningWords, endingWords, leadershipWords } from './words/leading.ts';
 import { duration } from './words/said.ts';
@@ -49,6 +50,7 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
       : unless(isEcho || to === member, info(`${to} leads`)),
   leadership_changed: leadershipWords,
   server_work_begun: beginningWords,
+  server_work_progress: (progress, member) => info(progressText({ ...progress, member })),
   server_managed: endingWords,
   lifeline_said: ({ text, wasDown = false }) => {
     // The agent has stopped the server already, so nobody has to act.

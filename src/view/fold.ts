@@ -33,6 +33,7 @@ import {
   withStanding,
 } from './memory.ts';
 import { type Observation, partsOf } from './observation.ts';
+import { withProgress } from './progress.ts';
 import { afterRestore, restoredAfterWrite } from './restored.ts';
 import { findSlot, sessionId } from './select.ts';
 import { isAdvance, withFinishedAdvances, withStartedAdvances } from './slots/advances.ts';
@@ -146,6 +147,8 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
       return withBatch(view, observation.parts, decodeConfig);
     case 'started':
       return withStarted(view, observation.action);
+    case 'progress':
+      return withProgress(view, observation.measured);
     case 'outcome':
       return withRequests(
         withOutcome(view, observation.outcome),

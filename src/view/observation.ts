@@ -6,6 +6,7 @@ import type { Probe, Vitals } from '../domain/health.ts';
 import type { LeaseEvent } from '../domain/lease.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Problem } from '../domain/problem.ts';
+import type { Measured } from '../domain/progress.ts';
 import type { AgentRequest } from '../domain/request.ts';
 import type { ServerLook, ServerTrouble } from '../domain/server.ts';
 import type { Self, SessionState } from './view.ts';
@@ -39,6 +40,8 @@ export type Observation = { readonly atMs: number; readonly wallMs: number } & (
    */
   | { readonly kind: 'notes'; readonly notes: NotesOnDisk; readonly config: DynamicConfig | null }
   | { readonly kind: 'started'; readonly action: Action }
+  /** How far the running clone, restore or rewind is. */
+  | { readonly kind: 'progress'; readonly measured: Measured }
   | { readonly kind: 'outcome'; readonly outcome: Outcome }
   /** The starts, or the outcomes, of many actions on different slots. They take one turn together. */
   | { readonly kind: 'batch'; readonly parts: readonly Observation[] }

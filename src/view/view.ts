@@ -15,6 +15,7 @@ import type { ManagedSelf, PendingRestart, ServerPlan, SettingsReview } from '..
 import type { NativeMemory } from '../domain/native.ts';
 import type { PositionMemory } from '../domain/positions.ts';
 import type { Problem } from '../domain/problem.ts';
+import type { Measurements } from '../domain/progress.ts';
 import type { Reason } from '../domain/reason.ts';
 import type { RemoteReport } from '../domain/remote-slots.ts';
 import type { RequestOutcome } from '../domain/request.ts';
@@ -103,6 +104,8 @@ export interface Failure {
 export interface Running {
   readonly action: Action;
   readonly sinceMs: number;
+  /** Of a clone, restore or rewind; absent = none was made yet. */
+  readonly measurements?: Measurements;
 }
 
 /**

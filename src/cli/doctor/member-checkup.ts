@@ -1,4 +1,5 @@
 import { describeError } from '../../base/errors.ts';
+import { isRebuilding } from '../../cluster/progress.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { Problem } from '../../domain/problem.ts';
@@ -35,11 +36,17 @@ export async function memberFindings(
   const version =
     serverVersionNum === null ? 'PostgreSQL of unknown version' : `PostgreSQL ${versionText(serverVersionNum)}`;
   const runs = member.state === 'running';
+  const isWell = runs || isRebuilding(key);
   return [
     key.session === null
       ? about('agent', 'error', 'its session has run out', 'start the agent there')
       : about('agent', 'ok', `slotkeeper ${agentVersion}`),
-    about('server', runs ? 'ok' : 'error', `${version}, ${member.role}, ${member.state}`, runs ? null : 'see its log'),
+    about(
+      'server',
+      isWell ? 'ok' : 'error',
+      `${version}, ${member.role}, ${member.state}`,
+      isWell ? null : 'see its log',
+    ),
     ...(member.role === 'replica' && runs ? [streamFinding(name, upstream, primarySlotName)] : []),
     ...(await reportedFindings(name, member, problems, signal, rest)),
     slotFinding(name, [...member.slots.values()]),

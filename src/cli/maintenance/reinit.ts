@@ -2,12 +2,16 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { shell } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import { isMap } from '../../config/field.ts';
+import { readProgress } from '../../consul/codec/progress.ts';
+import { isObject, type Json } from '../../consul/codec/reading.ts';
+import type { Progress as Amount } from '../../domain/progress.ts';
 import type { ClusterReading } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { UsageError } from '../failure.ts';
 import { askMember } from '../../peer/member-rest.ts';
 import { askEach, chooseMembers, meant, type ChosenMember } from '../members/members.ts';
 import { withNamedMembers, type NamedMembers } from '../members/named-members.ts';
+import { progressDisplay } from '../terminal/progress-display.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted } from '../waiting.ts';
 
@@ -81,6 +85,7 @@ async function isCopied(
 ): Promise<boolean> {
   terminal.out(`Waiting for reinitialize to complete on: ${name}`);
   const request = { method: 'GET', path: '/patroni', timeoutMs: statusMs } as const;
+  const [show, startedAtMs] = [progressDisplay(terminal), performance.now()];
   // Only the time without progress counts: a trouble may pass, and a copy may take long.
   for (let troubledMs = 0; ;) {
     await delay(pollMs, undefined, { signal: terminal.stop });
@@ -92,7 +97,10 @@ async function isCopied(
       terminal.out(`Reinitialize is completed on: ${name}`);
       return true;
     }
-    if (progress.kind === 'under_way') continue;
+    if (progress.kind === 'under_way') {
+      if (progress.amount !== undefined) show({ ...progress.amount, member: name }, performance.now() - startedAtMs);
+      continue;
+    }
     troubledMs += pollMs;
     if (troubledMs < timeoutMs) continue;
     terminal.err(`Failed: reinitialize for member ${name} (${progress.why}); its agent goes on trying`);
@@ -101,13 +109,19 @@ async function isCopied(
 }
 
 type Progress =
-  { readonly kind: 'done' } | { readonly kind: 'under_way' } | { readonly kind: 'stuck'; readonly why: string };
+  | { readonly kind: 'done' }
+  | { readonly kind: 'under_way'; readonly amount?: Amount }
+  | { readonly kind: 'stuck'; readonly why: string };
 
 /** How far a member is with its new copy, by what `/patroni` says. */
 export function progressIn(status: string): Progress {
   const { state, slotkeeper } = objectIn(status);
   if (state === 'running' || state === 'streaming') return { kind: 'done' };
-  if (state === 'creating replica' || state === 'starting' || state === 'stopping') return { kind: 'under_way' };
+  if (state === 'creating replica' || state === 'starting' || state === 'stopping') {
+    const told = isMap(slotkeeper) ? (slotkeeper['progress'] as Json | undefined) : undefined;
+    const amount = readProgress(isObject(told) ? told : null, () => undefined, '');
+    return { kind: 'under_way', ...(amount === null ? {} : { amount }) };
+  }
   const problems = isMap(slotkeeper) && Array.isArray(slotkeeper['problems']) ? slotkeeper['problems'] : [];
   const failed = problems.filter(isMap).find(({ code }) => String(code).endsWith('_failed'));
   return { kind: 'stuck', why: failed === undefined ? `it is "${String(state)}"` : String(failed['what']) };

@@ -7,6 +7,7 @@ import { describeVerdict } from '../../domain/check.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
+import { progressSummary, type ProgressSummary } from '../../report/progress.ts';
 import { scheduledSwitchover } from '../../report/rest/cluster.ts';
 import { parseUrl } from '../../domain/url.ts';
 
@@ -48,6 +49,8 @@ export interface ClusterSummary {
     readonly to?: string;
     readonly site?: string;
   };
+  /** The clones, restores, rewinds and upgrades that run; absent = none. */
+  readonly progress?: readonly ProgressSummary[];
   readonly members: readonly MemberSummary[];
   /** Everything that is wrong, in words. */
   readonly problems: readonly string[];
@@ -63,6 +66,7 @@ export function summarize(scope: string, keys: ClusterKeys, configProblems: read
     system_identifier: keys.initialize?.value ?? null,
     pause: isPausedIn(keys),
     ...scheduledSwitchover(keys),
+    ...progressSummary(keys),
     members: byName(keys).map(([name, key]) =>
       summarizeMember(keys, name, roleIn(keys, config, name, key), name === leader ? null : { optime }),
     ),

@@ -53,6 +53,7 @@ export function listLines(summary: ClusterSummary, fitting: Fitting, isExtended 
   return [
     ...tableLines(memberTable(summary, isExtended), fitting),
     ...(summary.pause ? [' Maintenance mode: on'] : []),
+    ...(summary.progress ?? []).flatMap(({ summary: text }) => noteLines(' ', text, fitting)),
     ...laterIn(summary).flatMap((text) => noteLines(' ', text, fitting)),
     ...summary.problems.flatMap((problem) => noteLines(' ! ', problem, fitting, 'red')),
   ];

@@ -31,6 +31,7 @@ import { UsageError } from '../failure.ts';
 import type { HeldLead } from './held-lead.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { transferScope, keysOfCluster, settle } from './upgrade-keys.ts';
+import { withUpgradeProgress } from './upgrade-progress.ts';
 import { holdData, insteadOfAgent, onUpgradeScene, type UpgradeScene, workAt } from './upgrade-scene.ts';
 import { restartOldServer, type Works, worksOf } from './upgrade-undo.ts';
 import { checkLines, newDataDir, nextSteps } from './upgrade-words.ts';
@@ -167,7 +168,16 @@ async function switchToNewCluster(
   terminal: Terminal,
 ): Promise<UpgradeNote> {
   const tell = (step: string): void => terminal.out(`- ${step}`);
-  const how = { binDir: begun.new.binDir, jobs, mode: modeOf(clone), drainMs: drainSeconds * 1_000, tell };
+  const watched = {
+    member: old.settings.member,
+    from: begun.old.dataDir,
+    to: begun.new.dataDir,
+    lead,
+    reading,
+    terminal,
+  };
+  const watch = <T>(step: () => Promise<T>): Promise<T> => withUpgradeProgress(watched, step);
+  const how = { binDir: begun.new.binDir, jobs, mode: modeOf(clone), drainMs: drainSeconds * 1_000, tell, watch };
   let note = begun;
   const { synchronousMode = false, synchronousModeStrict = false } = reading.keys.config?.value?.lead ?? {};
   const pid = await postmasterPid(old.place.directory);

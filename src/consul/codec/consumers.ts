@@ -7,6 +7,7 @@ import {
   isArray,
   type Json,
   type JsonObject,
+  latestWallMs,
   lsnField,
   objectField,
   readMap,
@@ -17,9 +18,6 @@ import { mapToJson, optionalLsnToJson } from './writing.ts';
 
 /** Each report is an array in this order. With field names, 1,000 reports would not fit beside the rest of the key. */
 const fields = ['connected', 'since_ms', 'since_exact', 'invalid_at', 'growth', 'client_addr', 'application_name'];
-
-/** The last moment that a `Date` can hold. */
-const latestWallMs = 8.64e15;
 
 /** The field `consumers` of a member key's `slotkeeper` object. Reports that cannot be read are left out. */
 export function readConsumers(extras: JsonObject, complain: Complain): ReadonlyMap<string, ConsumerReport> {

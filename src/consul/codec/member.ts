@@ -7,6 +7,7 @@ import { consumersToJson, readConsumers } from './consumers.ts';
 import { formerPrimaryToJson, readFormerPrimary } from './former-primary.ts';
 import { bidToJson, candidacyToJson, readBid, readCandidacy } from './lead.ts';
 import { packedText, unpacked } from './packed.ts';
+import { progressToJson, readProgress } from './progress.ts';
 import { readReplicationExtras, replicationExtrasToJson } from './replication.ts';
 import { readScheduledRestart, scheduledRestartToJson } from './restart.ts';
 import { pendingRestartToJson, readPendingRestart } from './pending-restart.ts';
@@ -184,6 +185,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
   const leaseConsent = countField(object, 'lease_consent', [0, Number.MAX_SAFE_INTEGER], complain, place);
   const rollCall = countField(object, 'roll_call', [0, Number.MAX_SAFE_INTEGER], complain, place);
   const consumers = readConsumers(object, complain);
+  const progress = readProgress(objectField(object, 'progress', complain, place), complain, `${place}.progress`);
   return {
     agentVersion: textField(object, 'agent_version', complain, place) ?? 'unknown',
     serverVersionNum: countField(object, 'server_version_num', [0, 9_999_999], complain, place),
@@ -209,6 +211,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
     ...(formerPrimary === null ? {} : { formerPrimary }),
     ...readReplicationExtras(object, complain),
     ...(consumers.size === 0 ? {} : { consumers }),
+    ...(progress === null ? {} : { progress }),
     problems: readProblems(object, complain),
   };
 }
@@ -243,6 +246,7 @@ function extrasToJson(extras: MemberExtras): JsonObject {
     former_primary: extras.formerPrimary === undefined ? null : formerPrimaryToJson(extras.formerPrimary),
     ...replicationExtrasToJson(extras),
     consumers: extras.consumers === undefined ? null : consumersToJson(extras.consumers),
+    progress: extras.progress === undefined ? null : progressToJson(extras.progress),
     problems: extras.problems,
   });
 }

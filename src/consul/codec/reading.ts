@@ -152,6 +152,9 @@ export function arrayField(object: JsonObject, name: string, complain: Complain,
   return optional(object, name, isArray, 'an array', complain, place);
 }
 
+/** The last moment that a `Date` can hold. */
+export const latestWallMs = 8.64e15;
+
 /** A whole number from `least` to `most`. */
 export function countField(
   object: JsonObject,

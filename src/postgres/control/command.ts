@@ -9,6 +9,10 @@ import { spawnProgram, type ServerProgram } from './server-program.ts';
 export interface Command extends Omit<ServerProgram, 'outputFd'> {
   /** The program's name in errors, if `file` is only a wrapper. */
   readonly name?: string;
+  /** Gets a function that reads the end of the output so far. That rejects once the program has ended. */
+  readonly onStart?: (output: () => Promise<string>) => void;
+  /** What an error's message shows of the output; absent = all of it. */
+  readonly shown?: (output: string) => string;
 }
 
 /** A program that failed, or was aborted. `said`: the end of its output. */
@@ -33,11 +37,13 @@ export async function runToEnd(
   const output = await openNameless();
   try {
     const child = spawnProgram({ ...command, outputFd: output.fd });
+    command.onStart?.(() => endOf(output, 8_000));
     const ending = await supervise(child, endingOf(child));
     const said = await endOf(output, 8_000);
     if (ending === null) return said;
+    const shown = command.shown?.(said) ?? said;
     throw new ProgramError(
-      `${command.name ?? command.file} ${ending}${said === '' ? '' : `: ${said.slice(-2_000)}`}`,
+      `${command.name ?? command.file} ${ending}${shown === '' ? '' : `: ${shown.slice(-2_000)}`}`,
       said,
     );
   } finally {

@@ -6,6 +6,7 @@ import { ServerError } from '../port.ts';
 import { unpinSettings } from '../restart/pinned-settings.ts';
 import { removeWorkingFiles } from '../restart/working-files.ts';
 import type { Address } from '../settings.ts';
+import { measureByDirectory, runWithProgress } from './copy-progress.ts';
 import { namesIn } from './inspect.ts';
 import { clearData, expectEmpty, giveUpAside, makeDataDirectory, withoutDirectory } from './empty-directory.ts';
 import { keyPasswordEnvironment } from './key-password.ts';
@@ -123,6 +124,7 @@ async function copyBy(
 ): Promise<void> {
   if (method.kind === 'command') {
     if (!method.keepData) await clearData(work);
+    measureByDirectory(work, address, signal);
     const isFirst = wasMissing && !method.keepData;
     await withoutDirectory(work, isFirst, () => runCommandMethod(work, method, connstring, pidFile, signal));
     return;
@@ -171,10 +173,15 @@ async function runBaseBackup(
     // Otherwise the copy waits for the source's next checkpoint, which may be minutes away.
     ...(options.some(({ name }) => name === 'checkpoint') ? [] : ['--checkpoint=fast']),
   ];
-  const args = [...own, ...longOptions(options)];
+  // pg_basebackup refuses `--progress` together with this option.
+  const hasProgress = !options.some(({ name }) => name === 'no-estimate-size');
+  const args = [...own, ...(hasProgress ? ['--progress'] : []), ...longOptions(options)];
   const file = programFile(settings, 'pg_basebackup');
   const environment = { ...inEnglish, ...(await keyPasswordEnvironment(work, 'replication')) };
-  return runProgram({ file, args, user, environment, pidFile }, settings.clock, signal);
+  const run = { file, args, user, environment, pidFile };
+  if (hasProgress) return runWithProgress(work, run, signal);
+  measureByDirectory(work, null, signal);
+  return runProgram(run, settings.clock, signal);
 }
 
 async function runCommandMethod(

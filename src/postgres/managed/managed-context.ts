@@ -1,6 +1,10 @@
+import type { Measured } from '../../domain/progress.ts';
 import type { Place } from './place.ts';
 import type { ServerUser } from '../control/server-user.ts';
 import type { ManagedServerSettings } from './settings.ts';
+
+/** Finds out how far a copy is; null = it cannot tell now. */
+export type Measure = () => Promise<Measured | null>;
 
 /** What every task on a managed server needs to know. `user` is determined anew for each task. */
 export interface ManagedContext {
@@ -9,6 +13,8 @@ export interface ManagedContext {
   readonly user: ServerUser;
   /** Configuration files are written by one work at a time. */
   readonly alone: <T>(write: () => Promise<T>) => Promise<T>;
+  /** Sets how the running copy is measured from now on. Absent = nobody asks. */
+  readonly measureBy?: (measure: Measure) => void;
 }
 
 /** Runs the tasks one after the other, even if one fails. */

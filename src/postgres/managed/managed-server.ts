@@ -7,6 +7,7 @@ import { bringSlots, removeBroughtSlots } from './bring-slots.ts';
 import { cloneData, restoreData } from './clone.ts';
 import { compareWal } from './compare-wal.ts';
 import { checkServer, configureServer } from './configure.ts';
+import { copyMeter } from './copy-progress.ts';
 import { removeData } from './empty-directory.ts';
 import { createUrgentStop } from './urgent-stop.ts';
 import { followUpstream } from './follow.ts';
@@ -47,6 +48,7 @@ export function createManagedServer(
   const urgentStop = createUrgentStop();
   const readRemoteSlots = remoteReader();
   let copy: AbortController | null = null;
+  let meter = copyMeter();
   /** Slots that were put into a copy which has not been started yet. */
   let brought: readonly string[] = [];
   /** The last working settings, while a rewind or a copy replaces the data directory that holds them. */
@@ -77,10 +79,11 @@ export function createManagedServer(
   ) => {
     const ending = new AbortController();
     copy = ending;
+    meter = copyMeter();
     await doing(verb, async (work) => {
       await refuseNewerFiles(place.directory);
       working = (await readWorkingSettings(work)) ?? working;
-      await act(work, AbortSignal.any([signal, ending.signal]));
+      await act({ ...work, measureBy: meter.measureBy }, AbortSignal.any([signal, ending.signal]));
       if (working !== null) await writeWorkingSettings(work, working);
     });
   };
@@ -108,6 +111,7 @@ export function createManagedServer(
         return result;
       }),
     endCopy: () => copy?.abort(),
+    measureCopy: () => meter.read(),
     copyObstacle: (source, signal) => doing('check the copy', (work) => copyObstacle(work, source, signal)),
     archiveWal: (signal) => doing('archive WAL', (work) => archiver.run(work, signal)),
     removeData: (signal, options) =>

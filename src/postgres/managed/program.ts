@@ -2,13 +2,12 @@ import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { membersOf } from '../../process/process-table.ts';
 import { sendSignal } from '../../process/signals.ts';
-import { runToEnd } from '../control/command.ts';
-import type { ServerProgram } from '../control/server-program.ts';
+import { runToEnd, type Command } from '../control/command.ts';
 import { pause } from './pause.ts';
 import type { ManagedServerSettings, Program, ProgramOption } from './settings.ts';
 
 /** A program that is run to its end. */
-export interface ProgramRun extends Omit<ServerProgram, 'outputFd' | 'like'> {
+export interface ProgramRun extends Omit<Command, 'name' | 'like'> {
   /** A file of the server's user in which the program's process id is put before it begins. */
   readonly pidFile?: string;
 }

@@ -8,6 +8,7 @@ import { connect } from '../connection/client.ts';
 import { postmasterPid, ownershipOf } from '../files/data-directory.ts';
 import { checkpoint, isTimelineInControlFile, isInRecovery } from '../sql/recovery-state.ts';
 import { removeOwnFiles } from './clone.ts';
+import { runWithProgress } from './copy-progress.ts';
 import { controlData } from './inspect.ts';
 import { keyPasswordEnvironment } from './key-password.ts';
 import { clearLeftLock } from './left-lock.ts';
@@ -126,7 +127,7 @@ async function runRewind(
     const program = { file: '/bin/sh', user, like, environment, pidFile };
     const before = await fingerprint(root);
     const run = (pgdata: string): Promise<string> =>
-      runProgram({ ...program, args: [...line, `--target-pgdata=${pgdata}`] }, settings.clock, signal);
+      runWithProgress(work, { ...program, args: [...line, `--target-pgdata=${pgdata}`] }, signal);
     await apartFromMounts(work, run).catch(async (error: unknown) => {
       if (!(error instanceof ProgramError)) throw error;
       const message = error.message.replace(program.file, 'pg_rewind');

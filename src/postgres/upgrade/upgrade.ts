@@ -42,6 +42,8 @@ export interface UpgradeOptions extends Pick<PgUpgrade, 'binDir' | 'jobs' | 'mod
   readonly drainMs: number;
   /** Called before each step. */
   readonly tell: (step: string) => void;
+  /** Runs the long step, pg_upgrade, and may report its progress meanwhile. */
+  readonly watch?: <T>(run: () => Promise<T>) => Promise<T>;
 }
 
 /** Throws unless a server runs on the data, answers where its agent expects it, and would start again. */
@@ -133,7 +135,7 @@ export async function upgradeData(
   old: ManagedContext,
   target: ManagedContext,
   { server }: Original,
-  { binDir, jobs, mode, drainMs, tell }: UpgradeOptions,
+  { binDir, jobs, mode, drainMs, tell, watch = (run) => run() }: UpgradeOptions,
   signal: AbortSignal,
 ): Promise<string> {
   const major = majorOf(server.versionNum);
@@ -155,7 +157,7 @@ export async function upgradeData(
   await withPrivateServer(old, look, signal, quiet(major));
   const end = await endOfStopped(old, signal);
   tell('run pg_upgrade');
-  const script = await runPgUpgrade(old, target, { server, binDir, mode, does: 'upgrade', jobs }, signal);
+  const script = await watch(() => runPgUpgrade(old, target, { server, binDir, mode, does: 'upgrade', jobs }, signal));
   if (script !== null) tell(`(extensions want to be brought up to date later: ${shell`psql -f ${script}`.text})`);
   tell('make the slots in the new cluster');
   await makeSuccessors(target, slots, end, signal);

@@ -1,6 +1,7 @@
 import { sizeText } from '../../base/size.ts';
 import { configIn } from '../../cluster/config.ts';
 import { roleIn } from '../../cluster/members.ts';
+import { isRebuilding } from '../../cluster/progress.ts';
 import { silentStandbysIn } from '../../cluster/silent-standbys.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
 import { versionText } from '../../domain/version.ts';
@@ -54,6 +55,7 @@ export function troubleOf(
   { session, value }: Key<Member>,
 ): { readonly text: string; readonly isGrave: boolean } | null {
   const leader = leaderName(keys);
+  if (isRebuilding({ session, value })) return null;
   const away = awayBecause({ session, value });
   if (away !== null) return { text: away, isGrave: session === null || value?.state !== 'starting' };
   if (value === null) return null;

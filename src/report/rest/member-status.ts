@@ -1,6 +1,7 @@
 import { saidHold } from '../../plan/intent.ts';
 import { priorityForPatroni } from '../../plan/lead/patroni-priority.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
+import { progressToJson } from '../../consul/codec/progress.ts';
 import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -52,6 +53,7 @@ export function memberStatus(moment: AnswerContext): Readonly<Record<string, unk
       postgresql: contactStatus(view.local.contact, moment.nowMs),
       session: sessionStatus(view.session),
       slots: checkStateOf(view.verdicts),
+      ...(plan.member.extras?.progress === undefined ? {} : { progress: progressToJson(plan.member.extras.progress) }),
       problems: plan.problems.map(({ what, ...problem }) => ({ ...problem, what: redact(what) })),
       holds: plan.holds.map(saidHold).map((held) => ({ ...held, why: redact(held.why) })),
     },

@@ -68,8 +68,16 @@ describe.each(await completePostgres())('a managed server, PostgreSQL $version',
     await three.server.stop('fast', never);
   });
 
+  /** The last progress that pg_basebackup or pg_rewind has printed was understood. */
+  async function expectMeasured({ server }: ManagedMember): Promise<void> {
+    const measured = await server.measureCopy?.();
+    expect(measured?.doneBytes).toBeGreaterThan(2 ** 20);
+    expect(measured?.totalBytes).toBe(measured?.doneBytes);
+  }
+
   test('is copied and follows', async () => {
     await two.server.clone(upstreamOf(one), one.url, never);
+    await expectMeasured(two);
     const disk = await two.server.inspect(never);
     expect(disk).toMatchObject({ kind: 'cluster', isStandby: true, term: null });
     expect(await two.server.recall(never)).toEqual({ term: null, isUnled: false, ledUnder: null, configText: null });
@@ -105,6 +113,7 @@ describe.each(await completePostgres())('a managed server, PostgreSQL $version',
     });
     await two.server.saveConfig('{"ttl":45}', never);
     await one.server.rewind(upstreamOf(two), two.url, never);
+    await expectMeasured(one);
     expect.soft((await one.server.recall(never)).configText).toBe('{"ttl":30}');
     expect(await one.server.inspect(never)).toMatchObject({ kind: 'cluster', isStandby: true, term: null });
     await one.server.start(one.plan(two), null, never);

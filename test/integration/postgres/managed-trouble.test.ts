@@ -217,6 +217,19 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
     await member.server.stop('fast', never);
   });
 
+  test('a replica method that prints no progress is measured against the size of its source', async () => {
+    const common = { kind: 'command', options: [], noParams: true, keepData: false, noLeader: false } as const;
+    const member = await managedMember(sandbox, postgres, 'measured', {
+      replicaMethods: [{ ...common, name: 'slow', command: ['/bin/sleep', '600'] }],
+    });
+    const copy = member.server.clone(upstreamOf(primary), primary.url, never).catch(() => undefined);
+    await eventually(async () => ((await member.server.measureCopy?.())?.totalBytes ?? 0) > 30 * 2 ** 20, {
+      what: 'the size of the source',
+    });
+    member.server.endCopy();
+    await copy;
+  });
+
   test('data comes out of a backup where nobody can be copied, by the methods that need nobody', async () => {
     const source = await managedMember(sandbox, postgres, 'backup_of');
     await source.server.clone(upstreamOf(primary), primary.url, never);
@@ -232,6 +245,9 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
       ],
     });
     await member.server.restore(never);
+    const measured = await member.server.measureCopy?.();
+    expect(measured?.doneBytes).toBeGreaterThan(30 * 2 ** 20);
+    expect(measured?.totalBytes).toBeNull();
     expect(await readFile(told, 'utf8')).toBe(
       `--scope=test --role=replica --datadir=${member.dataDir} --connstring=\n`,
     );

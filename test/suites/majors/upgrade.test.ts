@@ -2,6 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { afterAll, describe, expect, test } from 'vitest';
+import { progressInCluster } from '../../../src/cluster/progress.ts';
 import { nativeSince } from '../../../src/view/slots/method.ts';
 import { Consumer } from '../../demo/consumer.ts';
 import { longestGapMs, Writer } from '../../demo/writer.ts';
@@ -136,7 +137,13 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
     await slotkeeper(member(), 'pause', '--wait');
     await member().agent.stop();
     const how = await copyOptions(member());
-    const said = await upgrade('--force', ...how);
+    const isShown = async (): Promise<boolean> =>
+      progressInCluster(await cluster().read()).some((one) => one.member === leader && one.doneBytes > 0);
+    const [said] = await Promise.all([
+      upgrade('--force', ...how),
+      eventually(isShown, { what: 'the progress of the upgrade', timeoutMs: 120_000 }),
+    ]);
+    expect((await cluster().read()).upgradeProgress).toBeNull();
     expect(said).toContain('Success');
     await nameNewServer(member(), binDir);
     await member().agent.start();

@@ -27,6 +27,7 @@ test("the names are Patroni's, and ours beside them", () => {
     slotRequests: 'service/main/slotkeeper/slot_requests',
     lease: 'service/main/slotkeeper/lease',
     beat: 'service/main/slotkeeper/beat',
+    upgradeProgress: 'service/main/slotkeeper/upgrade_progress',
     restartTurn: 'service/main/slotkeeper/restart_turn',
     failover: 'service/main/failover',
     sync: 'service/main/sync',

@@ -62,6 +62,11 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
     'warn',
     'The lifeline, which stops PostgreSQL when its agent cannot, says: the server cannot be stopped',
   ],
+  server_work_progress: [
+    { operation: 'restore', source: null, doneBytes: 2 ** 30, totalBytes: null, bytesPerSecond: 2 ** 20 },
+    'info',
+    'Restoring node2: 1 GB, 1 MB/s',
+  ],
   callback_ended: [
     { callback: 'on_stop', role: 'replica', trouble: 'exit code 1', output: 'no route' },
     'warn',
