@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints every change as JSON, and goes on after a failover."""
+"""Prints every change of a wal2json slot, and resumes after a failover."""
 
 import sys
 import time

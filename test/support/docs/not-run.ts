@@ -52,7 +52,7 @@ const notRun: readonly (readonly [command: RegExp, why: string])[] = [
   [/^slotkeeper promote(?: |$)/, 'the primary stays up: promote.test.ts'],
   [/^slotkeeper agent <file>/, 'the unit runs it; managed.test.ts leads a cluster by that option'],
   [/^slotkeeper (?:failover|switchover|reinit|restart|resume)\b/, 'nothing leads here: operator.test.ts'],
-  [/^(?:slotkeeper connect|consul kv get)$/, 'only named, without what it needs'],
+  [/^(?:slotkeeper connect|consul kv (?:get|put))$/, 'only named, without what it needs'],
   [/@config\.json$/, 'a file of the reader'],
 ];
 
