@@ -1,3 +1,4 @@
+import { readInteger } from '../base/integer.ts';
 import { shorten } from '../base/printable.ts';
 import { truthOf } from '../base/truth.ts';
 import { nearest } from '../base/nearest.ts';
@@ -223,16 +224,7 @@ export function integer(min: number, max: number): Field<number> {
   );
 }
 
-/** Undefined = not a whole number. A fraction is cut off, as Python's `int` does. */
-export function readInteger(value: unknown): number | undefined {
-  if (typeof value === 'number') return Number.isFinite(value) ? Math.trunc(value) : undefined;
-  if (typeof value !== 'string') return undefined;
-  // In a string, Patroni accepts the notations of PostgreSQL's integer settings.
-  const digits = value.trim();
-  if (/^[+-]?0[0-7]+$/.test(digits)) return Number.parseInt(digits, 8);
-  const isNumber = /^(?:[+-]?[0-9]+(?:\.[0-9]*)?(?:e[+-]?[0-9]+)?|0x[0-9a-f]+)$/i.test(digits);
-  return isNumber && Number.isInteger(Number(digits)) ? Number(digits) : undefined;
-}
+export { readInteger };
 
 export function list<T>(item: Field<T>, allowed: string): Field<readonly T[]> {
   return described<readonly T[]>(

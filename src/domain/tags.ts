@@ -1,3 +1,4 @@
+import { readInteger } from '../base/integer.ts';
 import type { Tags } from './config.ts';
 
 /**
@@ -25,15 +26,11 @@ export function tagsFrom(raw: Readonly<Record<string, unknown>>): Tags {
 /** `excluded`: the older tag with the same meaning, which takes precedence. */
 function priorityOf(excluded: unknown, priority: unknown): number {
   if (Boolean(excluded)) return 0;
-  const given = typeof priority === 'string' ? Number.parseInt(priority, 10) : priority;
-  return typeof given === 'number' && Number.isFinite(given)
-    ? Math.max(excluded === null ? 0 : 1, Math.trunc(given))
-    : 1;
+  return Math.max(excluded === null ? 0 : 1, readInteger(priority) ?? 1);
 }
 
 function isAtMostZero(priority: unknown): boolean {
-  if (typeof priority === 'number') return priority <= 0;
-  return typeof priority === 'string' && /^\s*-?[0-9]+\s*$/.test(priority) && Number(priority) <= 0;
+  return (readInteger(priority) ?? 1) <= 0;
 }
 
 function isSwitchedOn(value: unknown): boolean {

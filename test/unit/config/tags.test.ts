@@ -24,6 +24,7 @@ describe('the tags of a file', () => {
     ],
     [{ failover_priority: '5' }, { nofailover: false, failoverPriority: 5, raw: { failover_priority: '5' } }],
     [{ failover_priority: 0 }, { nofailover: true, failoverPriority: 0 }],
+    [{ failover_priority: '0x20' }, { nofailover: false, failoverPriority: 32 }],
     [{ sync_priority: 0 }, { nosync: true, syncPriority: 0 }],
     [{ sync_priority: 2 }, { nosync: false, syncPriority: 2 }],
     [{ replicatefrom: 'beta' }, { replicatefrom: 'beta' }],
