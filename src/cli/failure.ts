@@ -43,5 +43,6 @@ export function problemLines(problems: readonly Problem[]): readonly string[] {
 
 /** "1 error", "3 errors". */
 export function mistakes(problems: readonly Problem[]): string {
+  if (problems.at(-1)?.code === 'config_more') return `more than ${problems.length - 1} errors`;
   return problems.length === 1 ? '1 error' : `${problems.length} errors`;
 }

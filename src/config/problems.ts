@@ -26,7 +26,7 @@ export function capped<T>(
 ): readonly Problem[] {
   const problems = items.slice(0, mostListed).map(describe);
   const more = items.length - problems.length;
-  if (more > 0) problems.push({ code: 'config_more', severity, what: `and ${more} more mistakes`, fix: null });
+  if (more > 0) problems.push({ code: 'config_more', severity, what: `and ${more} more problems`, fix: null });
   return problems;
 }
 

@@ -171,7 +171,7 @@ function settingOf(pair: string, terminal: Terminal): { readonly path: string; r
 function fromYaml(source: string, what: string, terminal: Terminal): Config {
   const document = readYaml(source);
   if ('problems' in document)
-    throw new ConfigurationError(`${what} is not YAML; nothing was written`, document.problems);
+    throw new ConfigurationError(`${what} cannot be read as YAML; nothing was written`, document.problems);
   for (const line of problemLines(document.warnings)) terminal.err(line);
   const value = document.value ?? {};
   if (!isMap(value)) throw new ConfigurationError(`${what} is not an object; nothing was written`, []);

@@ -22,7 +22,20 @@ export function parseYaml(text: string): Syntax {
   const indented = withIndentedContinuations(source);
   const lenient = indented === source ? strict : parseStrictly(indented);
   // The strict errors point at a quote that was left open, the lenient ones only at the next quote.
-  return lenient.errors.length === 0 ? lenient : strict;
+  return lenient.errors.length === 0 ? lenient : { ...strict, errors: [...pastedFaults(source), ...strict.errors] };
+}
+
+/** Copying from a web page or a chat causes these, and the parser reports only their consequences, often on another line. */
+const pasted: readonly (readonly [RegExp, string])[] = [
+  [/^ *\t[ \t]*[\w.-]+:/m, 'this line is indented with a tab; use spaces'],
+  [/^ *(?:[\w.-]+:|-)?\u00a0/m, 'this line contains a no-break space; use ordinary spaces'],
+  [/^```/m, 'this line is a Markdown code fence; remove it'],
+];
+
+function pastedFaults(source: string): readonly Remark[] {
+  return pasted
+    .map(([pattern, message]) => ({ offset: source.search(pattern), message }))
+    .filter(({ offset }) => offset >= 0);
 }
 
 function parseStrictly(source: string): Syntax {

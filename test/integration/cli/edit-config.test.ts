@@ -157,7 +157,7 @@ describe('edit-config on a real Consul', () => {
     expect(await edit({ force: false }, at)).toBe(exitCodes.ok);
     expect(await stored()).toEqual({ ttl: 30, loop_wait: 5 });
     expect(await seen()).toMatch(
-      /^ttl: 30\n#! the edited text is not YAML[^]*\nttl: 30\n {2}loop: \{\n#! the new configuration has 1 error/,
+      /^ttl: 30\n#! the edited text cannot be read as YAML[^]*\nttl: 30\n {2}loop: \{\n#! the new configuration has 1 error/,
     );
   });
 

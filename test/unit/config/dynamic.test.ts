@@ -288,7 +288,7 @@ describe('a hostile value of the key', () => {
     );
     const { problems } = decode({ slots });
     expect(problems).toHaveLength(101);
-    expect(problems.at(-1)?.what).toBe('and 900 more mistakes');
+    expect(problems.at(-1)?.what).toBe('and 900 more problems');
     expect(problems.every(({ what }) => what.length < 400 && !what.includes('\n'))).toBe(true);
   });
 
