@@ -42,6 +42,6 @@ function patroniPort({ name, postgresql }: AgentConfig, { members }: ClusterKeys
 }
 
 function told(config: AgentConfig): AgentConfig {
-  const note = `a Patroni leads ${config.scope}: slotkeeper only looks after logical slots (ha: beside), and REST answers on port ${config.restapi.listen.port}`;
+  const note = `Patroni detected in ${config.scope}; managing logical slots only (ha: beside), with the REST API on port ${config.restapi.listen.port}`;
   return { ...config, notes: [...config.notes, note] };
 }

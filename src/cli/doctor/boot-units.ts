@@ -33,7 +33,7 @@ export function bootUnitFinding(member: string, unit: string): Finding {
     member,
     subject: 'boot',
     state: 'error',
-    found: `${unit} starts the server with the machine, without its agent: a former primary serves outdated data until that is there`,
+    found: `${unit} starts the server at boot, so a former primary can serve outdated data until its agent starts`,
     fix,
   };
 }

@@ -47,7 +47,7 @@ export function clusterFindings(keys: ClusterKeys, ofPatroni: ClusterKeys | null
     ...(ofPatroni === null ? leaderFindings(keys) : patroniLeaderFindings(keys, ofPatroni)),
     // A wrong configuration is reported by every agent already.
     ...(keys.config === null
-      ? [about('configuration', 'ok', 'none in Consul: everything has its default')]
+      ? [about('configuration', 'ok', 'not in Consul; the defaults apply')]
       : keys.config.value === null
         ? []
         : [about('configuration', 'ok', `read, version ${keys.config.modifyIndex}`)]),
@@ -56,7 +56,7 @@ export function clusterFindings(keys: ClusterKeys, ofPatroni: ClusterKeys | null
         'member names',
         'error',
         `${names.join(' and ')} have the same physical slot, ${slotNameFromMemberName(names[0] ?? '')}: only one of them can stream at a time`,
-        'rename all of them but one: slot names know neither capitals nor hyphens and dots',
+        'rename all but one of them; slot names ignore case, and treat hyphens and dots as underscores',
       ),
     ),
     ...(ofPatroni !== null && status === null
@@ -122,7 +122,7 @@ function gateFix(keys: ClusterKeys, gate: GateReport | null): string | null {
       .map(([name]) => memberSlotIn(keys, name)),
   );
   const isWhole = [...gate.leftOut.keys()].every((slot) => cascades.has(slot));
-  return isWhole ? null : 'start the standbys that are left out, or see why they are behind';
+  return isWhole ? null : 'start the excluded standbys, or check why they lag';
 }
 
 const troubleFixes: Readonly<Record<ServerTrouble, string | null>> = {
@@ -130,7 +130,7 @@ const troubleFixes: Readonly<Record<ServerTrouble, string | null>> = {
   starting: 'wait until the server has started',
   stopping: null,
   refused: 'correct postgresql.authentication in the configuration file, or pg_hba.conf on the server',
-  timeout: 'see whether the server hangs, and whether postgresql.listen is right',
+  timeout: 'check whether the server hangs, and whether postgresql.listen is correct',
   other: null,
 };
 
@@ -160,13 +160,13 @@ export function localFindings({ view, plan }: Turn): readonly Finding[] {
 export function restFinding(member: string, restapi: RestConfig): Finding {
   const finding = { member, subject: 'restapi' };
   if (!isOpenToAll(accessOf(restapi), restapi.listen.host))
-    return { ...finding, state: 'ok', found: 'not everybody may change something', fix: null };
+    return { ...finding, state: 'ok', found: 'write access is restricted', fix: null };
   return {
     ...finding,
     state: 'error',
     found:
-      'everybody who reaches its port may change the cluster configuration, which names commands that database hosts run',
-    fix: 'set restapi.authentication, allowlist or verify_client in the configuration file, or let it listen on 127.0.0.1',
+      'anyone who can reach its port can change the cluster configuration, and so run commands on the database hosts',
+    fix: 'set restapi.authentication, allowlist or verify_client in the configuration file, or listen on 127.0.0.1',
   };
 }
 
@@ -186,8 +186,8 @@ function passwordFinding(member: string): Finding {
     member,
     subject: 'primary_conninfo',
     state: 'warning',
-    found: 'it holds a password, which PostgreSQL writes into its log whenever a reload changes the setting',
-    fix: 'put the password into a file in the format of .pgpass that only the server can read, and passfile=<that file> instead of it into primary_conninfo',
+    found: 'it contains a password, which PostgreSQL logs whenever a reload changes the setting',
+    fix: 'move the password to a file in .pgpass format that only the server can read, and set passfile=<that file> in primary_conninfo',
   };
 }
 
@@ -216,9 +216,9 @@ function prerequisites(look: ServerLook): readonly Prerequisite[] {
     {
       subject: 'output_plugin_libraries',
       unless: /^output_plugin_/,
-      found: settings.outputPlugins?.join(', ') ?? 'none is refused, as far as this role may see',
+      found: settings.outputPlugins?.join(', ') ?? 'no restriction is visible to this role',
     },
-    { subject: 'privileges', unless: /^privilege_/, found: 'all that are needed' },
+    { subject: 'privileges', unless: /^privilege_/, found: 'sufficient' },
   ];
   if (role === 'primary') return common;
   return [
@@ -231,7 +231,7 @@ function prerequisites(look: ServerLook): readonly Prerequisite[] {
     {
       subject: 'hot_standby_feedback',
       unless: /^hot_standby_feedback$/,
-      found: settings.hotStandbyFeedback ? 'on' : 'off; slotkeeper switches it on where slots need it',
+      found: settings.hotStandbyFeedback ? 'on' : 'off; slotkeeper enables it when slots need it',
     },
   ];
 }
@@ -239,13 +239,13 @@ function prerequisites(look: ServerLook): readonly Prerequisite[] {
 function walLevelOf(look: ServerLook): string {
   const { walLevel, effectiveWalLevel } = look.settings;
   if (walLevel === 'logical' || effectiveWalLevel === null) return walLevel;
-  return `${walLevel}, and ${effectiveWalLevel === 'logical' ? 'logical' : 'no more'} is written now: PostgreSQL goes by the slots`;
+  return `${walLevel} (effective level: ${effectiveWalLevel}; PostgreSQL raises it while logical slots exist)`;
 }
 
 function unreachable({ self, local }: View): Finding {
-  const found = local.contact.kind === 'broken' ? local.contact.why : 'it has not been asked';
+  const found = local.contact.kind === 'broken' ? local.contact.why : 'it has not been checked';
   const fix = local.trouble === null ? null : troubleFixes[local.trouble];
-  return { member: self.name, subject: 'server', state: 'error', found: `PostgreSQL cannot be asked: ${found}`, fix };
+  return { member: self.name, subject: 'server', state: 'error', found: `cannot query PostgreSQL: ${found}`, fix };
 }
 
 function agentFindings({ self, consul }: View): readonly Finding[] {
@@ -254,8 +254,8 @@ function agentFindings({ self, consul }: View): readonly Finding[] {
   const finding = { member: self.name, subject: 'agent', fix: null };
   const otherUrl = key?.value?.extras == null || key.value.connUrl === self.connUrl ? null : key.value.connUrl;
   if (runs && otherUrl !== null) {
-    const found = `the agent of another server, ${otherUrl}, runs under this name: no second one starts`;
-    return [{ ...finding, state: 'error', found, fix: 'give each member of the scope a name of its own' }];
+    const found = `the agent of another server, ${otherUrl}, already uses this name, so this agent cannot start`;
+    return [{ ...finding, state: 'error', found, fix: 'give each member a unique name' }];
   }
   return runs
     ? [{ ...finding, state: 'ok', found: 'an agent runs under this name' }]
@@ -273,11 +273,11 @@ function agentFindings({ self, consul }: View): readonly Finding[] {
 function sessionFindings({ self, session }: View): readonly Finding[] {
   const finding = { member: self.name, subject: 'Consul session' };
   if (session.kind === 'none') {
-    const fix = 'give the token the rights in consul/policy.hcl, and see consul.checks';
-    return [{ ...finding, state: 'error', found: `Consul gives none: ${session.why}`, fix }];
+    const fix = 'grant the token the permissions in consul/policy.hcl, and check consul.checks';
+    return [{ ...finding, state: 'error', found: `cannot be created: ${session.why}`, fix }];
   }
   if (session.clampedFrom !== null) return [];
-  return [{ ...finding, state: 'ok', found: `TTL ${session.ttlSeconds} s, half of ttl as it should be`, fix: null }];
+  return [{ ...finding, state: 'ok', found: `TTL ${session.ttlSeconds} s, as requested`, fix: null }];
 }
 
 const slotStates = { passing: 'ok', warning: 'warning', critical: 'error' } as const;

@@ -57,10 +57,10 @@ async function rightsFinding(
       ...finding,
       state: 'error',
       found: isRefused
-        ? `it may not read and write the keys below ${prefix}, which then seem to be empty`
-        : `whether it may write below ${prefix} cannot be told: ${redact(describeError(error))}`,
+        ? `it may not read and write the keys below ${prefix}, so they appear to be empty`
+        : `cannot check write access below ${prefix}: ${redact(describeError(error))}`,
       fix: isRefused
-        ? `give it the rights in consul/policy.hcl, with ${inProse(prefix)} as the prefix of the keys`
+        ? `grant it the permissions in consul/policy.hcl, with ${inProse(prefix)} as the key prefix`
         : null,
     };
   }
@@ -115,9 +115,8 @@ async function setupFindings(
       ? [
           {
             ...{ member, subject: 'leave_on_terminate', state: 'warning' as const },
-            found:
-              'the Consul agent leaves its cluster whenever it is stopped, and takes the session with it: a restart of it can cost the leader key',
-            fix: 'set `leave_on_terminate = false` in the configuration of the Consul agent, or leave out consul.checks here',
+            found: 'stopping the Consul agent ends its sessions, so restarting it can cause a failover',
+            fix: 'set `leave_on_terminate = false` in the configuration of the Consul agent, or remove consul.checks here',
           },
         ]
       : []),
@@ -125,7 +124,7 @@ async function setupFindings(
       ? [
           {
             ...{ member, subject: 'dns_config', state: 'warning' as const },
-            found: `clients may keep the address of ${scope} for ${ttlSeconds} s (service_ttl): after a failover they ask the former primary for as long`,
+            found: `clients may cache the address of ${scope} for ${ttlSeconds} s (service_ttl), and connect to the former primary for that long after a failover`,
             fix: `set dns_config.service_ttl for ${inProse(scope)} to 0s in the configuration of the Consul agents`,
           },
         ]

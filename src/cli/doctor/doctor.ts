@@ -50,7 +50,7 @@ export async function doctor(
   } else {
     for (const line of takeoverLines(name, takeover?.differences ?? null)) terminal.out(line);
     for (const line of findingLines(findings, scope, name, terminal)) terminal.out(line);
-    if (explained[0] !== undefined) terminal.out(`More on each: slotkeeper explain ${explained[0].subject}`);
+    if (explained[0] !== undefined) terminal.out(`For details: slotkeeper explain ${explained[0].subject}`);
   }
   return findings.some(({ state }) => state === 'error') ? exitCodes.failure : exitCodes.ok;
 }

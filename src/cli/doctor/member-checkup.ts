@@ -29,7 +29,7 @@ export async function memberFindings(
   const { value: member, problem } = key;
   if (member === null) return [about('key', 'error', problem ?? 'the key cannot be read')];
   if (member.extras === null) {
-    const fix = 'start slotkeeper agent there; until then its slots are not kept';
+    const fix = 'start slotkeeper agent on that member; until then its slots are not protected';
     return [about('agent', 'warning', 'no slotkeeper agent: another tool wrote its key', fix)];
   }
   const { agentVersion, serverVersionNum, upstream, primarySlotName, problems } = member.extras;
@@ -39,7 +39,7 @@ export async function memberFindings(
   const isWell = runs || isRebuilding(key);
   return [
     key.session === null
-      ? about('agent', 'error', 'its session has run out', 'start the agent there')
+      ? about('agent', 'error', 'its session has expired', 'start the agent there')
       : about('agent', 'ok', `slotkeeper ${agentVersion}`),
     about(
       'server',
@@ -55,9 +55,9 @@ export async function memberFindings(
 
 function streamFinding(member: string, upstream: string | null, slot: string | null): Finding {
   const through = slot === null ? 'without a physical slot' : `through the slot ${slot}`;
-  const found = upstream === null ? `it is not known from which member it streams` : `from ${upstream}, ${through}`;
+  const found = upstream === null ? `its upstream member is unknown` : `from ${upstream}, ${through}`;
   const fix =
-    upstream === null ? 'see primary_conninfo there: it must name a member by the address in its member key' : null;
+    upstream === null ? "check its primary_conninfo, which must use the address in the upstream's member key" : null;
   return { member, subject: 'stream', state: upstream === null ? 'warning' : 'ok', found, fix };
 }
 
@@ -80,7 +80,7 @@ export async function reportedFindings(
       member: name,
       subject: code,
       state: 'error',
-      found: `its agent reports ${code}, and could not be asked for more: ${redact(describeError(error))}`,
+      found: `its agent reports ${code}, but did not answer a request for details: ${redact(describeError(error))}`,
       fix: `on the host of ${name}: \`slotkeeper doctor\``,
     }));
   }

@@ -14,7 +14,7 @@ export function groupsFinding(
     subject: 'setpriv',
     state: 'warning',
     found:
-      'the agent runs as root, and setpriv is not installed: a server that it starts lacks the groups of its user, and can not read a TLS key that only a group may read',
+      'the agent runs as root, and setpriv is not installed: the server will run without supplementary groups, and cannot read a TLS key that requires one',
     fix: 'install util-linux, or run the agent as the user of the server',
   };
 }

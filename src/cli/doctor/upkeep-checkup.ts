@@ -61,8 +61,8 @@ function idleFinding(member: string, { name, bytes, transactions }: UnreadSlot):
     member,
     subject: 'idle slot',
     state: 'warning',
-    found: `nobody reads from slot ${name}, and the server keeps ${kept.join(' and ')} for it`,
-    fix: `start its consumer; if there is none any more, take the slot out with \`slotkeeper edit-config\`, or ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`,
+    found: `slot ${name} has no consumer, and retains ${kept.join(' and ')}`,
+    fix: `start its consumer; if the slot is no longer needed, remove it with \`slotkeeper edit-config\`, or ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`,
   };
 }
 
@@ -71,7 +71,7 @@ function archiveFinding(member: string, file: string, failures: number): Finding
     member,
     subject: 'archive',
     state: 'warning',
-    found: `${file} cannot be archived (${failures} failures so far), and WAL is kept until it is: the disk fills up, and backups lack what comes after it`,
-    fix: 'see the log of PostgreSQL for what archive_command says, and mend that',
+    found: `${file} cannot be archived (${failures} failures so far), so WAL accumulates on disk and is missing from backups`,
+    fix: 'fix the archive_command error that is shown in the PostgreSQL log',
   };
 }

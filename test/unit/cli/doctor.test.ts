@@ -112,7 +112,7 @@ describe('this server', () => {
       member: 'beta',
       subject: 'server',
       state: 'error',
-      found: 'PostgreSQL cannot be asked: connect ECONNREFUSED',
+      found: 'cannot query PostgreSQL: connect ECONNREFUSED',
       fix: 'start the server',
     });
     expect(about(findings, 'wal_level')).toBeUndefined();
@@ -126,7 +126,7 @@ describe('this server', () => {
     expect(about(findings, 'agent')).toMatchObject({ state: 'warning', found: 'no agent runs under this name' });
     expect(about(findings, 'Consul session')).toMatchObject({
       state: 'error',
-      found: 'Consul gives none: Permission denied',
+      found: 'cannot be created: Permission denied',
     });
   });
 
@@ -145,7 +145,7 @@ describe('this server', () => {
     ];
     const archive = { failed: '000000010000000000000007', failures: 3 };
     expect(findingsOf('beta', { dataDir: null, idleSlots, archive }).map(({ found }) => found)).toEqual([
-      'nobody reads from slot billing, and the server keeps 5.0 GiB of WAL for it',
+      'slot billing has no consumer, and retains 5.0 GiB of WAL',
       expect.stringMatching(/^000000010000000000000007 cannot be archived \(3 failures so far\)/),
     ]);
     expect(findingsOf('beta', { dataDir: null, idleSlots: [], archive: { failed: null, failures: 3 } })).toEqual([]);
@@ -194,7 +194,7 @@ describe('the cluster', () => {
     [{ status: null }, { subject: 'status', state: 'error', found: 'alpha has not published its slots' }],
     [
       { config: null, configText: null },
-      { subject: 'configuration', state: 'ok', found: 'none in Consul: everything has its default' },
+      { subject: 'configuration', state: 'ok', found: 'not in Consul; the defaults apply' },
     ],
   ])('%j', async (over, expected) => {
     const findings = await examine(turnOf('beta', someKeys(over)), never);
@@ -239,7 +239,7 @@ describe('the cluster', () => {
     [
       { enforcedBy: 'synchronized_standby_slots', slots: [], leftOut: new Map([['beta', 'behind']]) },
       'warning',
-      /standbys that are left out/,
+      /excluded standbys/,
     ],
     [{ enforcedBy: null, slots: ['beta'], leftOut: new Map() }, 'warning', /upgrade to PostgreSQL 17/],
   ] as const)('the gate %j', async (gate, state, fix) => {
@@ -288,7 +288,7 @@ describe('another member', () => {
     const findings = wrong(await findingsOf(member));
     expect(findings).toHaveLength(1);
     expect(findings[0]).toMatchObject({ subject: 'wal_level', state: 'error' });
-    expect(findings[0]?.found).toMatch(/^its agent reports wal_level, and could not be asked for more: ./);
+    expect(findings[0]?.found).toMatch(/^its agent reports wal_level, but did not answer a request for details: ./);
     expect(findings[0]?.fix).toMatch(/^on the host of beta: `slotkeeper doctor`$/);
     expect(JSON.stringify(findings)).not.toContain('hush');
   });
