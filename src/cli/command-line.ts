@@ -78,7 +78,11 @@ export async function runCommandLine(
     .command(
       'ready [config]',
       "For Patroni's pre_promote: exit with status 1 while another standby would lose fewer slots",
-      (y) => configArgument(y).example('pre_promote: slotkeeper ready', 'In the postgresql section of patroni.yml'),
+      (y) =>
+        configArgument(y).example(
+          "pre_promote: sh -c 'slotkeeper ready; test $? -ne 1'",
+          'In the postgresql section of patroni.yml',
+        ),
       run(async ({ config, ha }) => (await import('./slots/ready.ts')).ready(fileOptions(config, ha), terminal)),
     )
     .command(

@@ -42,7 +42,7 @@ describe.runIf(isComplete)('beside Patroni', { timeout: 240_000 }, () => {
     for (const { agent } of mixed.cluster.members.values()) {
       const file = parseDocument(await readFile(agent.configFile, 'utf8'));
       const hook = [process.execPath, slotkeeperScript(), 'promote', '--prepare', agent.configFile];
-      file.setIn(['postgresql', 'pre_promote'], hook.map((word) => `'${word}'`).join(' '));
+      file.setIn(['postgresql', 'pre_promote'], `sh -c '${hook.map((word) => `"${word}"`).join(' ')} || true'`);
       await writeFile(agent.configFile, file.toString());
     }
     await mixed.startAll(['patroni', 'patroni', 'patroni']);
