@@ -9,16 +9,16 @@ export function configProblems(view: View): readonly Problem[] {
   const key = view.consul.keys?.config ?? null;
   if (key?.problem == null) return [];
   if (key.value?.invalidSlots !== undefined) {
-    const what = `the cluster configuration is in force except for invalid slot entries; those slots are kept as they are: ${key.problem}`;
+    const what = `the cluster configuration is in effect except for invalid slot entries; those slots are kept as they are: ${key.problem}`;
     return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity: 'error', what, fix }];
   }
   if (key.value !== null) {
-    const what = `the cluster configuration is in force, but has warnings: ${key.problem}`;
+    const what = `the cluster configuration is in effect, but has warnings: ${key.problem}`;
     return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity: 'warning', what, fix }];
   }
   const isUnknown = configOf(view) === null;
-  const consequence = isUnknown ? 'no slot is changed until it is right' : 'the last good values stay in force';
-  const what = `the cluster configuration is wrong, ${consequence}: ${key.problem}`;
+  const consequence = isUnknown ? 'no slot is changed until it is corrected' : 'the last valid values stay in effect';
+  const what = `the cluster configuration is invalid; ${consequence}: ${key.problem}`;
   const invalid: Problem = { code: 'config_invalid', subject: String(key.modifyIndex), severity: 'error', what, fix };
   const isSavedCopyRead = view.self.ha === 'manage' && view.memory.lead.data.savedConfig !== null;
   return isUnknown && isSavedCopyRead ? [invalid, unknown] : [invalid];

@@ -25,12 +25,12 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
       code: name,
       severity: 'error',
       what: `${name} is off: ${consequence}`,
-      fix: `${typed(sql`ALTER SYSTEM SET ${settingNames([name])} = on; SELECT pg_reload_conf();`)} or correct the file or option that says so`,
+      fix: `${typed(sql`ALTER SYSTEM SET ${settingNames([name])} = on; SELECT pg_reload_conf();`)} or correct the file or option that sets it`,
     });
   };
-  if (!settings.fsync)
-    switchedOff('fsync', "a crash of this machine may damage the server's data without a sign of it");
-  if (!settings.fullPageWrites) switchedOff('full_page_writes', 'a crash of this machine may leave pages half written');
+  if (!settings.fsync) switchedOff('fsync', 'an operating system crash may silently corrupt the data');
+  if (!settings.fullPageWrites)
+    switchedOff('full_page_writes', 'an operating system crash may leave partially written pages');
   return [...problems, ...managedProblems(view, look)];
 }
 
@@ -45,7 +45,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       code: 'synchronous_commit',
       severity: 'error',
       what: `synchronous_commit is ${synchronousCommit} for the whole server: commits are acknowledged before a synchronous standby has them on disk, and a failover may lose them`,
-      fix: '`ALTER SYSTEM RESET synchronous_commit; SELECT pg_reload_conf();` then look for it in postgresql.parameters',
+      fix: '`ALTER SYSTEM RESET synchronous_commit; SELECT pg_reload_conf();` then remove it from postgresql.parameters if it is set there',
     });
   }
   const isTried = !isSeen && !isUnconfirmed(view, 'settings') && !view.running.has('settings');
@@ -53,15 +53,15 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
     problems.push({
       code: 'synchronous_standby_names',
       severity: 'error',
-      what: `synchronous_standby_names is '${settings.synchronousStandbyNames}', and slotkeeper's value has no effect: a command line option must say so, and no standby is listed as synchronous`,
-      fix: 'take away the option that sets synchronous_standby_names, then `slotkeeper restart`',
+      what: `synchronous_standby_names is '${settings.synchronousStandbyNames}', so no standby is listed as synchronous; a command-line option must be overriding slotkeeper's value`,
+      fix: 'remove the option that sets synchronous_standby_names, then run `slotkeeper restart`',
     });
   }
   if (isLongAlone(view)) {
     const synchronousModeStrict = configOf(view)?.lead.synchronousModeStrict === true;
     const consequence = synchronousModeStrict
       ? 'every commit waits for one'
-      : 'commits are acknowledged without one, and no standby may take over before there is one';
+      : 'commits are acknowledged without one, and no standby may take over until there is one';
     const nameless = [...(view.consul.keys?.members.keys() ?? [])].filter((name) => !isApplicationName(name));
     problems.push({
       code: 'no_synchronous_standby',
@@ -69,8 +69,8 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       what: `synchronous mode is on, and no standby is synchronous: ${consequence}`,
       fix:
         nameless.length === 0
-          ? 'see which standbys stream: `slotkeeper list`'
-          : `PostgreSQL can not wait for ${nameless.join(', ')}: use names of at most 63 ASCII characters`,
+          ? 'check which standbys are streaming with `slotkeeper list`'
+          : `PostgreSQL cannot wait for ${nameless.join(', ')}: use names of at most 63 ASCII characters`,
     });
   }
   const config = configOf(view);
@@ -79,7 +79,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
     problems.push({
       code: 'not_rewindable',
       severity: 'warning',
-      what: 'neither data checksums nor wal_log_hints are on: pg_rewind can not bring this server back once it is a former primary',
+      what: 'pg_rewind cannot rewind this server after a failover, because data checksums and wal_log_hints are both off',
       fix: '`slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`, then `slotkeeper restart`',
     });
   }

@@ -22,7 +22,7 @@ export function patroniProblems(view: View): readonly Problem[] {
     problems.push({
       code: 'patroni_drops_slots',
       severity: 'error',
-      what: 'Patroni drops the copies of logical slots on standbys: ignore_slots does not tell it to leave them alone',
+      what: 'Patroni drops the copies of logical slots on standbys, because ignore_slots does not cover them',
       fix: "`slotkeeper edit-config --set 'ignore_slots=[{type: logical}]'`",
     });
   }
@@ -30,7 +30,7 @@ export function patroniProblems(view: View): readonly Problem[] {
     problems.push({
       code: 'patroni_copies_slots',
       severity: 'warning',
-      what: `Patroni copies slots onto standbys itself, and restarts them for it: ${patroni.copies.join(', ')}`,
+      what: `Patroni copies slots to standbys itself, and restarts the standbys to do so: ${patroni.copies.join(', ')}`,
       fix: '`slotkeeper edit-config`, and move them from slots to failover_slots.slots',
     });
   }
@@ -55,7 +55,7 @@ function leftByPatroni(view: View, look: ServerLook): readonly Problem[] {
     {
       code: 'slots_ignored',
       severity: 'warning',
-      what: `ignore_slots covers all logical slots, so these do not get onto standbys: ${names.map(({ name }) => name).join(', ')}`,
+      what: `ignore_slots covers all logical slots, so these are not copied to standbys: ${names.map(({ name }) => name).join(', ')}`,
       fix: '`slotkeeper edit-config --set ignore_slots=null`',
     },
   ];

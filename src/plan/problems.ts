@@ -73,8 +73,8 @@ function copyProblems(view: View): Problem[] {
     {
       code: 'down_after_copy',
       severity: 'error',
-      what: `this server was stopped to copy slots and does not start again; until it does, no other standby is stopped for a copy: ${failure.message}`,
-      fix: 'see the log of PostgreSQL, mend what it names, and start the server',
+      what: `this server was stopped for a slot copy and fails to start; no other standby is stopped for a copy until it runs: ${failure.message}`,
+      fix: 'fix the error in the PostgreSQL log, and start the server',
     },
   ];
 }
@@ -86,7 +86,7 @@ function clusterProblems(view: View): Problem[] {
     problems.push({
       code: 'two_primaries',
       severity: 'error',
-      what: `${sentenceOf(several)}; nobody publishes positions and no slot is changed until there is one`,
+      what: `${sentenceOf(several)}; no positions are published and no slot is changed until only one remains`,
       fix: view.consul.keys === null ? null : whichToStop(view.consul.keys, primaries(view)),
     });
   }
@@ -95,7 +95,7 @@ function clusterProblems(view: View): Problem[] {
       code: 'member_name_taken',
       severity: 'error',
       what: `another agent, for ${view.consul.keys?.members.get(view.self.name)?.value?.connUrl ?? '?'}, runs under the name ${view.self.name}`,
-      fix: 'give each member of the scope a name of its own',
+      fix: 'give each member of the scope a unique name',
     });
   }
   if (view.consul.keys !== null) problems.push(...unreadableKeys(view.consul.keys));
@@ -106,7 +106,7 @@ function clusterProblems(view: View): Problem[] {
     problems.push({
       code: 'system_identifier',
       severity: 'error',
-      what: `this server's system identifier is ${identifier}, the scope's is ${initialize}: it belongs to another cluster`,
+      what: `this server belongs to another cluster: its system identifier is ${identifier}, the scope's is ${initialize}`,
       fix: `correct scope or namespace in the agent's configuration, or rebuild the server from the primary`,
     });
   }
@@ -145,7 +145,7 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
     problems.push({
       code: 'server_too_old',
       severity: 'error',
-      what: `this server is PostgreSQL ${versionText(look.versionNum)}; ${oldestMajor} is the oldest that can advance a slot`,
+      what: `PostgreSQL ${versionText(look.versionNum)} is too old; advancing a slot requires version ${oldestMajor} or later`,
       fix: 'upgrade PostgreSQL',
     });
   }
@@ -153,7 +153,7 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
     problems.push({
       code: 'wal_level',
       severity: 'error',
-      what: `wal_level is ${look.settings.walLevel}, logical slots need logical`,
+      what: `wal_level is ${look.settings.walLevel}, but logical slots require logical`,
       fix: '`ALTER SYSTEM SET wal_level = logical;` then restart the server',
     });
   }
@@ -204,7 +204,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
     problems.push({
       code: 'privilege_log_snapshot',
       severity: 'warning',
-      what: "the agent's database role may not log the running transactions: while this server is an idle primary, no standby can make a template slot",
+      what: "the agent's database role may not log the running transactions: while this server is an idle primary, no standby can create a template slot",
       fix: `${where}: ${typed(sql`GRANT EXECUTE ON FUNCTION pg_log_standby_snapshot() TO ${serverIdentifier(privileges.role)};`)}`,
     });
   }
@@ -212,7 +212,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
     problems.push({
       code: 'privilege_switch_wal',
       severity: 'warning',
-      what: "the agent's database role may not switch WAL files: when this server is promoted, consumers that were ahead of it skip changes",
+      what: "the agent's database role may not switch WAL files: if this server is promoted, consumers that were ahead of it miss changes",
       fix: `${where}: ${typed(sql`GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO ${serverIdentifier(privileges.role)};`)}`,
     });
   }
@@ -266,8 +266,8 @@ function restartProblems(look: ServerLook, followed: readonly FollowedSlot[], vi
       code: 'restart_never',
       subject: names,
       severity: 'warning',
-      what: `slots are missing here that only a restart can bring, or their consumers when they go on: ${names}; failover_slots.restart does not allow one`,
-      fix: `let their consumers confirm something newer (a heartbeat in their database: \`${heartbeat}\`), or \`slotkeeper edit-config --set failover_slots.restart=allow\``,
+      what: `slots cannot be copied here until their consumers advance or you allow a restart: ${names}`,
+      fix: `advance their consumers with a heartbeat in their database (\`${heartbeat}\`), or run \`slotkeeper edit-config --set failover_slots.restart=allow\``,
     },
   ];
 }
@@ -280,8 +280,8 @@ function readerProblems(memory: Memory, followed: readonly FollowedSlot[]): Prob
       code: 'consumer_on_standby',
       subject: name,
       severity: 'warning',
-      what: `a consumer reads the slot ${name} on this standby instead of on the primary, by an old address perhaps; its stream is ended`,
-      fix: 'let it ask for the primary each time that it connects (a JVM keeps an address for 30 s: -Dsun.net.inetaddr.ttl=1)',
+      what: `a consumer is reading the slot ${name} on this standby instead of the primary, possibly through an old address; its connection is terminated`,
+      fix: 'make it look up the primary each time it connects (a JVM caches addresses for 30 s; set -Dsun.net.inetaddr.ttl=1)',
     }));
 }
 
@@ -297,12 +297,12 @@ function feedbackProblems(view: View, look: ServerLook): Problem[] {
       severity: 'error',
       what:
         failure !== null
-          ? `hot_standby_feedback is off and could not be switched on: ${failure.message}`
-          : 'hot_standby_feedback is off although it was switched on: a command line option must say so',
+          ? `hot_standby_feedback is off and could not be enabled: ${failure.message}`
+          : 'hot_standby_feedback is still off after the agent enabled it; a command-line option must be overriding it',
       fix:
         failure !== null
           ? '`ALTER SYSTEM SET hot_standby_feedback = on; SELECT pg_reload_conf();`'
-          : 'start the server without an option that switches hot_standby_feedback off',
+          : 'start the server without the option that disables hot_standby_feedback',
     },
   ];
 }
@@ -316,8 +316,8 @@ function ownSlotProblems(view: View, look: ServerLook): Problem[] {
       code: 'standby_slot_unused',
       subject: name,
       severity: 'warning',
-      what: `the slot ${name} was made on this standby, not by slotkeeper, and nobody reads from it now: it holds WAL here and dead rows on the primary, and no other member has it`,
-      fix: `when its consumer does not come back, on this standby: ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`,
+      what: `the slot ${name} on this standby is unused, and retains WAL here and dead rows on the primary; slotkeeper did not create it, and no other member has it`,
+      fix: `if its consumer will not return, run on this standby: ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`,
     }));
 }
 
@@ -338,7 +338,7 @@ function idleSlotProblems(view: View, look: ServerLook): Problem[] {
       code: 'idle_slot_xmin',
       subject: slot.name,
       severity: 'warning',
-      what: `nobody streams through the physical slot ${slot.name}, but it holds xid ${slot.catalogXmin ?? slot.xmin ?? '?'}: vacuum on the primary removes nothing newer`,
-      fix: `${typed(sql`SELECT pg_drop_replication_slot(${slot.name});`)} (slotkeeper makes a declared slot anew)`,
+      what: `the unused physical slot ${slot.name} holds xid ${slot.catalogXmin ?? slot.xmin ?? '?'}; VACUUM on the primary cannot remove newer dead rows`,
+      fix: `${typed(sql`SELECT pg_drop_replication_slot(${slot.name});`)} (slotkeeper recreates a declared slot)`,
     }));
 }

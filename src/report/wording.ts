@@ -27,17 +27,16 @@ const askedFor: ReadonlySet<string> = new Set(['switchover', 'restart', 'reiniti
 const table: { readonly [K in EventKind]: WordsOf<K> } = {
   agent_started: ({ version, file, ha, scope, user }, member) =>
     info(
-      `slotkeeper ${version} starts with ${file}: member ${member} of the cluster ${scope}, ha: ${ha}, user ${user}`,
+      `Starting slotkeeper ${version} with ${file}: member ${member} of the cluster ${scope}, ha: ${ha}, user ${user}`,
     ),
   agent_told_to_end: ({ how, isServerStopped }) =>
     info(
       how === 'for_successor'
-        ? 'Making way for the next agent, as asked: PostgreSQL runs on'
-        : `Ending, as asked: PostgreSQL ${isServerStopped ? 'is stopped first' : 'runs on'}`,
+        ? 'Shutting down for the next agent, as requested; PostgreSQL keeps running'
+        : `Shutting down as requested; PostgreSQL ${isServerStopped ? 'is stopped first' : 'keeps running'}`,
     ),
   agent_ended: ({ how, server }) => endWords(how, server),
-  patroni_found: () =>
-    info('Patroni leads this cluster: slotkeeper begins anew beside it, and looks after the slots only'),
+  patroni_found: () => info('Patroni detected; restarting beside it to manage slots only'),
 
   role_changed: ({ from, to, timeline, isOwn }, member) => {
     const text = `${member} is a ${to}${from === null ? '' : ' now'}, on timeline ${timeline}`;
@@ -46,48 +45,46 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
   // `role_changed` says that this member is the primary, and the slots say what waits for a leader.
   leader_changed: ({ from, to, isEcho = false }, member) =>
     to === null
-      ? debug(`Nobody holds the leader key, which ${from ?? 'nobody'} had`)
-      : unless(isEcho || to === member, info(`${to} leads`)),
+      ? debug(`The leader key is free; its last holder was ${from ?? 'unknown'}`)
+      : unless(isEcho || to === member, info(`${to} is the leader`)),
   leadership_changed: leadershipWords,
   server_work_begun: beginningWords,
   server_work_progress: (progress, member) => info(progressText({ ...progress, member })),
   server_managed: endingWords,
   lifeline_said: ({ text, wasDown = false }) => {
     // The agent has stopped the server already, so nobody has to act.
-    return unless(wasDown, warn(`The lifeline, which stops PostgreSQL when its agent cannot, says: ${text}`));
+    return unless(wasDown, warn(`Lifeline (stops PostgreSQL when its agent cannot): ${text}`));
   },
   callback_ended: ({ callback, role, trouble, output }) =>
     trouble === null
-      ? info(`The callback ${callback} has run, for the role ${role}`)
-      : warn(
-          `The callback ${callback} has failed, for the role ${role}: ${trouble}${output === '' ? '' : `; it says: ${output}`}`,
-        ),
+      ? info(`Callback ${callback} succeeded for role ${role}`)
+      : warn(`Callback ${callback} failed for role ${role}: ${trouble}${output === '' ? '' : `; output: ${output}`}`),
   member_joined: ({ member: other, isEcho }, member) =>
     unless(isEcho || other === member, info(`${other} has joined the cluster`)),
   member_left: ({ member: other, isEcho }, member) =>
-    unless(isEcho || other === member, info(`${other} has left the cluster, or is gone`)),
+    unless(isEcho || other === member, info(`${other} has left the cluster or is unreachable`)),
 
-  session_acquired: ({ ttlSeconds }) => debug(`Got a Consul session of ${ttlSeconds} s`),
-  session_lost: ({ why }) => debug(`The Consul session is gone: ${why}`),
+  session_acquired: ({ ttlSeconds }) => debug(`Created a Consul session with a TTL of ${ttlSeconds} s`),
+  session_lost: ({ why }) => debug(`Lost the Consul session: ${why}`),
   // A problem reports this.
   session_clamped: ({ wantedSeconds, ttlSeconds }) =>
     debug(
-      `Consul takes no session of ${wantedSeconds} s, as ttl asks for: with ${ttlSeconds} s a dead member is noticed ${ttlSeconds > wantedSeconds ? 'later' : 'sooner'}`,
+      `Consul rejects the session TTL of ${wantedSeconds} s derived from ttl; with ${ttlSeconds} s, a dead member is detected ${ttlSeconds > wantedSeconds ? 'later' : 'sooner'}`,
     ),
   consul_unreachable: ({ why, ageMs, leadsForMs }, member) => {
-    const leads = leadsForMs === null ? '' : `; ${member} leads on for ${duration(leadsForMs)} without it`;
+    const leads = leadsForMs === null ? '' : `; ${member} remains the leader for ${duration(leadsForMs)} without it`;
     return aging(ageMs, `Consul does not answer${since(ageMs)}: ${why}${leads}`);
   },
   consul_reachable: ({ outageMs }) =>
     outageMs === null ? debug('Consul answers') : info(`Consul answers again, after ${duration(outageMs)}`),
   server_unreachable: ({ trouble, why, ageMs, isOwn, isUnexpected }) => {
-    if (isUnexpected) return warn('PostgreSQL has ended, and slotkeeper did not stop it: its log says why');
+    if (isUnexpected) return warn('PostgreSQL stopped unexpectedly; see its log for the cause');
     const text = `PostgreSQL does not answer${since(ageMs)}: ${troubles[trouble ?? 'other'] ?? why}`;
     return unless(isOwn, aging(ageMs, text));
   },
   server_reachable: ({ outageMs, version, role, isFirst, isOwn }) => {
     const text = `PostgreSQL answers again${outageMs === null ? '' : `, after ${duration(outageMs)}`}`;
-    return unless(isOwn, info(isFirst ? `PostgreSQL ${version} runs here, as a ${role}` : text));
+    return unless(isOwn, info(isFirst ? `PostgreSQL ${version} is running as a ${role}` : text));
   },
 
   slot_verdict_changed: verdictWords,
@@ -107,28 +104,28 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
     ),
   template_dropped: ({ slot, why }) => debug(`Dropped the template slot ${slot}: ${why}`),
   slot_made_from_template: ({ slot, template, tookMs }, member) =>
-    debug(`Made the slot ${slot} on ${member} from ${template}, without a restart, in ${duration(tookMs)}`),
+    debug(`Created the slot ${slot} on ${member} from ${template} in ${duration(tookMs)}, without a restart`),
   failover_mark_set: ({ slot, failover }) =>
     info(
       failover
-        ? `Marked the slot ${slot}: PostgreSQL synchronises it to the standbys`
-        : `Took the mark off the slot ${slot}: PostgreSQL does not synchronise it any more`,
+        ? `Marked the slot ${slot} for PostgreSQL's synchronization to the standbys`
+        : `Unmarked the slot ${slot}; PostgreSQL no longer synchronizes it`,
     ),
-  idle_slot_moved: ({ slot }) => debug(`Moved the idle slot ${slot} past WAL that holds nothing for its consumer`),
+  idle_slot_moved: ({ slot }) => debug(`Advanced the idle slot ${slot} past WAL that has no changes for its consumer`),
   slot_advance_slow: ({ slot, tookMs }) =>
     warn(`Advancing the slot ${slot} timed out after ${duration(tookMs)}; continuing in steps with a longer timeout`),
   settings_changed: ({ settings, why }) => {
     const changes = settings.map(({ name, value }) => (value === null ? `${name} is reset` : `${name} = '${value}'`));
     // `gate_changed` says what consumers wait for.
-    return unless(why === 'gate', info(`Changed by a reload: ${changes.join(', ')} (${why})`));
+    return unless(why === 'gate', info(`Changed settings by a reload: ${changes.join(', ')} (${why})`));
   },
   promoted: promotedWords,
   feedback_set: ({ mode }, member) =>
     info(
       {
-        on: `Switched hot_standby_feedback on, so that the primary keeps what the slots on ${member} need`,
-        off: `Switched hot_standby_feedback off for a moment, so that it can protect an older slot on ${member}, too`,
-        reset: `Set hot_standby_feedback back to what the configuration files of ${member} say`,
+        on: `Enabled hot_standby_feedback, so that the primary keeps the catalog rows that the slots on ${member} need`,
+        off: `Disabled hot_standby_feedback briefly, so that it can also protect an older slot on ${member}`,
+        reset: `Reset hot_standby_feedback to the value in the configuration files of ${member}`,
       }[mode],
     ),
   gate_changed: gateWords,
@@ -136,7 +133,7 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
   action_done: ({ action, slot, tookMs }) =>
     debug(`Done: ${action}${slot === null ? '' : ` ${slot}`}, in ${duration(tookMs)}`),
   action_refused: ({ action, slot, why }) =>
-    debug(`Consul refused ${action}${slot === null ? '' : ` ${slot}`}, as something has changed: ${why}`),
+    debug(`Consul refused ${action}${slot === null ? '' : ` ${slot}`} because of a concurrent change: ${why}`),
   action_failed: ({ action, message, count, ageMs, isEcho }, member) => {
     const often = count === 1 ? '' : `, ${count} times in ${duration(ageMs)}`;
     // Most actions that fail once succeed the next time.
@@ -146,74 +143,63 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
     );
   },
   action_recovered: ({ action, count, ageMs, isEcho }, member) =>
-    unless(isEcho, info(`${member} could ${attemptOf(action)} again, after ${duration(ageMs)} and ${count} attempts`)),
+    unless(isEcho, info(`${member} was able to ${attemptOf(action)} after ${duration(ageMs)} and ${count} attempts`)),
   held: ({ subject, why }) =>
-    askedFor.has(subject)
-      ? info(`The ${subject} that was asked for waits: ${why}`)
-      : debug(`Held back, ${subject}: ${why}`),
+    askedFor.has(subject) ? info(`The requested ${subject} is waiting: ${why}`) : debug(`Postponed ${subject}: ${why}`),
   wal_skip_degraded: ({ why }) =>
     warn(`A safeguard of the WAL skip failed: ${why}. Check slotkeeper slots --history for gaps`),
   handover_given_up: ({ why }, member) =>
-    warn(`The switchover that was asked for is given up, and ${member} leads on: ${why}`),
-  released: ({ subject }) => debug(`Not held back any more: ${subject}`),
+    warn(`The requested switchover was canceled, and ${member} remains the leader: ${why}`),
+  released: ({ subject }) => debug(`No longer postponed: ${subject}`),
 
   problem_appeared: ({ problem: { code, severity, what, fix }, ageMs, isEcho }) => {
     const more = `slotkeeper explain ${code}`;
-    const text = `Problem: ${what}; ${fix === null ? `what to do: ${more}` : `to mend it: ${fix} (${more})`}`;
+    const text = `Problem: ${what}. Hint: ${fix === null ? `run ${more}` : `${fix} (${more})`}`;
     const isOver = ageMs < settledMs;
     return unless(isEcho || isOver, severity === 'error' ? error(text) : warn(text));
   },
   problem_cleared: ({ problem: { what }, ageMs, isEcho }, member) =>
-    unless(isEcho, info(`No longer so on ${member}, after ${duration(ageMs)}: ${what}`)),
+    unless(isEcho, info(`Resolved on ${member} after ${duration(ageMs)}: ${what}`)),
   config_accepted: ({ adjusted, isFirst, isEcho }) =>
     unless(
       isEcho || isFirst,
-      info(
-        `The cluster configuration was changed, and is in force${adjusted === null ? '' : `, but for this: ${adjusted}`}`,
-      ),
+      info(`The changed cluster configuration is in effect${adjusted === null ? '' : `, except: ${adjusted}`}`),
     ),
   // A problem reports this.
   config_refused: ({ why }) =>
-    debug(`The cluster configuration is wrong, and the last good one stays in force: ${why}`),
+    debug(`The cluster configuration is invalid; the last valid one stays in effect: ${why}`),
   config_removed: ({ isEcho }) =>
-    unless(isEcho, warn('The cluster configuration was removed from Consul: the last good one stays in force')),
+    unless(isEcho, warn('The cluster configuration was removed from Consul; the last valid one stays in effect')),
   synchronous_mode_off: ({ isEcho }) =>
-    unless(
-      isEcho,
-      warn('A change of the cluster configuration has switched synchronous_mode off: a failover may lose commits'),
-    ),
+    unless(isEcho, warn('A configuration change turned synchronous_mode off; a failover may lose commits')),
   config_written: ({ method, client }) =>
-    info(`The cluster configuration was written over REST, by ${method}${by(client)}`),
+    info(`The cluster configuration was written over REST with ${method}${by(client)}`),
   file_read_again: ({ isTaken }) =>
-    info(
-      isTaken
-        ? "The agent's file was read again, and is in force"
-        : "The agent's file was read again and is wrong: nothing changes",
-    ),
+    info(isTaken ? "Reloaded the agent's file" : "The agent's file is invalid; the previous settings stay in effect"),
   command_answered: ({ method, path, client, status }) =>
-    info(`${method} ${path} was asked for over REST${by(client)}, and answered with ${status}`),
+    info(`REST request ${method} ${path}${by(client)} returned ${status}`),
 
-  rest_listening: ({ url }) => debug(`The REST interface is at ${url}`),
+  rest_listening: ({ url }) => debug(`The REST interface is listening on ${url}`),
   rest_open: ({ url }) =>
     warn(
-      `Everybody who reaches ${url} may run commands on the database hosts, by changing the cluster configuration: set restapi.authentication`,
+      `Anyone who can reach ${url} can run commands on the database hosts by changing the cluster configuration. Hint: set restapi.authentication`,
     ),
   rest_interrupted: ({ why }) =>
-    error(`The REST interface has ended and is started again, its clients got no answer: ${why}`),
+    error(`The REST interface failed and is restarting; pending requests got no response: ${why}`),
   rest_access_refused: ({ method, path, client }) =>
     warn(
-      `Refused ${method} ${path} over REST${by(client)}: not from there, or not without the right certificate, user name and password`,
+      `Refused REST request ${method} ${path}${by(client)}: the address is not allowed, or the certificate, user name or password is missing or wrong`,
     ),
   rest_refusals_unsaid: ({ count }) => warn(`Refused ${count} more REST requests in the last minute`),
   rest_request_failed: ({ method, path, message }) =>
-    error(`This is a bug in slotkeeper, please report it: ${method} ${path} over REST failed: ${message}`),
+    error(`REST request ${method} ${path} failed: ${message}. This is a bug in slotkeeper; please report it`),
 };
 
 /** The code of every event. */
 export const eventKinds: readonly string[] = Object.keys(table);
 
 const troubles: Readonly<Record<ServerTrouble, string | null>> = {
-  not_running: 'it does not run',
+  not_running: 'it is not running',
   starting: 'it is starting',
   stopping: 'it is shutting down',
   refused: null,
@@ -226,18 +212,20 @@ function since(ageMs: number): string {
 }
 
 function by(client: string | null): string {
-  return client === null ? '' : ` by ${client}`;
+  return client === null ? '' : ` from ${client}`;
 }
 
 function endWords(how: Leaving, server: ServerLeft): Words {
   switch (server) {
     case 'running':
-      return info(`slotkeeper has ended${how === 'for_successor' ? ' for the next agent' : ''}: PostgreSQL runs on`);
+      return info(
+        `slotkeeper has stopped${how === 'for_successor' ? ' for the next agent' : ''}; PostgreSQL keeps running`,
+      );
     case 'stopped':
-      return info('slotkeeper has ended: PostgreSQL is stopped');
+      return info('slotkeeper has stopped; PostgreSQL is shut down');
     case 'guarded':
       return error(
-        'slotkeeper has ended, and PostgreSQL could not be stopped: its lifeline tries on, once its lease is over',
+        'slotkeeper has stopped, but could not stop PostgreSQL; the lifeline keeps trying once the lease has expired',
       );
   }
 }

@@ -112,7 +112,7 @@ describe.each(await completePostgres())(
         },
         { what: 'the standby leader', timeoutMs },
       );
-      expect(await old.agent.log()).toContain('The data is rewound');
+      expect(await old.agent.log()).toContain('Rewound the data');
     });
   },
 );

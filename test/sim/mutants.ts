@@ -42,7 +42,7 @@ export function withoutGaps(ports: AgentPorts): AgentPorts {
 
 /** What was there when its server was promoted, and was not proved usable, passes for a good slot. */
 function withoutDoubts(ports: AgentPorts): AgentPorts {
-  const doubted = /\{[^{}]*it was not proved usable[^{}]*\},?/g;
+  const doubted = /\{[^{}]*it had not been verified as usable[^{}]*\},?/g;
   const written = (operation: TxnOperation): TxnOperation =>
     operation.verb === 'cas' && operation.key === simKeys.slotHistory
       ? { ...operation, value: operation.value.replaceAll(doubted, '').replaceAll(',]', ']') }

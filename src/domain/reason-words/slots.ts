@@ -11,7 +11,7 @@ export const slotReasons = {
 
   not_created: () => 'not created yet',
   not_created_by_leader: () => 'not created: this member does not hold the leader key',
-  being_created: () => 'it is being made, which takes until the transactions that run have ended',
+  being_created: () => 'it is being created, and waits for the running transactions to end',
   no_wal_reserved: () => 'it reserves no WAL until it is used for the first time',
   temporary: () => 'it is a temporary slot',
   no_position: () => 'it has no position yet',
@@ -28,15 +28,15 @@ export const slotReasons = {
   unprotected: mendedByCommand('no standby has it, and the next failover loses it'),
   not_on_primary: () => 'the primary has no such slot to follow',
   consumers_own: () =>
-    'a consumer made it on this standby for itself: no other member has it, and slotkeeper leaves it alone',
-  name_taken_by_consumer: () => 'a consumer has made a slot of this name for itself on this standby',
-  name_taken_by_physical: mendedByCommand('a physical slot has its name here'),
+    'a consumer created it directly on this standby; no other member has it, and slotkeeper does not change it',
+  name_taken_by_consumer: () => 'a consumer has created a slot of the same name on this standby',
+  name_taken_by_physical: mendedByCommand('a physical slot here has the same name'),
   other_slot: ({ here, primary }: { readonly here: string; readonly primary: string }) =>
-    `it is another slot of that name: ${here} here, ${primary} on the primary`,
+    `a different slot has the same name: ${here} here, ${primary} on the primary`,
   /** `cause`: what the slot's replacement waits for. */
   replacement_waits: ({ damage, cause }: { readonly damage: Cause; readonly cause: Cause }, say: Say) =>
     `${say(damage)}; ${say(cause)}`,
-  primary_had_none: () => 'it is made anew: the primary had no logical slot meanwhile',
+  primary_had_none: () => 'it is being recreated, because the primary had no logical slot for a while',
 
   ahead: ({
     isRead,
@@ -54,11 +54,11 @@ export const slotReasons = {
   other_timeline: ({ timeline, primary }: { readonly timeline: number; readonly primary: number | null }) =>
     `this standby is on timeline ${timeline}, the primary on ${primary ?? 'an unknown one'}`,
   older_than_source: ({ catalogXmin, incarnation }: { readonly catalogXmin: Xid; readonly incarnation: Lsn }) =>
-    `it was here before the slot was made on the primary, so the catalog rows that it needs from ${catalogXmin} on may be gone: its restart position has to pass ${formatLsn(incarnation)}`,
+    `it predates the slot on the primary, so the catalog rows that it needs from xid ${catalogXmin} on may be gone; its restart position must pass ${formatLsn(incarnation)}`,
 
   not_here: ({ cause }: { readonly cause: Cause | null }, say: Say) =>
     `not on this standby yet${cause === null ? '' : `: ${say(cause)}`}`,
-  restart_not_allowed: () => 'it takes a restart, which failover_slots.restart does not allow',
+  restart_not_allowed: () => 'copying it requires a restart, which failover_slots.restart does not allow',
   copy_failed: ({ message }: { readonly message: string }) => message,
 
   plugin_not_listed: ({ plugin }: { readonly plugin: string }) =>
@@ -66,11 +66,11 @@ export const slotReasons = {
   plugin_not_installed: ({ plugin }: { readonly plugin: string }) =>
     `the output plugin ${plugin} is not installed on this server`,
 
-  template_missing: () => 'the template slot is not here yet',
+  template_missing: () => 'the template slot does not exist here yet',
   template_damaged: ({ template, cause }: { readonly template: string; readonly cause: Cause }, say: Say) =>
-    `the template slot ${template} is made anew: ${say(cause)}`,
+    `the template slot ${template} is being recreated: ${say(cause)}`,
   template_being_created: ({ template }: { readonly template: string }) =>
-    `the template slot ${template} is being made, which takes until the transactions that run on the primary have ended`,
+    `the template slot ${template} is being created, and waits for the transactions running on the primary to end`,
   older_than_template: (data: OlderThanTemplate) => olderThanTemplate(data),
   /** `fileCopy`: whether it may be copied by file instead, or why that failed. */
   older_than_template_waits: (
@@ -81,9 +81,9 @@ export const slotReasons = {
       fileCopy === 'allowed'
         ? 'or by a file copy'
         : fileCopy === 'not_allowed'
-          ? 'or allow a restart with failover_slots.restart'
-          : `and by a file copy it could not be: ${fileCopy.failed}`;
-    return `${olderThanTemplate(data)}, ${way}; a consumer that is connected but quiet goes on by a heartbeat in its database: ${heartbeat}`;
+          ? 'or when you allow a restart with failover_slots.restart'
+          : `and a file copy failed: ${fileCopy.failed}`;
+    return `${olderThanTemplate(data)}, ${way}; to advance an idle consumer, write a heartbeat to its database: ${heartbeat}`;
   },
 };
 
@@ -99,5 +99,5 @@ interface OlderThanTemplate {
 }
 
 function olderThanTemplate({ template, position, templatePosition }: OlderThanTemplate): string {
-  return `it is older than the template slot ${template}: it is made when its consumer, now at ${formatLsn(position)}, has passed ${formatLsn(templatePosition)}`;
+  return `it is older than the template slot ${template}; it is copied when its consumer, now at ${formatLsn(position)}, passes ${formatLsn(templatePosition)}`;
 }

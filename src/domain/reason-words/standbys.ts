@@ -16,9 +16,10 @@ export const standbyReasons = {
   mappings_missing: ({ message }: { readonly message: string }) => `could not rebuild pg_logical/mappings: ${message}`,
 
   no_catalog_xmin: () => 'it protects no catalog rows yet',
-  protection_not_confirmed: () => 'the primary has not confirmed yet that catalog rows are protected all the way',
+  protection_not_confirmed: () =>
+    'the primary has not yet confirmed that catalog rows are protected along the whole cascade',
   catalog_rows_older: ({ catalogXmin, from }: { readonly catalogXmin: Xid; readonly from: Xid }) =>
-    `its catalog_xmin ${catalogXmin} is older than ${from}, from which on catalog rows are known to be protected`,
+    `its catalog_xmin ${catalogXmin} is older than ${from}, the oldest xid whose catalog rows are known to be protected`,
   primary_status_unknown: () => "the primary's status is not known",
   feedback_off: () => 'hot_standby_feedback is off here',
   no_physical_slot: ({ member }: { readonly member: string }) =>
@@ -46,7 +47,7 @@ export const standbyReasons = {
   }) => `the physical slot ${slot} on ${upstream} protects catalog rows only from xid ${from}`,
   circular_replication: () => 'the members stream from each other in a circle',
 
-  not_synchronised: () => 'PostgreSQL has not synchronised it to this standby yet',
+  not_synchronised: () => 'PostgreSQL has not synchronized it to this standby yet',
   synchronisation_stopped: ({
     lacking,
     orphans,
@@ -55,8 +56,8 @@ export const standbyReasons = {
     readonly orphans: readonly string[];
   }) => {
     const needs = lacking.length > 0 ? [`needs ${lacking.join(', ')}`] : [];
-    const stopped = orphans.length > 0 ? [`is stopped by slots here that it did not make: ${orphans.join(', ')}`] : [];
-    return `PostgreSQL's slot synchronisation ${[...needs, ...stopped].join(' and ')}`;
+    const stopped = orphans.length > 0 ? [`is blocked by slots that it did not create: ${orphans.join(', ')}`] : [];
+    return `PostgreSQL's slot synchronization ${[...needs, ...stopped].join(' and ')}`;
   },
   /** `skipped`: `slotsync_skip_reason`, PostgreSQL 19 and later. */
   not_persistent: ({ skipped }: { readonly skipped: string | null }) =>
@@ -74,11 +75,11 @@ export const standbyReasons = {
       ...(catalogRows === null ? [] : [`catalog rows from xid ${catalogRows}`]),
     ];
     const start = restartLsn === null ? 'nowhere' : formatLsn(restartLsn);
-    return `temporary until its consumer goes on: on the primary it needs ${needs.join(' and ')}, here it begins at ${start} and xid ${catalogXmin ?? '?'}; one that is connected but quiet goes on by a heartbeat in its database: ${heartbeat}`;
+    return `temporary until its consumer advances: on the primary it needs ${needs.join(' and ')}, but here it begins at ${start} and xid ${catalogXmin ?? '?'}; to advance an idle consumer, write a heartbeat to its database: ${heartbeat}`;
   },
   not_compared: () => 'it has not been compared with the slot on the primary yet',
   published_behind: ({ position, confirmed }: { readonly position: Lsn; readonly confirmed: Lsn }) =>
-    `at ${formatLsn(position)}, while the consumer has confirmed ${formatLsn(confirmed)} on the primary, as far as it is published`,
+    `at ${formatLsn(position)}, while the consumer has confirmed ${formatLsn(confirmed)} on the primary, as last published`,
   synchronised_ahead: ({ position, confirmed }: { readonly position: Lsn; readonly confirmed: Lsn }) =>
-    `at ${formatLsn(position)}, while the consumer has confirmed ${formatLsn(confirmed)} on the primary; until it has passed that, PostgreSQL's synchronisation stops at this slot`,
+    `at ${formatLsn(position)}, while the consumer has confirmed ${formatLsn(confirmed)} on the primary; it blocks PostgreSQL's synchronization until the consumer passes it`,
 };

@@ -96,21 +96,26 @@ function callOf(view: View, ttlSeconds: number): FailsafeCall {
 export function failsafeProblems(view: View, isStuck: boolean): readonly Problem[] {
   const unlisted = isStuck ? unlistedBecause(view) : null;
   if (unlisted !== null) {
-    const fix = 'bring back a member that is listed, or, if none of them runs any more, delete the key failsafe';
+    const fix = 'start a listed member; if none of them is running any longer, delete the key failsafe';
     return [
-      { code: 'failsafe_unlisted', severity: 'error', what: `this member can not lead: ${sentenceOf(unlisted)}`, fix },
+      {
+        code: 'failsafe_unlisted',
+        severity: 'error',
+        what: `this member cannot become the leader: ${sentenceOf(unlisted)}`,
+        fix,
+      },
     ];
   }
   if (ttlAtStake(view) === null || leadingTerm(view) === null) return [];
   const { objections } = view.memory.lead.failsafe;
   if (objections.size > 0) {
     const why = [...objections].map(([name, one]) => `${name} (${one})`).sort();
-    const what = `Consul is away, and this primary stops unless all members agree that it goes on; not: ${why.join(', ')}`;
-    return [{ code: 'failsafe_refused', severity: 'error', what, fix: 'bring Consul back, or those members' }];
+    const what = `Consul is unreachable, and this primary stops unless all members agree that it continues; not agreed: ${why.join(', ')}`;
+    return [{ code: 'failsafe_refused', severity: 'error', what, fix: 'restore Consul or those members' }];
   }
   if (agreedTerm(view) === null) return [];
   const names = [...(failsafeOthers(view)?.keys() ?? [])].sort();
-  const whose = names.length === 0 ? 'as the only member' : `by the word of ${names.join(', ')}`;
-  const what = `Consul is away: this primary goes on in failsafe mode, ${whose}`;
-  return [{ code: 'failsafe_active', severity: 'warning', what, fix: 'bring Consul back' }];
+  const whose = names.length === 0 ? 'as the only member' : `with the consent of ${names.join(', ')}`;
+  const what = `Consul is unreachable; this primary continues in failsafe mode, ${whose}`;
+  return [{ code: 'failsafe_active', severity: 'warning', what, fix: 'restore Consul' }];
 }

@@ -25,11 +25,11 @@ export const leadershipTable: Readonly<Record<LeadershipState, LeadershipStep>> 
   unknown: { does: 'waits for Consul', plan: () => [hold('leader key', { code: 'consul_unanswered' })] },
   vacant: { does: 'takes the key when its turn has come', plan: planCandidacy },
   following: { does: 'leaves the key to its holder', plan: leaveToHolder },
-  earlier_run: { does: 'waits until that session has ended, or takes its place', plan: leaveToHolder },
+  earlier_run: { does: 'waits for that session to end, or replaces it', plan: leaveToHolder },
   failsafe: { does: 'takes the key again as soon as it is free', plan: planAgain },
-  leading: { does: 'keeps the keys that a leader writes, and promotes its server', plan: planLeading },
-  handing_over: { does: 'publishes its last position, and gives the key back', plan: planLeading },
-  deposed: { does: 'gives the key back once its server accepts no writes', plan: (view) => planRelease(view) },
+  leading: { does: "maintains the leader's keys, and promotes its server", plan: planLeading },
+  handing_over: { does: 'publishes its last position, and releases the key', plan: planLeading },
+  deposed: { does: 'releases the key once its server accepts no writes', plan: (view) => planRelease(view) },
 };
 
 interface LeadershipStep {

@@ -53,12 +53,12 @@ function takeoverProblems(view: View): readonly Problem[] {
   const unled = view.memory.lead.vacant === null ? null : notTakenOverBecause(view);
   if (unled === null) return [];
   const { scope, name } = view.self;
-  const anyhow = `if this cluster is to go on from here: ${typed(shell`slotkeeper failover ${scope} --candidate ${name}`)}`;
+  const anyhow = `to continue the cluster from this member, run ${typed(shell`slotkeeper failover ${scope} --candidate ${name}`)}`;
   const first =
     unled.code === 'led_elsewhere'
       ? "correct scope or namespace in the agent's file"
-      : 'start the agent beside that server, with the same scope, namespace and data centre';
-  const what = `this member does not lead: ${sentenceOf(unled)}`;
+      : 'start the agent beside that server, with the same scope, namespace and datacenter';
+  const what = `this member cannot become the leader: ${sentenceOf(unled)}`;
   return [{ code: unled.code, severity: 'error', what, fix: `${first}; ${anyhow}` }];
 }
 
@@ -68,7 +68,7 @@ function diskProblems(view: View, disk: DiskState): readonly Problem[] {
       {
         code: 'data_directory_foreign',
         severity: 'error',
-        what: `the data directory holds something that is not PostgreSQL's (${disk.what}): nothing is put there`,
+        what: `the data directory contains files that are not a PostgreSQL cluster (${disk.what}); the agent writes nothing there`,
         fix: "correct postgresql.data_dir in the agent's file, or empty the directory",
       },
     ];
@@ -84,8 +84,8 @@ function diskProblems(view: View, disk: DiskState): readonly Problem[] {
   const conflict = isOpen ? conflictWithoutLeader(view, disk) : null;
   if (conflict !== null) {
     const { scope, name } = view.self;
-    const what = `the server is not started before another member leads: ${sentenceOf(conflict)}`;
-    const fix = `start the member that led last; if it is lost: ${typed(shell`slotkeeper failover ${scope} --candidate ${name}`)}`;
+    const what = `the server is not started until another member is the leader: ${sentenceOf(conflict)}`;
+    const fix = `start the last leader; if it is lost, run ${typed(shell`slotkeeper failover ${scope} --candidate ${name}`)}`;
     return [{ code: 'unproven_data', severity: 'error', what, fix }];
   }
   const relation = relationOnDisk(view, disk);
@@ -95,7 +95,7 @@ function diskProblems(view: View, disk: DiskState): readonly Problem[] {
 }
 
 function diverged({ self: { scope, name } }: View, why: string): Problem {
-  const what = `the data can not be followed with: ${why}`;
+  const what = `the data has diverged from the leader's: ${why}`;
   return { code: 'diverged', severity: 'error', what, fix: typed(shell`slotkeeper reinit ${scope} ${name}`) };
 }
 
@@ -105,8 +105,9 @@ function remoteProblems(view: View): readonly Problem[] {
   if (look?.role !== 'standby' || standbyClusterOf(view) === null || !isLongStreamless(view)) return [];
   const failure = view.failures.get('read_line');
   if (failure !== undefined) {
-    const what = `this standby cluster gets nothing, and the remote primary can not be asked: ${failure.message}`;
-    const fix = 'see whether it runs and lets this host in, or correct standby_cluster: `slotkeeper edit-config`';
+    const what = `this standby cluster receives no WAL, and cannot query the remote primary: ${failure.message}`;
+    const fix =
+      'check that it is running and accepts connections from this host, or correct standby_cluster with `slotkeeper edit-config`';
     return [{ code: 'remote_primary', severity: 'error', what, fix }];
   }
   const relation = relationOfStandby(view, look.timeline, look.replayedLsn ?? furthest(look));
@@ -114,26 +115,30 @@ function remoteProblems(view: View): readonly Problem[] {
   return [
     {
       ...diverged(view, `${sentenceOf(relation.why)}; use_pg_rewind is off`),
-      fix: '`slotkeeper edit-config --set postgresql.use_pg_rewind=true`, or make the cluster anew',
+      fix: '`slotkeeper edit-config --set postgresql.use_pg_rewind=true`, or rebuild the cluster',
     },
   ];
 }
 
 /** Failed actions on the server, with what to do. */
 const failing = {
-  start_server: ['server_start', 'the server could not be started', 'see the log of PostgreSQL'],
-  promote: ['promotion', 'the server could not be promoted', 'see the log of PostgreSQL'],
-  bootstrap: ['bootstrap', 'no cluster could be made', "correct the section bootstrap of the agent's file"],
-  clone: ['clone', 'the data could not be copied', 'see the log of the agent and of the server that is copied'],
-  restore_data: ['restore', 'the data could not be restored from a backup', 'see the log of the agent'],
-  remove_data: ['data_removal', 'the data could not be removed for a fresh copy', 'fix the cause that is named'],
-  rewind: ['rewind', 'the data could not be rewound', 'see the log of the agent, or take a fresh copy'],
+  start_server: ['server_start', 'the server could not be started', 'see the PostgreSQL log'],
+  promote: ['promotion', 'the server could not be promoted', 'see the PostgreSQL log'],
+  bootstrap: [
+    'bootstrap',
+    'the cluster could not be bootstrapped',
+    "correct the bootstrap section of the agent's file",
+  ],
+  clone: ['clone', 'the data could not be copied', 'see the logs of the agent and of the source server'],
+  restore_data: ['restore', 'the data could not be restored from a backup', "see the agent's log"],
+  remove_data: ['data_removal', 'the data could not be removed for a fresh copy', 'fix the reported cause'],
+  rewind: ['rewind', 'the data could not be rewound', "see the agent's log, or take a fresh copy"],
   configure_server: [
     'configuration',
-    'the configuration of the server is not as it should be',
-    'correct what is named: `slotkeeper edit-config`, or postgresql in the file of the agent',
+    "the server's configuration could not be fully applied",
+    "correct the named setting with `slotkeeper edit-config`, or under postgresql in the agent's file",
   ],
-  stop_server: ['server_stop', 'the server could not be stopped', 'see the log of PostgreSQL'],
+  stop_server: ['server_stop', 'the server could not be stopped', 'see the PostgreSQL log'],
 } as const;
 
 /** These actions need another server, which may have died. The next attempt asks the leader of that moment. */
@@ -189,7 +194,7 @@ function vacancyProblems(view: View): readonly Problem[] {
   // `failsafe_unlisted` reports this already.
   const isTold = unlistedBecause(view) !== null;
   if (held === undefined || isTold || !isStuck(view)) return [];
-  const what = `nobody leads, and this member does not: ${sentenceOf(held.hold.why)}`;
+  const what = `there is no leader, and this member cannot take over: ${sentenceOf(held.hold.why)}`;
   const { scope, name } = view.self;
   const anyhow = typed(shell`slotkeeper failover ${scope} --candidate ${name}`);
   const fix = isPaused(view) ? `${typed(shell`slotkeeper resume ${scope}`)}, or ${anyhow}` : null;
@@ -199,7 +204,7 @@ function vacancyProblems(view: View): readonly Problem[] {
 function pauseProblems(view: View): readonly Problem[] {
   const isUnguarded = isPaused(view) && mayWrite(view) && freshLook(view.local)?.role === 'primary';
   if (!isUnguarded || leadingTerm(view) !== null) return [];
-  const what = 'the cluster is paused and this primary has no lease: nothing stops it when another one is promoted';
+  const what = 'the cluster is paused and this primary has no lease; it is not fenced if another server is promoted';
   return [{ code: 'unguarded', severity: 'warning', what, fix: '`slotkeeper resume`' }];
 }
 
@@ -210,15 +215,16 @@ function mixedProblems(view: View): readonly Problem[] {
   );
   if (others.length === 0) return [];
   const names = others.map(([name]) => name).sort();
-  const what = `${names.join(', ')} of this cluster: managed by Patroni; elections take longer`;
-  const fix = 'change the others over, too, the leader last and by a switchover, each once all standbys stream';
+  const what = `Patroni still manages ${names.join(', ')}; elections take longer`;
+  const fix =
+    'migrate the remaining members, each once all standbys are streaming; migrate the leader last, with a switchover';
   return [{ code: 'mixed_managers', severity: 'warning', what, fix }];
 }
 
 function restartProblems({ memory: { lead } }: View): readonly Problem[] {
   const { pendingRestart } = lead.configured;
   if (pendingRestart.size === 0) return [];
-  const what = `settings wait for a restart of the server: ${[...pendingRestart.keys()].join(', ')}`;
+  const what = `changed settings require a server restart: ${[...pendingRestart.keys()].join(', ')}`;
   return [
     {
       code: 'pending_restart',
@@ -240,13 +246,13 @@ function streamProblems(view: View): readonly Problem[] {
   const sinceMs = Math.max(streamless?.sinceMs ?? -Infinity, followed?.atMs ?? -Infinity);
   if (why === null || view.nowMs - sinceMs < changeOverMs) return [];
   const { scope, name } = view.self;
-  const fix = `see the log of PostgreSQL; if the login fails, correct postgresql.authentication.replication.password and run \`slotkeeper reload\`; if the leader has removed the WAL that is needed: ${typed(shell`slotkeeper reinit ${scope} ${name}`)}`;
+  const fix = `see the PostgreSQL log; if the login fails, correct postgresql.authentication.replication.password and run \`slotkeeper reload\`; if the leader has removed the required WAL, run ${typed(shell`slotkeeper reinit ${scope} ${name}`)}`;
   return [
     {
       code: 'no_stream',
       subject: why.code,
       severity: 'error',
-      what: `this standby falls behind: ${sentenceOf(why)}`,
+      what: `this standby is falling behind: ${sentenceOf(why)}`,
       fix,
     },
   ];
@@ -270,7 +276,7 @@ function strangerProblems(view: View): readonly Problem[] {
     code: 'foreign_standby',
     subject: name,
     severity: 'error',
-    what: `a server at ${clientAddress ?? 'an address that can not be seen'} receives the WAL under the name ${name}, and ${name} does not: it may be a copy of that machine`,
-    fix: `stop that server, or give it an application_name and a slot of its own`,
+    what: `a server at ${clientAddress ?? 'an unknown address'} is streaming under the name ${name}, but ${name} itself is not; it may be a clone of that machine`,
+    fix: 'stop that server, or give it its own application_name and slot',
   }));
 }

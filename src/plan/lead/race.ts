@@ -204,7 +204,7 @@ function otherMembers(view: View, after: number): ReadonlyMap<string, Bid | null
  * its timeline; then the position decides.
  */
 function bidOfPatroni(local: LocalView, { state, role, tags, xlogLocation, timeline }: Member, after: number): Bid {
-  const unfit = state === 'running' && role === 'replica' && !tags.nofailover ? null : 'it can not lead';
+  const unfit = state === 'running' && role === 'replica' && !tags.nofailover ? null : 'it is not eligible';
   return {
     after,
     position: xlogLocation ?? 0n,

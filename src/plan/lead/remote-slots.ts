@@ -19,15 +19,15 @@ const refusedEveryMs = 60_000;
 /** The fix for each refusal of PostgreSQL, by its SQLSTATE. */
 const fixes: Readonly<Record<string, string>> = {
   // invalid_authorization_specification
-  '28000': 'let the role for replication into its database there (pg_hba.conf)',
+  '28000': "allow the replication role to connect to the database in that server's pg_hba.conf",
   // invalid_password
   '28P01': 'correct postgresql.authentication.replication here, or the password of that role there',
   // object_not_in_prerequisite_state: it is another database cluster
-  '55000': 'correct standby_cluster: `slotkeeper edit-config`',
+  '55000': 'correct standby_cluster with `slotkeeper edit-config`',
 };
-const fixOfOthers = 'that server answers: mend there what it names';
+const fixOfOthers = 'that server is reachable; fix the error that it reports';
 const fixOfSilence =
-  'mend the way there, or standby_cluster; only if that site is lost, and certainly writes no more: `slotkeeper promote-cluster`';
+  'fix the network or standby_cluster; only if that site is lost and certainly accepts no more writes, run `slotkeeper promote-cluster`';
 
 /**
  * The leader of a standby cluster reads the remote primary's slots for all members. Without `follow_slots` it only wants to know
@@ -61,14 +61,14 @@ export function untilRemoteReadMs(view: View): number {
 export function remoteSlotProblems(view: View): readonly Problem[] {
   if (!followsRemoteSlots(view) || untilRemoteReadMs(view) === Infinity) return [];
   const problem = (why: string, fix: string): readonly Problem[] => {
-    const what = `the slots of the remote primary can not be read, and their copies stand still: ${why}`;
+    const what = `the slots of the remote primary cannot be read, so their copies do not advance: ${why}`;
     return [{ code: 'remote_slots', severity: 'error', what, fix }];
   };
   const standby = view.memory.lead.data.remoteStandby;
   if (standby !== null && standby.atMs - (standby.ledSinceMs ?? Infinity) >= remoteSettledMs)
     return problem(
-      'standby_cluster leads to a standby, and another server there accepts writes',
-      'let standby_cluster lead to whichever server is the primary there: slotkeeper edit-config',
+      'standby_cluster points to a standby, while another server at that site accepts writes',
+      'point standby_cluster at the current primary of that site with slotkeeper edit-config',
     );
   const failure = view.failures.get('read_remote_slots');
   if (failure === undefined || view.nowMs - failure.sinceMs < remoteSettledMs) return [];

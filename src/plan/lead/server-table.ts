@@ -42,17 +42,17 @@ const columns: Readonly<Record<LeadershipState, 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7>> 
 
 const none: ServerStep = { does: '–', plan: () => [] };
 const ask: ServerStep = { does: 'waits for Consul', plan: () => [hold('server', { code: 'consul_unanswered' })] };
-const look: ServerStep = { does: 'waits for a look', plan: () => [hold('server', { code: 'disk_not_looked_at' })] };
+const look: ServerStep = { does: 'waits for a poll', plan: () => [hold('server', { code: 'disk_not_looked_at' })] };
 const pause: ServerStep = { does: 'waits for resume', plan: () => [hold('server', { code: 'down_in_pause' })] };
-const leave: ServerStep = { does: 'touches nothing', plan: ({ local: { disk } }) => leaveForeign(disk) };
+const leave: ServerStep = { does: 'changes nothing', plan: ({ local: { disk } }) => leaveForeign(disk) };
 const clear: ServerStep = { does: 'removes it, once it can be replaced', plan: clearUnfinished };
-const make: ServerStep = { does: 'makes a cluster, or restores one', plan: makeCluster };
+const make: ServerStep = { does: 'bootstraps or restores a cluster', plan: makeCluster };
 const copy: ServerStep = { does: 'copies the leader', plan: copyLeader };
 const alone: ServerStep = { does: 'starts it as a standby, unless its WAL is in doubt', plan: startAlone };
 const beside: ServerStep = { does: 'rewinds, copies or starts it', plan: startBesideLeader };
-const lead: ServerStep = { does: 'starts it to lead', plan: startToLead };
+const lead: ServerStep = { does: 'starts it as the leader', plan: startToLead };
 const tend: ServerStep = { does: 'configures it if it accepts connections', plan: tendSilent };
-const follow: ServerStep = { does: 'has it stream from the right server, configures it', plan: stream };
+const follow: ServerStep = { does: 'sets its upstream, configures it', plan: stream };
 const write: ServerStep = { does: 'configures it', plan: serve };
 
 /**

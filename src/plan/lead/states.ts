@@ -13,27 +13,27 @@ export const leadershipStates = {
   vacant: 'nobody holds the leader key',
   following: 'another member holds the leader key',
   earlier_run: 'an earlier session of this member holds the leader key',
-  failsafe: 'this member leads on without Consul, since all others have agreed',
-  leading: 'this member holds the leader key, and its lease is good',
-  handing_over: 'this member leads, and hands over',
-  deposed: 'this member holds the leader key, and its term is over',
+  failsafe: 'this member remains the leader without Consul, with the consent of all others',
+  leading: 'this member holds the leader key, and its lease is valid',
+  handing_over: 'this member is the leader, and is handing over',
+  deposed: 'this member holds the leader key, but its term has ended',
 } as const;
 export type LeadershipState = keyof typeof leadershipStates;
 
 /** What the server here is, in the order of the rows. */
 export const serverStates = {
-  unseen: 'it has not been looked at since the agent was started',
-  in_work: 'it does not run, and something is being done to it',
-  silent: 'it runs or starts, and the agent cannot query it',
-  uninspected: 'it does not run, and its data directory has not been looked at',
+  unseen: 'it has not been polled since the agent started',
+  in_work: 'it is not running, and an action on it is in progress',
+  silent: 'it is running or starting, but the agent cannot query it',
+  uninspected: 'it is not running, and its data directory has not been inspected',
   in_copy: 'it was stopped to copy slots',
-  left_alone: 'it does not run, and the cluster is paused',
-  foreign: 'its data directory holds something else',
-  unfinished: 'its data directory holds what a copy or a bootstrap has begun',
+  left_alone: 'it is not running, and the cluster is paused',
+  foreign: 'its data directory contains other files',
+  unfinished: 'its data directory contains an interrupted copy or bootstrap',
   empty: 'there is no data',
-  stopped: 'it does not run, and its data is there',
-  standby: 'it runs as a standby',
-  primary: 'it runs as a primary',
+  stopped: 'it is not running, and has its data',
+  standby: 'it is running as a standby',
+  primary: 'it is running as a primary',
 } as const;
 export type ServerState = keyof typeof serverStates;
 

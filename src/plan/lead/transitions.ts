@@ -4,14 +4,14 @@ import type { LeadershipState } from './states.ts';
 type Sentences = Readonly<Record<LeadershipState, string | null>>;
 
 // `{member}` is the member whose agent logs the line, `{leader}` the holder of the leader key.
-const nobody = 'Nobody leads';
-const another = '{leader} leads';
+const nobody = 'There is no leader';
+const another = '{leader} is the leader';
 const earlier = 'An earlier session of {member} holds the leader key';
-const again = '{member} leads by its lease again';
-const leads = '{member} leads';
-const handsOver = '{member} hands over, as asked';
-const over = '{member} leads no longer';
-const withoutConsul = '{member} leads on without Consul, since all others have agreed';
+const again = '{member} is the leader with a valid lease again';
+const leads = '{member} is the leader';
+const handsOver = '{member} is handing over, as requested';
+const over = '{member} is no longer the leader';
+const withoutConsul = '{member} remains the leader without Consul, with the consent of all other members';
 
 /** From the row's state to the property's. The simulator checks every agent's turns against this table. */
 export const transitions: Readonly<Record<LeadershipState, Sentences>> = {
@@ -33,16 +33,26 @@ export const transitions: Readonly<Record<LeadershipState, Sentences>> = {
     ...{ failsafe: null, leading: leads, handing_over: handsOver, deposed: over },
   },
   failsafe: {
-    ...{ unknown: null, vacant: `${over}, and nobody else does`, following: `${over}: ${another}`, earlier_run: over },
+    ...{
+      unknown: null,
+      vacant: `${over}, and no other member is`,
+      following: `${over}: ${another}`,
+      earlier_run: over,
+    },
     ...{ failsafe: null, leading: again, handing_over: handsOver, deposed: over },
   },
   leading: {
-    ...{ unknown: null, vacant: `${over}, and nobody else does`, following: `${over}: ${another}`, earlier_run: over },
+    ...{
+      unknown: null,
+      vacant: `${over}, and no other member is`,
+      following: `${over}: ${another}`,
+      earlier_run: over,
+    },
     ...{ failsafe: withoutConsul, leading: null, handing_over: handsOver, deposed: over },
   },
   handing_over: {
     ...{ unknown: null, vacant: '{member} has handed over', following: `{member} has handed over: ${another}` },
-    ...{ earlier_run: over, failsafe: withoutConsul, leading: '{member} leads on', handing_over: null },
+    ...{ earlier_run: over, failsafe: withoutConsul, leading: '{member} remains the leader', handing_over: null },
     deposed: '{member} has handed over',
   },
   deposed: {

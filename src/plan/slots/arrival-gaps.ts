@@ -33,7 +33,7 @@ export function arrivalGaps(view: View, look: ServerLook): readonly Gap[] {
   const opened = entries.findLast(({ writableFrom }) => writableFrom !== undefined);
   const writableFrom = opened?.writableFrom ?? beginningOf(view.local, look) ?? 0n;
   const why =
-    'its consumer resumed at a position that it had not received from this server, and skipped what was committed below it';
+    'its consumer resumed at a position that it had not received from this server, and skipped the commits before it';
   const isRecorded = ({ slot, from, to }: Gap): boolean =>
     entries.some(({ gaps }) =>
       gaps.some((gap) => gap.slot === slot && (gap.to === to || (gap.from <= from && (gap.to ?? 0n) > (to ?? 0n)))),

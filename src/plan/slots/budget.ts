@@ -15,8 +15,8 @@ export function roomProblem(look: ServerLook): Problem {
   return {
     code: 'max_replication_slots',
     severity: 'error',
-    what: `max_replication_slots is ${look.settings.maxReplicationSlots} and ${look.slots.length} slots are there: no room for another`,
-    fix: 'raise max_replication_slots on every member and restart them, or drop slots that nobody needs',
+    what: `no further slot can be created: max_replication_slots is ${look.settings.maxReplicationSlots}, and ${look.slots.length} slots exist`,
+    fix: 'raise max_replication_slots on every member and restart them, or drop unused slots',
   };
 }
 
@@ -43,7 +43,7 @@ export function retentionProblems(look: ServerLook): readonly Problem[] {
       code: 'wal_retention',
       subject: slot.name,
       severity: 'error',
-      what: `the slot ${slot.name} holds more WAL than max_slot_wal_keep_size allows, from ${slot.restartLsn === null ? '?' : formatLsn(slot.restartLsn)} on: the next checkpoint may take it away`,
-      fix: 'raise max_slot_wal_keep_size (a reload is enough), and see why its consumer does not go on',
+      what: `the slot ${slot.name} holds more WAL than max_slot_wal_keep_size allows, from ${slot.restartLsn === null ? '?' : formatLsn(slot.restartLsn)} on; the next checkpoint may invalidate it`,
+      fix: 'raise max_slot_wal_keep_size (a reload is enough), and find out why its consumer does not advance',
     }));
 }

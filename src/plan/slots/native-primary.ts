@@ -42,6 +42,6 @@ function takeBack(view: View, look: ServerLook, followed: readonly LogicalSlot[]
   if (view.ledger?.settingsSet.includes(name) !== true || look.settings.syncReplicationSlots !== true) return [];
   if (followed.some((slot) => slot.failover || isToBeMarked(view, look, slot.name))) return [];
   if (configOf(view)?.failoverSlots.method === 'native') return [];
-  const why = 'no slot is synchronised by PostgreSQL any more';
+  const why = 'PostgreSQL no longer synchronizes any slot';
   return [act({ kind: 'alter_settings', changes: [{ name, value: null }], why })];
 }

@@ -33,11 +33,11 @@ function settingProblems(view: View, look: ServerLook): readonly Problem[] {
         code: 'native_setting',
         subject: name,
         severity: 'error',
-        what: `PostgreSQL's slot synchronisation needs ${name}, which ${failure === null ? 'was set without effect' : `could not be set: ${failure.message}`}`,
+        what: `PostgreSQL's slot synchronization needs ${name}, which ${failure === null ? 'was set without effect' : `could not be set: ${failure.message}`}`,
         fix:
           name === 'dbname in primary_conninfo'
             ? 'add dbname=postgres to primary_conninfo with ALTER SYSTEM, then `SELECT pg_reload_conf();`'
-            : '`ALTER SYSTEM SET sync_replication_slots = on; SELECT pg_reload_conf();` and start the server without an option that says otherwise',
+            : '`ALTER SYSTEM SET sync_replication_slots = on; SELECT pg_reload_conf();` and start the server without any option that overrides it',
       },
     ];
   });
@@ -58,7 +58,7 @@ function orphanProblems(view: View, look: ServerLook): readonly Problem[] {
         code: kept.code === 'in_use' ? 'native_orphan_in_use' : 'native_orphan',
         subject: slot.name,
         severity: 'error',
-        what: `the slot ${slot.name} here was not made by PostgreSQL's slot synchronisation and stops it for all slots; ${sentenceOf(kept)}`,
+        what: `the slot ${slot.name} blocks PostgreSQL's synchronization of all slots, which did not create it; ${sentenceOf(kept)}`,
         fix: `stop its consumer, then on this standby: ${typed(sql`SELECT pg_drop_replication_slot(${slot.name});`)}`,
       },
     ];
@@ -71,7 +71,7 @@ function stuckProblems(view: View, look: ServerLook): readonly Problem[] {
     code: 'native_stuck',
     subject: name,
     severity: 'warning',
-    what: `PostgreSQL made the slot ${name} while this standby streamed from the primary; it moves nothing on a cascade and lets nobody drop the slot, which holds WAL and catalog rows`,
-    fix: 'let this standby stream from the primary, or rebuild it',
+    what: `the slot ${name} retains WAL and catalog rows, and cannot be advanced or dropped; PostgreSQL synchronized it before this became a cascading standby`,
+    fix: 'make this standby stream from the primary, or rebuild it',
   }));
 }

@@ -107,7 +107,7 @@ export function settingAction(self: Self, look: ServerLook, name: NativeSetting)
     name === 'primary_slot_name'
       ? ({ name, value: slotNameFromMemberName(self.name) } as const)
       : ({ name: 'sync_replication_slots', value: 'on' } as const);
-  return { kind: 'alter_settings', changes: [change], why: "PostgreSQL's slot synchronisation needs it" };
+  return { kind: 'alter_settings', changes: [change], why: "PostgreSQL's slot synchronization needs it" };
 }
 
 /** Why a setting can't be changed now; null = it can. */
@@ -150,7 +150,7 @@ function takeBack(view: View, look: ServerLook): readonly Intent[] {
     .filter(([name, isSet]) => isSet && ours.includes(name))
     .map(([name]) => ({ name, value: null }));
   if (changes.length === 0) return [];
-  return [act({ kind: 'alter_settings', changes, why: 'no slot is synchronised by PostgreSQL here' })];
+  return [act({ kind: 'alter_settings', changes, why: 'PostgreSQL synchronizes no slot here' })];
 }
 
 /** Asks PostgreSQL to synchronise now, where its worker would come much later or is not running. */

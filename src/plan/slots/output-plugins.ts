@@ -34,8 +34,8 @@ export function pluginProblems(view: View, look: ServerLook): readonly Problem[]
         code: isRefused ? 'output_plugin_refused' : 'output_plugin_missing',
         subject: plugin,
         severity: 'error',
-        what: `${sentenceOf(why)}; no consumer can read from a slot with it here`,
-        fix: isRefused ? fixOf(view.self, list) : `install the package that has ${inProse(plugin)} on this host`,
+        what: `${sentenceOf(why)}; slots that use it cannot be read on this server`,
+        fix: isRefused ? fixOf(view.self, list) : `install the package that provides ${inProse(plugin)} on this host`,
       },
     ];
   });

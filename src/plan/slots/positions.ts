@@ -24,14 +24,14 @@ export function positionProblems(view: View): readonly Problem[] {
   const passing = passingOf(view);
   if (passing.kind !== 'impossible') return walReserveProblems(view);
   const what =
-    `consumers of the former primary may have read up to ${formatLsn(passing.beyond)}, and this server's WAL is not there ` +
-    `yet: they skip what is written until it is. It can not be moved on: ${sentenceOf(passing.why)}`;
+    `consumers of the former primary may have read up to ${formatLsn(passing.beyond)}, and miss what this server writes until its WAL ` +
+    `gets there. The WAL cannot be advanced: ${sentenceOf(passing.why)}`;
   const fix =
     passing.why.code === 'skip_exceeds_limit'
       ? 'raise max_slot_wal_keep_size'
       : passing.why.code === 'skip_exceeds_disk'
         ? 'free disk space for pg_wal'
-        : 'GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO <role>; where that is not the cause, ' +
+        : 'GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO <role>; if that is not the cause, ' +
           'give the consumers new slots and a new snapshot';
   return [{ code: 'consumers_ahead', severity: 'error', what, fix }];
 }

@@ -200,7 +200,7 @@ function obstacle(
     return {
       code: 'wal_level',
       severity: 'error',
-      what: `wal_level is ${look.settings.walLevel}, logical slots need logical`,
+      what: `wal_level is ${look.settings.walLevel}, but logical slots require logical`,
       fix: '`ALTER SYSTEM SET wal_level = logical;` then restart the server',
     };
   }
@@ -236,14 +236,14 @@ function conflict(declared: string, slot: Slot): Problem {
   const found = slot.type === 'logical' ? `${slot.plugin} in ${slot.database}` : 'a physical slot';
   const consequence =
     slot.type === 'logical'
-      ? 'the slot that is there stays followed and keeps its copies on the standbys, the declared one is not made'
-      : 'the declared slot is not made, so there is nothing to protect for its consumer';
+      ? 'the existing slot stays protected and keeps its copies on the standbys, and the declared one is not created'
+      : 'the declared slot is not created, so its consumer is not protected';
   return {
     code: 'slot_conflict',
     subject: name,
     severity: 'error',
     what: `slots.${name} is declared as ${declared}, but the server has ${found} under that name: ${consequence}`,
-    fix: `correct slots.${name} with \`slotkeeper edit-config\`, or drop the slot on the primary when nobody needs it`,
+    fix: `correct slots.${name} with \`slotkeeper edit-config\`, or drop the slot on the primary if it is not needed`,
   };
 }
 
@@ -252,7 +252,7 @@ function creationFailed(name: string, message: string): Problem {
     code: 'slot_creation_failed',
     subject: name,
     severity: 'error',
-    what: `the declared slot ${name} could not be made: ${message}`,
+    what: `the declared slot ${name} could not be created: ${message}`,
     fix: `correct slots.${name} with \`slotkeeper edit-config\`, or install what is missing on the server`,
   };
 }

@@ -85,7 +85,7 @@ function gapsOfPromotion({ memory, local: server }: View, look: ServerLook, prom
         slot,
         from,
         to: null,
-        why: `it was not proved usable when its server was promoted: ${sentenceOf(judged.reason)}`,
+        why: `it had not been verified as usable when its server was promoted: ${sentenceOf(judged.reason)}`,
       });
     }
   }
@@ -131,7 +131,7 @@ function skippedGaps(view: View, look: ServerLook): Gap[] {
     const known = view.memory.promotion === null ? [] : readBeyond(view.memory.promotion);
     for (const [slot, to] of known) gaps.push({ slot, to });
   }
-  const why = 'its consumer was ahead of the new primary, and skips what was written there before that had caught up';
+  const why = 'its consumer was ahead of the new primary, and misses what that server wrote before it caught up';
   return from === null ? [] : gaps.filter(({ to }) => to > from).map((gap) => ({ ...gap, from, why }));
 }
 
@@ -147,7 +147,7 @@ function remadeGaps(memory: Memory, look: ServerLook): Gap[] {
     const from = before?.extras?.lost.get(slot)?.from ?? before?.slots.get(slot);
     const known = before?.extras?.logical.get(slot)?.incarnation ?? before?.extras?.lost.get(slot)?.from;
     if (from === undefined || known === undefined || known === first || findSlot(look, slot) === undefined) continue;
-    if (from < first) gaps.push({ slot, from, to: first, why: 'it was dropped and made again on the primary' });
+    if (from < first) gaps.push({ slot, from, to: first, why: 'it was dropped and recreated on the primary' });
   }
   return gaps;
 }

@@ -28,7 +28,7 @@ export function waitProblems(view: View, look: ServerLook): readonly Problem[] {
     {
       code: 'slot_waits_for_transaction',
       severity: 'warning',
-      what: `${waiting.join(', ')} can be made only when the transactions that run now have ended; the oldest, ${who}, is open for ${Math.round(oldest.ageMs / 1_000)} s`,
+      what: `${waiting.join(', ')} cannot be created until the running transactions end; the oldest, ${who}, has been open for ${Math.round(oldest.ageMs / 1_000)} s`,
       fix: `wait until it ends, or end it: ${end}`,
     },
   ];

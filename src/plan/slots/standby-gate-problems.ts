@@ -40,7 +40,7 @@ function settingProblems(view: View, look: ServerLook): Problem[] {
   if (overruledAtMs === null || view.nowMs - overruledAtMs < settlesWithinMs) return [];
   return [
     settingProblem(
-      'was changed, and the server still has the old one: a command line option must say so',
+      'was changed, but the server still has the old one; a command-line option must be overriding it',
       'start the server without an option that sets synchronized_standby_slots',
     ),
   ];
@@ -68,8 +68,8 @@ function notEnforced(look: ServerLook): Problem {
   return {
     code: 'gate_not_enforced',
     severity: 'warning',
-    what: `nothing holds consumers back until standbys have a change: PostgreSQL ${versionText(look.versionNum)} has no such setting, and pg_failover_slots is not loaded; consumers can be ahead of the next primary`,
-    fix: 'put pg_failover_slots into shared_preload_libraries, upgrade to PostgreSQL 17, or take failover_slots.standby_slot_names out of the configuration',
+    what: `consumers can get ahead of the next primary: PostgreSQL ${versionText(look.versionNum)} cannot make them wait for standbys, and pg_failover_slots is not loaded`,
+    fix: 'add pg_failover_slots to shared_preload_libraries, upgrade to PostgreSQL 17, or remove failover_slots.standby_slot_names from the configuration',
   };
 }
 
@@ -84,7 +84,7 @@ function ungatedSlots(view: View, look: ServerLook): Problem[] {
     {
       code: 'gate_not_enforced',
       severity: 'warning',
-      what: `consumers of ${names.join(', ')} are not held back until standbys have a change: PostgreSQL does that for slots with failover only; they can be ahead of the next primary`,
+      what: `consumers of ${names.join(', ')} can get ahead of the next primary: PostgreSQL makes only failover slots wait for standbys`,
       fix: '`slotkeeper edit-config --set failover_slots.method=native`, or slots.<name>.failover=true for one of them',
     },
   ];
@@ -101,8 +101,8 @@ function shortage(view: View, look: ServerLook, slots: ReadonlyMap<string, GateS
     {
       code: 'gate_incomplete',
       severity: 'warning',
-      what: `consumers wait for ${asked === -1 ? 'none' : `${listed} of the ${asked}`} standbys that are asked for: ${describe(out)}`,
-      fix: 'start the standbys, each with a physical slot on the primary that its primary_slot_name names',
+      what: `consumers wait for ${asked === -1 ? 'none' : `${listed} of the ${asked}`} standbys that are configured: ${describe(out)}`,
+      fix: 'start the standbys, each with primary_slot_name set to a physical slot on the primary',
     },
   ];
 }
@@ -123,7 +123,7 @@ function waits(view: View, look: ServerLook, slots: ReadonlyMap<string, GateSlot
     {
       code: 'gate_waits',
       severity: 'error',
-      what: `consumers get nothing new until these have it: ${describe(overdue)}`,
+      what: `consumers are stalled, waiting for these standbys: ${describe(overdue)}`,
       fix: `start them again, or ${wayOn(view, asked, inService)}`,
     },
   ];
@@ -150,7 +150,7 @@ function unknownNames(look: ServerLook, slots: ReadonlyMap<string, GateSlotMemor
       code: 'gate_name_unknown',
       subject: unknown.join(),
       severity: 'warning',
-      what: `failover_slots.standby_slot_names asks for ${unknown.join(', ')}: neither a living member nor a physical slot here has that name`,
+      what: `failover_slots.standby_slot_names contains ${unknown.join(', ')}, but no live member or physical slot here has that name`,
       fix: 'correct failover_slots.standby_slot_names with `slotkeeper edit-config`, or start the member',
     },
   ];

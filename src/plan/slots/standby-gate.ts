@@ -73,7 +73,7 @@ export function gateReport(view: View): GateReport | null {
   const wanted = wantedSlots(view, look);
   const leftOut = new Map<string, string>();
   for (const [name, slot] of slots) {
-    const why = slot.out?.why ?? (wanted.includes(name) ? null : 'enough others are waited for');
+    const why = slot.out?.why ?? (wanted.includes(name) ? null : 'enough other standbys are listed');
     // A slot that will be listed next is not reported as left out.
     if (why !== null && !listed.includes(name)) leftOut.set(name, why);
   }

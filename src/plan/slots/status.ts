@@ -253,16 +253,16 @@ function lostSinceLedger(view: View, look: ServerLook): ReadonlyMap<string, Lost
     const from = slot.incarnation ?? slot.firstRestartLsn;
     if (from === null || findSlot(look, name) !== undefined || isTemplateName(name)) continue;
     if (tableSyncSlotPattern.test(name) || isIgnoredName(name)) continue;
-    lost.set(name, { from, why: 'it did not come with the data that this server has', atWallMs: view.nowWallMs });
+    lost.set(name, { from, why: "it was not included in this server's data", atWallMs: view.nowWallMs });
   }
   return lost;
 }
 
 const dropped = 'it was dropped on the primary';
-const remoteLacks = 'the remote primary does not have it any more';
+const remoteLacks = 'the remote primary no longer has it';
 
 function lossOf(look: ServerLook, name: string, isSameServer: boolean): string {
-  if (look.role === 'standby') return 'the cluster was made a standby cluster';
+  if (look.role === 'standby') return 'the cluster was converted to a standby cluster';
   const slot = findSlot(look, name);
   const invalidation = slot?.type === 'logical' ? invalidationOf(slot) : null;
   if (invalidation !== null) return `PostgreSQL invalidated it: ${invalidation}`;

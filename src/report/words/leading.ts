@@ -15,10 +15,7 @@ export function leadershipWords(change: LeadershipChange, member: string): Words
     case 'vacant': {
       // This is no news if another member reports it, if a switchover causes it, or if this member has just said that it stops leading.
       const isKnown = change.isEcho || askedMs !== null || from === 'deposed' || from === 'handing_over';
-      const text =
-        former === null
-          ? `${said}: there was no leader yet, as far as is known`
-          : `${said}: ${vacancy(change, former)}`;
+      const text = former === null ? `${said}: no previous leader is known` : `${said}: ${vacancy(change, former)}`;
       return isKnown || from === 'unknown' ? debug(text) : info(text);
     }
     case 'following':
@@ -30,7 +27,7 @@ export function leadershipWords(change: LeadershipChange, member: string): Words
         return info(`${said}: ${departure(change)}, and ${member} takes its place, ${askedFor(askedMs)}`);
       return warn(`${said}: ${fate(change)}, and ${member} takes its place`);
     case 'handing_over':
-      return info(`${said}: PostgreSQL stops here, and ${successors(change)} once it has everything`);
+      return info(`${said}: PostgreSQL stops here, and ${successors(change)} once it has all WAL`);
     case 'deposed':
       if (from === 'handing_over' || change.deposedBy === 'released') return debug(said);
       return info(`${said}: ${ends[change.deposedBy ?? 'key']}`);
@@ -43,28 +40,28 @@ export function leadershipWords(change: LeadershipChange, member: string): Words
 }
 
 const ends = {
-  lease: 'Consul has not renewed its lease in time',
-  session: 'Consul has ended its session',
+  lease: 'its lease was not renewed in Consul in time',
+  session: 'Consul has invalidated its session',
   key: 'the leader key was taken from it',
 } as const;
 
 function vacancy(change: LeadershipChange, former: string): string {
   const { askedMs, keyDelayMs } = change;
   if (askedMs !== null && change.isFormerHere)
-    return `${former} hands over, ${askedFor(askedMs)}, and ${successors(change)}`;
+    return `${former} is handing over, ${askedFor(askedMs)}, and ${successors(change)}`;
   if (keyDelayMs === 0) return `${fate(change)}; it was evicted at the end of its lease, and ${successors(change)}`;
   const delay = change.isFormerHere ? '' : `Consul frees the leader key within ${duration(keyDelayMs)}, then `;
   return `${fate(change)}; ${delay}${successors(change)}`;
 }
 
 function successors({ candidates }: LeadershipChange): string {
-  if (candidates.length === 0) return 'nobody is there who could take over';
+  if (candidates.length === 0) return 'no member can take over';
   return `${listed(candidates, 'or')} takes over`;
 }
 
 function fate({ former, isFormerHere, silentMs }: LeadershipChange): string {
-  if (isFormerHere) return `${former ?? 'the former leader'} leads no longer`;
-  return `${former ?? 'the former leader'} is gone${silentMs === null ? '' : `, last heard of ${duration(silentMs)} ago`}`;
+  if (isFormerHere) return `${former ?? 'the former leader'} has stepped down`;
+  return `${former ?? 'the former leader'} is gone${silentMs === null ? '' : `, last seen ${duration(silentMs)} ago`}`;
 }
 
 /** After a manual failover, the former leader may be lost, and then it has not handed over. */
@@ -73,7 +70,7 @@ function departure(change: LeadershipChange): string {
 }
 
 function askedFor(askedMs: number): string {
-  return `as asked ${duration(askedMs)} ago`;
+  return `as requested ${duration(askedMs)} ago`;
 }
 
 /** What slotkeeper is about to do with the server. */
@@ -81,7 +78,7 @@ export function beginningWords({ action, role, detail, code }: ServerWork, membe
   const from = detail ?? 'nobody';
   switch (action) {
     case 'bootstrap':
-      return info('Making a new cluster here: there is none yet');
+      return info('Bootstrapping a new cluster, because none exists yet');
     case 'clone':
       return info(`Copying the data of ${from} to ${member}`);
     case 'restore_data':
@@ -100,13 +97,13 @@ export function beginningWords({ action, role, detail, code }: ServerWork, membe
     case 'promote':
       return debug(`Promoting ${member}`);
     case 'follow':
-      return debug(`Having PostgreSQL stream from ${from}`);
+      return debug(`Configuring PostgreSQL to stream from ${from}`);
     case 'rewind':
-      return info(`Rewinding the data to where ${from} took over: what only ${member} has from then on is given up`);
-    case 'restart_server':
       return info(
-        `Restarting PostgreSQL: ${detail === null ? 'an operator asked for it' : `it is needed for ${detail}`}`,
+        `Rewinding the data to the point where ${from} took over; later changes that only ${member} has are discarded`,
       );
+    case 'restart_server':
+      return info(`Restarting PostgreSQL: ${detail === null ? 'requested by an operator' : `required for ${detail}`}`);
   }
 }
 
@@ -119,25 +116,25 @@ export function endingWords(
   const from = detail ?? 'nobody';
   switch (action) {
     case 'bootstrap':
-      return info(`The new cluster is made, in ${took}`);
+      return info(`Bootstrapped the cluster in ${took}`);
     case 'clone':
-      return info(`The data of ${from} is copied, in ${took}`);
+      return info(`Copied the data of ${from} in ${took}`);
     case 'restore_data':
-      return info(`The data is restored, in ${took}`);
+      return info(`Restored the data in ${took}`);
     case 'remove_data':
-      return info(`The data directory is cleared, in ${took}`);
+      return info(`Cleared the data directory in ${took}`);
     case 'start_server':
-      return info(`PostgreSQL runs ${asWhat(role, detail)}, started in ${took}`);
+      return info(`Started PostgreSQL ${asWhat(role, detail)} in ${took}`);
     case 'stop_server':
-      return info(`PostgreSQL is stopped, in ${took}`);
+      return info(`Stopped PostgreSQL in ${took}`);
     case 'promote':
       return info(`${member} is the primary now, promoted in ${took}`);
     case 'follow':
       return info(`PostgreSQL is configured to stream from ${from}`);
     case 'rewind':
-      return info(`The data is rewound, in ${took}`);
+      return info(`Rewound the data in ${took}`);
     case 'restart_server':
-      return info(`PostgreSQL is restarted, in ${took}`);
+      return info(`Restarted PostgreSQL in ${took}`);
   }
 }
 

@@ -12,7 +12,7 @@ import { debug, info, warn, type Words } from './words.ts';
 export function verdictWords(event: EventOf<'slot_verdict_changed'>, member: string): Words {
   const { type, slot, to, ageMs, isFirst } = event;
   const what = `${type === 'physical' ? 'Physical slot' : 'Slot'} ${slot}`;
-  if (to === null) return debug(`${what} is not on ${member} any more, or not known`);
+  if (to === null) return debug(`${what} is no longer on ${member}, or its state is unknown`);
   const why = reasonOf(to);
   switch (to.kind) {
     case 'ready': {
@@ -29,7 +29,7 @@ export function verdictWords(event: EventOf<'slot_verdict_changed'>, member: str
         text: `${what} is ahead of the primary on ${member}${lasting(ageMs)}: ${why}`,
       };
     case 'orphan':
-      return { level: slotLoudnessOf(ageMs), text: `${what} is left over on ${member}${lasting(ageMs)}: ${why}` };
+      return { level: slotLoudnessOf(ageMs), text: `${what} is orphaned on ${member}${lasting(ageMs)}: ${why}` };
     // Both are reported separately: as a problem, and with the range of lost changes.
     case 'unprotected':
       return debug(`${what} is not protected: ${why}`);
@@ -57,21 +57,21 @@ export function lossText({ slot, from, to, why }: Gap): string {
   const range = `from ${formatLsn(from)} ${to === null ? 'on' : `to ${formatLsn(to)}`}`;
   const first =
     to === null ? `if the slot is lost, run ${typed(shell`slotkeeper recreate-slot ${slot}`)} first; then ` : '';
-  return `The consumer of the slot ${slot} has lost changes, ${range}: ${why}; ${first}copy its tables anew, or bring it what was written in that range`;
+  return `The consumer of the slot ${slot} has lost changes ${range}: ${why}. Hint: ${first}take a new snapshot of its tables, or backfill that range`;
 }
 
 export function undoneText({ slot, from, to }: Undone): string {
   return (
-    `The consumer of the slot ${slot} has read changes that the former primary had not replicated, from ${formatLsn(from)} to ${formatLsn(to)}: ` +
-    'the cluster does not have them any more, so compare what it has stored; a gate (failover_slots.standby_slot_names) prevents it'
+    `The consumer of the slot ${slot} holds changes that the new primary lacks, from ${formatLsn(from)} to ${formatLsn(to)}: ` +
+    "the former primary had not replicated them. Hint: compare the consumer's data with the cluster; a gate (failover_slots.standby_slot_names) prevents this"
   );
 }
 
 export function formerSiteText({ reached, end, heardAt }: FormerSite): string {
-  const here = reached === null ? 'a position that is not known' : formatLsn(reached);
+  const here = reached === null ? 'an unknown position' : formatLsn(reached);
   return (
-    `The other site was last heard of at ${heardAt}, when its WAL ended at ${formatLsn(end)}. This cluster has it up to ${here}: ` +
-    'what was written there beyond that is lost, also where consumers have read it'
+    `The other site was last seen at ${heardAt}, when its WAL ended at ${formatLsn(end)}. This cluster has its WAL up to ${here}; ` +
+    'anything written there after that is lost, even if consumers have read it'
   );
 }
 
@@ -80,7 +80,7 @@ export function copiedWords({ slots, skipped, downMs }: EventOf<'slots_copied'>)
     slots.length === 0
       ? 'No slot could be copied'
       : `Copied ${theSlots(slots.map(({ name }) => name))} from the primary`;
-  const down = downMs === 0 ? '' : `, in which PostgreSQL was down for ${duration(downMs)}`;
+  const down = downMs === 0 ? '' : `; PostgreSQL was down for ${duration(downMs)}`;
   const left = skipped.map(({ name, why }) => `; ${name} could not be copied: ${why}`).join('');
   return info(`${copied}${down}${left}`);
 }
@@ -88,7 +88,7 @@ export function copiedWords({ slots, skipped, downMs }: EventOf<'slots_copied'>)
 export function promotedWords({ slots, unready }: EventOf<'promoted'>, member: string): Words {
   if (slots === 0) return debug(`${member} was promoted, without logical slots`);
   const all = slots === 1 ? 'Its logical slot was' : `All ${slots} logical slots were`;
-  if (unready.length === 0) return info(`${all} ready when ${member} was promoted: consumers go on from there`);
+  if (unready.length === 0) return info(`${all} ready when ${member} was promoted; consumers can resume`);
   const which = unready.map(({ slot, verdict }) => `${slot} (${verdict.reason ?? verdict.kind})`);
   const text = `${unready.length} of ${slots} logical slots were not ready when ${member} was promoted, and their consumers may miss changes: ${listed(which)}`;
   // A slot that did not exist at all is lost, which is reported as an error with the range.
@@ -97,19 +97,19 @@ export function promotedWords({ slots, unready }: EventOf<'promoted'>, member: s
 
 export function gateWords({ from, to, leftOut }: EventOf<'gate_changed'>): Words {
   // The configuration was changed, or the server is no primary any more; both are reported separately.
-  if (to === null) return debug('Consumers are not held back for standbys any more');
+  if (to === null) return debug('Consumers no longer wait for standbys');
   const why = [...leftOut].map(([slot, reason]) => `; ${slot} is left out: ${reason}`).join('');
   const until =
     to.length === 0
-      ? 'at once, and no standby is waited for'
+      ? 'immediately, without waiting for a standby'
       : `once ${listed(to)} ${to.length === 1 ? 'has' : 'have'} them`;
-  const text = `Consumers get changes ${until}${why}`;
+  const text = `Consumers receive changes ${until}${why}`;
   const isTakenOut = (from ?? []).some((slot) => !to.includes(slot));
   return isTakenOut ? warn(text) : info(text);
 }
 
 export function copyBeginsWords({ slots }: EventOf<'slots_copy_begun'>, member: string): Words {
   return info(
-    `Restarting PostgreSQL on ${member} to copy ${theSlots(slots)} from the primary: connections to it end, for a few seconds`,
+    `Restarting PostgreSQL on ${member} to copy ${theSlots(slots)} from the primary; connections are interrupted for a few seconds`,
   );
 }

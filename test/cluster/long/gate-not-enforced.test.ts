@@ -23,8 +23,12 @@ describe.each(postgresMajorsBefore(nativeSince))('a gate that nothing enforces, 
     await untilLeads(cluster(), 'alpha');
     await untilAllRun(cluster());
     await configure({ standby_slot_names: 'all' });
-    await untilProblem(alpha(), 'gate_not_enforced', new RegExp(`PostgreSQL ${major}.* has no such setting`));
-    await untilLogged([alpha()], /Problem: .* has no such setting/);
+    await untilProblem(
+      alpha(),
+      'gate_not_enforced',
+      new RegExp(`PostgreSQL ${major}.* cannot make them wait for standbys`),
+    );
+    await untilLogged([alpha()], /Problem: .* cannot make them wait for standbys/);
     await eventually(async () => (await cluster().read()).status?.value?.extras?.gate?.enforcedBy === null, {
       what: 'the status to say that nothing enforces it',
     });

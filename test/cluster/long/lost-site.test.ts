@@ -143,7 +143,7 @@ describe.each(await completePostgres())(
       const heardAtMs = Date.parse(entry.formerSite?.heardAt ?? '') - performance.timeOrigin;
       expect(Math.min(...lost.map(([, atMs]) => atMs))).toBeGreaterThan(heardAtMs - 1_000);
       expect(await slotkeeper(west().member('gamma'), 'slots', '--history')).toContain(
-        'The other site was last heard of',
+        'The other site was last seen',
       );
 
       await rows.untilMore(300);
@@ -179,7 +179,9 @@ describe.each(await completePostgres())(
       );
       expect(entry.undone?.map(({ slot }) => slot) ?? entry.unverified?.slots).toEqual(['orders']);
       for (const [index, agent] of agents.entries())
-        expect((await agent.log()).slice(logged[index]?.length)).not.toMatch(/is the primary now|runs as the primary/);
+        expect((await agent.log()).slice(logged[index]?.length)).not.toMatch(
+          /is the primary now|Started PostgreSQL as the primary/,
+        );
     });
 
     test('the sites change back in order, and the one to promote knows that the other is demoted', async () => {

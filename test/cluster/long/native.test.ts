@@ -150,7 +150,7 @@ describe.each(postgresMajorsSince(nativeSince))('native synchronisation, Postgre
   });
 
   test('a slot for whose consumer changes wait gets ready when they are read, and says so until then', async () => {
-    await untilVerdict(cluster(), 'beta', 'unread', 'not_ready', /temporary until its consumer goes on/);
+    await untilVerdict(cluster(), 'beta', 'unread', 'not_ready', /temporary until its consumer advances/);
     await whileReading('alpha', async () => {
       await measured('a slot that is read again ready', () => untilReady(cluster(), ['unread'], ['beta'], 'alpha'));
     });

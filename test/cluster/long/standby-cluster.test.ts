@@ -101,7 +101,7 @@ describe.each(await completePostgres())(
       await write(west(), 'x');
       await untilFollows(east(), ['a', 'b', 'west', 'x']);
       for (const name of east().members.keys())
-        expect(await east().member(name).agent.log()).toContain('The data is rewound');
+        expect(await east().member(name).agent.log()).toContain('Rewound the data');
     });
 
     test('and back in the right order, with nothing to rewind', async () => {
@@ -112,7 +112,7 @@ describe.each(await completePostgres())(
       await patchConfig(east(), { standby_cluster: null });
       await write(east(), 'y');
       await untilFollows(west(), ['a', 'b', 'west', 'x', 'y']);
-      for (const { agent } of west().members.values()) expect(await agent.log()).not.toContain('The data is rewound');
+      for (const { agent } of west().members.values()) expect(await agent.log()).not.toContain('Rewound the data');
     });
 
     test('also where both have gone on under the same number of a timeline, with fresh copies', async () => {

@@ -69,7 +69,10 @@ describe('the log of a cluster', () => {
     const said = await saidIn(30);
     expect(leader().name).not.toBe(former);
     expect(loud()).toEqual([]);
-    expect(said[0]).toMatchObject({ member: former, text: expect.stringContaining('hands over, as asked') as string });
+    expect(said[0]).toMatchObject({
+      member: former,
+      text: expect.stringContaining('is handing over, as requested') as string,
+    });
     expect(said.map(({ text }) => text)).toContainEqual(
       expect.stringMatching(`^${leader().name} is the primary now, promoted in `),
     );
@@ -83,7 +86,7 @@ describe('the log of a cluster', () => {
     expect(loud()).toEqual([
       { member: leader().name, level: 'warn', text: expect.stringContaining(`${dead.name} is gone`) as string },
     ]);
-    const announced = said.filter(({ text }) => text.startsWith(`Nobody leads: ${dead.name} is gone`));
+    const announced = said.filter(({ text }) => text.startsWith(`There is no leader: ${dead.name} is gone`));
     expect(announced).toHaveLength(1);
     expect(announced[0]!.text).toContain(leader().name);
   });

@@ -192,7 +192,7 @@ const notHere: Verdict = {
   reason: {
     code: 'told',
     as: 'not_here',
-    text: 'not on this standby yet: it takes a restart, which failover_slots.restart does not allow',
+    text: 'not on this standby yet: copying it requires a restart, which failover_slots.restart does not allow',
   },
 };
 const lost: Verdict = {
@@ -277,7 +277,7 @@ export const states = {
       [
         {
           ...{ code: 'two_primaries', severity: 'error', fix: 'stop PostgreSQL on node3' },
-          what: 'several servers say to be the primary: node1, node3',
+          what: 'several servers claim to be the primary: node1, node3',
         },
       ],
     ),

@@ -233,7 +233,7 @@ async function rewind(trial: Trial): Promise<void> {
   await trial.work(beta.server, allSlots, 1);
   await alpha.agent.start();
   await switchOver(cluster, 'beta', 'alpha');
-  expect(await alpha.agent.log()).toContain('rewound');
+  expect(await alpha.agent.log()).toContain('Rewound the data');
 }
 
 /** A standby cluster starts to follow slots that have a backlog. */

@@ -42,7 +42,7 @@ async function problemed(problems: Turn['plan']['problems']): Promise<Member> {
 const walLevel = {
   code: 'wal_level',
   severity: 'error',
-  what: 'wal_level is replica, logical slots need logical',
+  what: 'wal_level is replica, but logical slots require logical',
   fix: 'ALTER SYSTEM SET wal_level = logical; then restart the server',
 } as const;
 
@@ -93,7 +93,7 @@ describe('this server', () => {
   });
 
   it('is not well in a setting that its running agent could not change', async () => {
-    const what = 'hot_standby_feedback is off and could not be switched on: permission denied';
+    const what = 'hot_standby_feedback is off and could not be enabled: permission denied';
     const member = await problemed([{ code: 'hot_standby_feedback', severity: 'error', what, fix: null }]);
     const keys = someKeys({
       members: new Map(someKeys().members).set('beta', aKey(member, { session: sessionOf('beta') })),

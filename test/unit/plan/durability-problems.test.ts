@@ -51,7 +51,7 @@ describe('settings with which acknowledged commits may be lost are problems, who
     expect(codesOf(alone(10_000, ['beta']))).not.toContain('no_synchronous_standby');
     // PostgreSQL knows it by another name.
     const named = plan(alone(10_000, [], 'größe')).problems.find(({ code }) => code === 'no_synchronous_standby');
-    expect(named?.fix).toMatch(/can not wait for größe/);
+    expect(named?.fix).toMatch(/cannot wait for größe/);
   });
 
   test('a server that pg_rewind could not bring back, unless a restart is all that is missing', () => {

@@ -108,7 +108,7 @@ describe('an earlier run under the same name', () => {
     const down = inTrouble('alpha', { trouble: 'not_running', copyInterrupted: true }, { consul: withTurn });
     expect(kindsOf(down)).not.toContain('end_former_session');
     expect(kindsOf(down)).toContain('start_after_copy');
-    expect(holdOf(down, 'former session')).toContain('it has the turn to restart');
+    expect(holdOf(down, 'former session')).toContain('it holds the turn to restart');
     expect(actionsOf(aView('alpha', { consul: withTurn }), 'end_former_session')).toHaveLength(1);
   });
 

@@ -87,16 +87,16 @@ describe('slotkeeper leads', () => {
   });
 
   test('one that is being restarted may be back in time', () => {
-    const away = standby('beta', { slots: {}, unfit: 'its server does not run', over: { state: 'restarting' } });
+    const away = standby('beta', { slots: {}, unfit: 'its server is not running', over: { state: 'restarting' } });
     const outlook = outlookOf(cluster({ gamma: standby('gamma'), beta: away }));
     expect(outlook).toMatchObject({ successor: 'gamma', orElse: ['beta'], slots: [{ outcome: 'goes_on' }] });
   });
 
   test('where it is the only one, it takes over once it is back', () => {
-    const away = standby('beta', { slots: {}, unfit: 'its server does not run', over: { state: 'restarting' } });
+    const away = standby('beta', { slots: {}, unfit: 'its server is not running', over: { state: 'restarting' } });
     expect(say(cluster({ beta: away }))).toBe(
       'If the primary (alpha) died now: beta takes over in about 5 s (30 s if the host is gone); ' +
-        'nothing is known of the slots: its server does not run.',
+        'nothing is known of the slots: its server is not running.',
     );
   });
 

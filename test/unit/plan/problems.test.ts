@@ -88,7 +88,7 @@ test('a configuration that is used but for some values is told apart from one th
   };
   expect(told(defaultConfig)).toMatchObject({
     severity: 'warning',
-    what: expect.stringContaining('in force, but') as string,
+    what: expect.stringContaining('in effect, but') as string,
   });
-  expect(told(null)).toMatchObject({ severity: 'error', what: expect.stringContaining('is wrong') as string });
+  expect(told(null)).toMatchObject({ severity: 'error', what: expect.stringContaining('is invalid') as string });
 });

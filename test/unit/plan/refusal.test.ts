@@ -15,7 +15,7 @@ describe('PostgreSQL 10 is refused: nothing is done, and it is said why (S7)', (
     for (const over of [{}, free]) {
       const view = withLook(name, { versionNum: 100_023, slots: [] }, { config: aConfig(), ...over });
       expect(changes(view)).toEqual([]);
-      expect(holdOf(view, 'server')).toContain('this server is PostgreSQL 10.23');
+      expect(holdOf(view, 'server')).toContain('PostgreSQL 10.23 is too old');
       expect(problemsOf(view).map((problem) => problem.code)).toContain('server_too_old');
     }
   });
@@ -25,7 +25,7 @@ describe('a server without wal_level = logical is not changed (S7)', () => {
   test.each(['alpha', 'beta'])('%s', (name) => {
     const view = withSettings(name, { walLevel: 'replica', hotStandbyFeedback: false }, { config: aConfig() });
     expect(changes(view).filter((kind) => !kind.startsWith('publish_'))).toEqual([]);
-    expect(holdOf(view, 'server')).toBe('wal_level is replica, logical slots need logical');
+    expect(holdOf(view, 'server')).toBe('wal_level is replica, but logical slots require logical');
     expect(problemsOf(view).map((problem) => problem.code)).toContain('wal_level');
   });
 });
@@ -41,7 +41,7 @@ describe('a server of another cluster is left alone', () => {
     const members = new Map([...someKeys().members, ['alpha', aKey(alpha, { session: 's' })]]);
     const view = withKeys('beta', { initialize: null, members });
     expect(changes(view)).toEqual([]);
-    expect(holdOf(view, 'server')).toContain('the leader, is 99');
+    expect(holdOf(view, 'server')).toContain('the leader alpha is 99');
   });
 
   test('a key initialize that says nothing, or cannot be read, refuses nobody', () => {

@@ -97,7 +97,7 @@ describe('a failure that repeats', () => {
   test('that a problem quotes is told with what mends it, and not once more', () => {
     const refused = { ...failure, message: 'permission denied to set parameter "hot_standby_feedback"' };
     const view = aView('beta', { failures: new Map([['set_feedback', refused]]) });
-    const what = `hot_standby_feedback is off and could not be switched on: ${refused.message}`;
+    const what = `hot_standby_feedback is off and could not be enabled: ${refused.message}`;
     const problem = { code: 'hot_standby_feedback', severity: 'error', what, fix: null } as const;
     expect(failuresSaid(noneTold, null, view)).toMatchObject([{ isEcho: false }]);
     expect(failuresSaid(noneTold, null, view, [problem])).toMatchObject([{ isEcho: true }]);

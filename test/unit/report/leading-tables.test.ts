@@ -27,5 +27,5 @@ test('a change of who leads is logged in the words of its table', () => {
   const turnOf = (view: typeof before) => ({ view, plan: plan(view) });
   const event = eventsBetween(turnOf(before), turnOf(vacant)).find(({ kind }) => kind === 'leadership_changed');
   expect(event).toMatchObject({ kind: 'leadership_changed', from: 'following', to: 'vacant', leader: null });
-  expect(wordsOf(event!, 'beta').text).toMatch(/^Nobody leads: alpha /);
+  expect(wordsOf(event!, 'beta').text).toMatch(/^There is no leader: alpha /);
 });

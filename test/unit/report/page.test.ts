@@ -273,7 +273,7 @@ describe('failovers', () => {
     const [last] = keysIn('healthy').slotHistory!.value!.slice(-1);
     const formerSite = { reached: 0x10n, end: 0x20n, heardAt: '2026-01-02T03:04:05.000Z' };
     const withSite = { ...keysIn('healthy'), slotHistory: aKey([{ ...last!, formerSite }]) };
-    expect(withoutTags(failoversSection(withSite).text)).toContain('This cluster has it up to 0/10');
+    expect(withoutTags(failoversSection(withSite).text)).toContain('This cluster has its WAL up to 0/10');
   });
 
   test('are told from both histories, newest first', () => {

@@ -29,13 +29,13 @@ describe('POST /restart', () => {
   test('that could not be begun for a minute says what held it back', async () => {
     const rest = await managedRest({
       ...beta,
-      holds: [{ subject: 'restart', why: because('too little is left of the lease') }],
+      holds: [{ subject: 'restart', why: because('the lease is too close to expiry') }],
     });
     const answer = rest.send('POST', '/restart');
     await eventually(() => rest.asked.length === 1, { what: 'the request in the loop', intervalMs: 5 });
     rest.learn({ kind: 'tick' }, 60_000);
     const { status, text } = await answer;
-    const why = 'the server could not be restarted until now: too little is left of the lease';
+    const why = 'the server could not be restarted until now: the lease is too close to expiry';
     expect([status, text]).toEqual([503, why]);
   });
 

@@ -27,40 +27,36 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   agent_started: [
     { version: '0.1.0', file: '/etc/slotkeeper/slotkeeper.yml', ha: 'manage', scope: 'shop', user: 'postgres' },
     'info',
-    'slotkeeper 0.1.0 starts with /etc/slotkeeper/slotkeeper.yml: member node2 of the cluster shop, ha: manage, user postgres',
+    'Starting slotkeeper 0.1.0 with /etc/slotkeeper/slotkeeper.yml: member node2 of the cluster shop, ha: manage, user postgres',
   ],
   agent_told_to_end: [
     { how: 'in_order', isServerStopped: true },
     'info',
-    'Ending, as asked: PostgreSQL is stopped first',
+    'Shutting down as requested; PostgreSQL is stopped first',
   ],
-  agent_ended: [{ how: 'in_order', server: 'stopped' }, 'info', 'slotkeeper has ended: PostgreSQL is stopped'],
-  patroni_found: [
-    {},
-    'info',
-    'Patroni leads this cluster: slotkeeper begins anew beside it, and looks after the slots only',
-  ],
+  agent_ended: [{ how: 'in_order', server: 'stopped' }, 'info', 'slotkeeper has stopped; PostgreSQL is shut down'],
+  patroni_found: [{}, 'info', 'Patroni detected; restarting beside it to manage slots only'],
   role_changed: [
     { from: 'standby', to: 'primary', timeline: 2, isOwn: false },
     'info',
     'node2 is a primary now, on timeline 2',
   ],
-  leader_changed: [{ from: 'node1', to: 'node3' }, 'info', 'node3 leads'],
+  leader_changed: [{ from: 'node1', to: 'node3' }, 'info', 'node3 is the leader'],
   leadership_changed: [
     failover,
     'warn',
-    'node2 leads: node1 is gone, last heard of 18 s ago, and node2 takes its place',
+    'node2 is the leader: node1 is gone, last seen 18 s ago, and node2 takes its place',
   ],
   server_work_begun: [{ ...work, action: 'clone', detail: 'node1' }, 'info', 'Copying the data of node1 to node2'],
   server_managed: [
     { ...work, action: 'start_server', role: 'standby', detail: 'node1', tookMs: 453.3 },
     'info',
-    'PostgreSQL runs as a standby of node1, started in 0.5 s',
+    'Started PostgreSQL as a standby of node1 in 0.5 s',
   ],
   lifeline_said: [
     { text: 'the server cannot be stopped' },
     'warn',
-    'The lifeline, which stops PostgreSQL when its agent cannot, says: the server cannot be stopped',
+    'Lifeline (stops PostgreSQL when its agent cannot): the server cannot be stopped',
   ],
   server_work_progress: [
     { operation: 'restore', source: null, doneBytes: 2 ** 30, totalBytes: null, bytesPerSecond: 2 ** 20 },
@@ -70,22 +66,22 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   callback_ended: [
     { callback: 'on_stop', role: 'replica', trouble: 'exit code 1', output: 'no route' },
     'warn',
-    'The callback on_stop has failed, for the role replica: exit code 1; it says: no route',
+    'Callback on_stop failed for role replica: exit code 1; output: no route',
   ],
   member_joined: [{ member: 'node3', isEcho: false }, 'info', 'node3 has joined the cluster'],
-  member_left: [{ member: 'node3', isEcho: false }, 'info', 'node3 has left the cluster, or is gone'],
+  member_left: [{ member: 'node3', isEcho: false }, 'info', 'node3 has left the cluster or is unreachable'],
 
-  session_acquired: [{ session: 's', ttlSeconds: 15 }, 'debug', 'Got a Consul session of 15 s'],
-  session_lost: [{ session: 's', why: 'it expired' }, 'debug', 'The Consul session is gone: it expired'],
+  session_acquired: [{ session: 's', ttlSeconds: 15 }, 'debug', 'Created a Consul session with a TTL of 15 s'],
+  session_lost: [{ session: 's', why: 'it expired' }, 'debug', 'Lost the Consul session: it expired'],
   session_clamped: [
     { wantedSeconds: 5, ttlSeconds: 10 },
     'debug',
-    'Consul takes no session of 5 s, as ttl asks for: with 10 s a dead member is noticed later',
+    'Consul rejects the session TTL of 5 s derived from ttl; with 10 s, a dead member is detected later',
   ],
   consul_unreachable: [
     { why: 'connection refused', ageMs: 0, leadsForMs: 6_540 },
     'info',
-    'Consul does not answer: connection refused; node2 leads on for 6.5 s without it',
+    'Consul does not answer: connection refused; node2 remains the leader for 6.5 s without it',
   ],
   consul_reachable: [{ outageMs: 65_000 }, 'info', 'Consul answers again, after 65 s'],
   server_unreachable: [
@@ -96,7 +92,7 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   server_reachable: [
     { outageMs: null, version: '15.18', role: 'standby', isFirst: true, isOwn: false },
     'info',
-    'PostgreSQL 15.18 runs here, as a standby',
+    'PostgreSQL 15.18 is running as a standby',
   ],
 
   slot_verdict_changed: [
@@ -110,22 +106,22 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   slot_lost: [
     { gap: { slot: 'orders', from: 0x16b3748n, to: null, why: 'it was dropped' }, isEcho: false },
     'error',
-    'The consumer of the slot orders has lost changes, from 0/16B3748 on: it was dropped; if the slot is lost, run `slotkeeper recreate-slot orders` first; then copy its tables anew, or bring it what was written in that range',
+    'The consumer of the slot orders has lost changes from 0/16B3748 on: it was dropped. Hint: if the slot is lost, run `slotkeeper recreate-slot orders` first; then take a new snapshot of its tables, or backfill that range',
   ],
   site_taken_over: [
     { site: { reached: 0x4000n, end: 0x5000n, heardAt: '2026-01-02T03:04:05.000Z' }, isEcho: false },
     'warn',
-    'The other site was last heard of at 2026-01-02T03:04:05.000Z, when its WAL ended at 0/5000. This cluster has it up to 0/4000: what was written there beyond that is lost, also where consumers have read it',
+    'The other site was last seen at 2026-01-02T03:04:05.000Z, when its WAL ended at 0/5000. This cluster has its WAL up to 0/4000; anything written there after that is lost, even if consumers have read it',
   ],
   slot_undone: [
     { undone: { slot: 'orders', from: 0x10n, to: 0x20n }, isEcho: false },
     'warn',
-    'The consumer of the slot orders has read changes that the former primary had not replicated, from 0/10 to 0/20: the cluster does not have them any more, so compare what it has stored; a gate (failover_slots.standby_slot_names) prevents it',
+    "The consumer of the slot orders holds changes that the new primary lacks, from 0/10 to 0/20: the former primary had not replicated them. Hint: compare the consumer's data with the cluster; a gate (failover_slots.standby_slot_names) prevents this",
   ],
   slots_copy_begun: [
     { slots: ['orders', 'gamma'] },
     'info',
-    'Restarting PostgreSQL on node2 to copy the slots orders and gamma from the primary: connections to it end, for a few seconds',
+    'Restarting PostgreSQL on node2 to copy the slots orders and gamma from the primary; connections are interrupted for a few seconds',
   ],
   slots_copied: [
     {
@@ -133,13 +129,13 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
       skipped: [{ name: 'gamma', why: 'its file changed' }],
     },
     'info',
-    'Copied the slot orders from the primary, in which PostgreSQL was down for 0.8 s; gamma could not be copied: its file changed',
+    'Copied the slot orders from the primary; PostgreSQL was down for 0.8 s; gamma could not be copied: its file changed',
   ],
   slot_created: [{ slot: 'orders', type: 'logical' }, 'info', 'Created the logical slot orders on node2'],
   slot_dropped: [
-    { slot: 'orders', type: 'logical', why: 'nobody follows it', isEcho: false },
+    { slot: 'orders', type: 'logical', why: 'it is no longer protected', isEcho: false },
     'info',
-    'Dropped the logical slot orders on node2: nobody follows it',
+    'Dropped the logical slot orders on node2: it is no longer protected',
   ],
   template_created: [
     { slot: 'slotkeeper_template_shop', database: 'shop', tookMs: 1_303 },
@@ -154,12 +150,12 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   slot_made_from_template: [
     { slot: 'orders', template: 'slotkeeper_template_shop', database: 'shop', position: 1n, tookMs: 12.4 },
     'debug',
-    'Made the slot orders on node2 from slotkeeper_template_shop, without a restart, in 12 ms',
+    'Created the slot orders on node2 from slotkeeper_template_shop in 12 ms, without a restart',
   ],
   failover_mark_set: [
     { slot: 'orders', failover: true },
     'info',
-    'Marked the slot orders: PostgreSQL synchronises it to the standbys',
+    "Marked the slot orders for PostgreSQL's synchronization to the standbys",
   ],
   slot_advance_slow: [
     { slot: 'orders', target: 1n, tookMs: 10_000 },
@@ -169,12 +165,12 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   idle_slot_moved: [
     { slot: 'orders', position: 1n },
     'debug',
-    'Moved the idle slot orders past WAL that holds nothing for its consumer',
+    'Advanced the idle slot orders past WAL that has no changes for its consumer',
   ],
   settings_changed: [
     { settings: [{ name: 'sync_replication_slots', value: 'on' }], why: 'slots are synchronised by PostgreSQL' },
     'info',
-    "Changed by a reload: sync_replication_slots = 'on' (slots are synchronised by PostgreSQL)",
+    "Changed settings by a reload: sync_replication_slots = 'on' (slots are synchronised by PostgreSQL)",
   ],
   promoted: [
     { timeline: 2, slots: 3, unready: [unready] },
@@ -184,19 +180,19 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   feedback_set: [
     { mode: 'on' },
     'info',
-    'Switched hot_standby_feedback on, so that the primary keeps what the slots on node2 need',
+    'Enabled hot_standby_feedback, so that the primary keeps the catalog rows that the slots on node2 need',
   ],
   gate_changed: [
     { from: ['node1', 'node3'], to: ['node1'], leftOut: new Map([['node3', 'nobody streams through it']]) },
     'warn',
-    'Consumers get changes once node1 has them; node3 is left out: nobody streams through it',
+    'Consumers receive changes once node1 has them; node3 is left out: nobody streams through it',
   ],
 
   action_done: [{ action: 'publish_status', slot: null, tookMs: 2 }, 'debug', 'Done: publish_status, in 2 ms'],
   action_refused: [
     { action: 'publish_status', slot: null, why: 'index' },
     'debug',
-    'Consul refused publish_status, as something has changed: index',
+    'Consul refused publish_status because of a concurrent change: index',
   ],
   action_failed: [
     { action: 'drop_slot:orders', message: 'no privilege', sqlstate: '42501', count: 11, ageMs: 10_000, isEcho: false },
@@ -206,12 +202,12 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   action_recovered: [
     { action: 'drop_slot:orders', count: 11, ageMs: 12_000, isEcho: false },
     'info',
-    'node2 could drop the slot orders again, after 12 s and 11 attempts',
+    'node2 was able to drop the slot orders after 12 s and 11 attempts',
   ],
   held: [
     { subject: 'switchover', code: null, why: 'node3 is behind' },
     'info',
-    'The switchover that was asked for waits: node3 is behind',
+    'The requested switchover is waiting: node3 is behind',
   ],
   wal_skip_degraded: [
     { why: 'could not block writes' },
@@ -221,73 +217,73 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   handover_given_up: [
     { why: 'node3 is behind' },
     'warn',
-    'The switchover that was asked for is given up, and node2 leads on: node3 is behind',
+    'The requested switchover was canceled, and node2 remains the leader: node3 is behind',
   ],
-  released: [{ subject: 'slot orders' }, 'debug', 'Not held back any more: slot orders'],
+  released: [{ subject: 'slot orders' }, 'debug', 'No longer postponed: slot orders'],
 
   problem_appeared: [
     { problem, ageMs: 5_000, isEcho: false },
     'error',
-    'Problem: wal_level is replica; to mend it: set it to logical (slotkeeper explain wal_level)',
+    'Problem: wal_level is replica. Hint: set it to logical (slotkeeper explain wal_level)',
   ],
   problem_cleared: [
     { problem, ageMs: 300_000, isEcho: false },
     'info',
-    'No longer so on node2, after 5 min: wal_level is replica',
+    'Resolved on node2 after 5 min: wal_level is replica',
   ],
   config_accepted: [
     { index: 3, adjusted: 'ttl is 1; used instead: 20', isFirst: false, isEcho: false },
     'info',
-    'The cluster configuration was changed, and is in force, but for this: ttl is 1; used instead: 20',
+    'The changed cluster configuration is in effect, except: ttl is 1; used instead: 20',
   ],
   synchronous_mode_off: [
     { isEcho: false },
     'warn',
-    'A change of the cluster configuration has switched synchronous_mode off: a failover may lose commits',
+    'A configuration change turned synchronous_mode off; a failover may lose commits',
   ],
   config_refused: [
     { index: 3, why: 'it is no JSON' },
     'debug',
-    'The cluster configuration is wrong, and the last good one stays in force: it is no JSON',
+    'The cluster configuration is invalid; the last valid one stays in effect: it is no JSON',
   ],
   config_removed: [
     { isEcho: false },
     'warn',
-    'The cluster configuration was removed from Consul: the last good one stays in force',
+    'The cluster configuration was removed from Consul; the last valid one stays in effect',
   ],
   config_written: [
     { method: 'PATCH', client: '10.0.0.9' },
     'info',
-    'The cluster configuration was written over REST, by PATCH by 10.0.0.9',
+    'The cluster configuration was written over REST with PATCH from 10.0.0.9',
   ],
-  file_read_again: [{ isTaken: true }, 'info', "The agent's file was read again, and is in force"],
+  file_read_again: [{ isTaken: true }, 'info', "Reloaded the agent's file"],
   command_answered: [
     { method: 'POST', path: '/restart', client: '10.0.0.9', status: 200 },
     'info',
-    'POST /restart was asked for over REST by 10.0.0.9, and answered with 200',
+    'REST request POST /restart from 10.0.0.9 returned 200',
   ],
 
-  rest_listening: [{ url: 'http://10.0.0.2:8008' }, 'debug', 'The REST interface is at http://10.0.0.2:8008'],
+  rest_listening: [{ url: 'http://10.0.0.2:8008' }, 'debug', 'The REST interface is listening on http://10.0.0.2:8008'],
   rest_open: [
     { url: 'http://10.0.0.2:8008' },
     'warn',
-    'Everybody who reaches http://10.0.0.2:8008 may run commands on the database hosts, by changing the cluster configuration: set restapi.authentication',
+    'Anyone who can reach http://10.0.0.2:8008 can run commands on the database hosts by changing the cluster configuration. Hint: set restapi.authentication',
   ],
   rest_interrupted: [
     { why: 'exit code 1' },
     'error',
-    'The REST interface has ended and is started again, its clients got no answer: exit code 1',
+    'The REST interface failed and is restarting; pending requests got no response: exit code 1',
   ],
   rest_access_refused: [
     { method: 'POST', path: '/restart', client: '10.0.0.9' },
     'warn',
-    'Refused POST /restart over REST by 10.0.0.9: not from there, or not without the right certificate, user name and password',
+    'Refused REST request POST /restart from 10.0.0.9: the address is not allowed, or the certificate, user name or password is missing or wrong',
   ],
   rest_refusals_unsaid: [{ count: 12 }, 'warn', 'Refused 12 more REST requests in the last minute'],
   rest_request_failed: [
     { method: 'GET', path: '/', message: 'x is undefined' },
     'error',
-    'This is a bug in slotkeeper, please report it: GET / over REST failed: x is undefined',
+    'REST request GET / failed: x is undefined. This is a bug in slotkeeper; please report it',
   ],
 };
 
@@ -309,7 +305,7 @@ describe('who leads', () => {
     const vacant = { from: 'following', to: 'vacant', leader: null } as const;
     expect(said(vacant)).toEqual({
       level: 'info',
-      text: 'Nobody leads: node1 is gone, last heard of 18 s ago; Consul frees the leader key within 10 s, then node2 or node3 takes over',
+      text: 'There is no leader: node1 is gone, last seen 18 s ago; Consul frees the leader key within 10 s, then node2 or node3 takes over',
     });
     expect(said({ ...vacant, isEcho: true }).level).toBe('debug');
   });
@@ -329,21 +325,24 @@ describe('who leads', () => {
     expect(words.filter(({ level }) => level !== 'debug')).toEqual([
       {
         level: 'info',
-        text: 'node1 hands over, as asked: PostgreSQL stops here, and node2 takes over once it has everything',
+        text: 'node1 is handing over, as requested: PostgreSQL stops here, and node2 takes over once it has all WAL',
       },
-      { level: 'info', text: 'node2 leads: node1 has handed over, as asked 0.6 s ago' },
-      { level: 'info', text: 'node2 leads: node1 has handed over, and node2 takes its place, as asked 0.6 s ago' },
-      { level: 'info', text: 'node2 leads: node1 has handed over, as asked 0.6 s ago' },
+      { level: 'info', text: 'node2 is the leader: node1 has handed over, as requested 0.6 s ago' },
+      {
+        level: 'info',
+        text: 'node2 is the leader: node1 has handed over, and node2 takes its place, as requested 0.6 s ago',
+      },
+      { level: 'info', text: 'node2 is the leader: node1 has handed over, as requested 0.6 s ago' },
     ]);
     const manual = { ...asked, isFormerHere: false, from: 'vacant', to: 'leading' } as const;
     expect(said(manual)).toEqual({
       level: 'info',
-      text: 'node2 leads: node1 is gone, last heard of 18 s ago, and node2 takes its place, as asked 0.6 s ago',
+      text: 'node2 is the leader: node1 is gone, last seen 18 s ago, and node2 takes its place, as requested 0.6 s ago',
     });
   });
 });
 
 test('what others have written stays on one line', () => {
   const { text } = wordsOf({ kind: 'held', subject: 'restart', code: null, why: 'first\n  second' }, 'node2');
-  expect(text).toBe('The restart that was asked for waits: first second');
+  expect(text).toBe('The requested restart is waiting: first second');
 });

@@ -67,7 +67,7 @@ describe('the former primary of a cluster that was made a standby cluster', () =
     expect(actionsOf(stopped(ahead()), 'read_line')).toEqual([{ kind: 'read_line', source: far, systemIdentifier }]);
     expect(kindsOf(stopped(ahead()))).not.toContain('start_server');
     expect(holdOf(stopped(ahead()), 'server')).toBe(
-      'it is not known yet whether the remote primary has all that was written here',
+      'it is not known yet whether the remote primary has all WAL written here',
     );
   });
 
@@ -186,7 +186,9 @@ describe('a member of such a cluster that runs and gets no stream', () => {
     const told = (lead: Pieces['lead'] = {}, view: Partial<View> = {}): View =>
       streamless('beta', 0, { look: { role: 'standby', settings, replayedLsn: 0x5000n }, lead, view });
     expect(kindsOf(told())).toContain('read_line');
-    expect(holdOf(told(), 'follow')).toBe('it is not known yet where the remote primary left its line');
+    expect(holdOf(told(), 'follow')).toBe(
+      "the point at which the remote primary's timeline forked off is not known yet",
+    );
     expect(kindsOf(told(readAgo(100, { timeline: 1, switches: [], isPrimary: true, beganHere: null })))).toContain(
       'follow',
     );

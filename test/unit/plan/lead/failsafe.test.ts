@@ -277,7 +277,7 @@ describe('L11: a member that is asked', () => {
     expect(kindsOf(vacant())).toContain('acquire_leader');
     const bound = ask(vacant());
     expect(answerOf(bound)).toEqual({ kind: 'accepted' });
-    expect(holdOf(bound, 'leader key')).toBe('it has agreed that alpha leads on without Consul');
+    expect(holdOf(bound, 'leader key')).toBe('it has agreed that alpha remains the leader without Consul');
     const renewed = (view: View): View => ({
       ...view,
       session: { ...vacant().session, renewedAtMs: view.nowMs } as View['session'],
@@ -309,7 +309,7 @@ describe('L11: a member that is asked', () => {
     const free = after(vacant(), [{ kind: 'keys', keys }]);
     expect(kindsOf(free)).toContain('promote');
     const bound = after(ask(vacant()), [{ kind: 'keys', keys }]);
-    expect(holdOf(bound, 'promotion')).toBe('it has agreed that alpha leads on without Consul');
+    expect(holdOf(bound, 'promotion')).toBe('it has agreed that alpha remains the leader without Consul');
   });
 
   test.each<[string, View, string]>([
@@ -356,7 +356,7 @@ describe('L11: a member that is asked', () => {
       const mine = { ...lead, failsafe: { ...lead.failsafe, startedAtMs: nowMs - agoMs } };
       return { ...view, memory: { ...view.memory, lead: mine } };
     };
-    expect(holdOf(started(29_000), 'leader key')).toContain('was just started');
+    expect(holdOf(started(29_000), 'leader key')).toContain('has just started');
     expect(kindsOf(started(31_000))).toContain('acquire_leader');
   });
 });
@@ -392,7 +392,7 @@ describe('L11: whom nobody asks', () => {
   test('is not waited for by the others', () => {
     const members = new Map([
       ['gamma', memberKeyOf('gamma')],
-      ['beta', bidding('beta', { ...aBid(), unfit: 'it is not in the key failsafe' })],
+      ['beta', bidding('beta', { ...aBid(), unfit: 'the key failsafe does not list it' })],
     ]);
     const view = managed('gamma', { config, keys: { ...keys, members }, look: { receiver: null }, lead });
     expect(kindsOf(view)).toContain('acquire_leader');

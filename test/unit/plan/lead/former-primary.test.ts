@@ -57,7 +57,7 @@ describe('L7: a former primary that runs as a standby', () => {
     const view = started(led(listed(2, 2)), { config: leadConfig({}, { pause: true }) });
     expect(kindsOf(view)).not.toContain('stop_server');
     expect(kindsOf(view)).not.toContain('follow');
-    expect(holdOf(view, 'follow')).toMatch(/beta wrote another timeline 2/);
+    expect(holdOf(view, 'follow')).toMatch(/beta wrote a different timeline 2/);
   });
 
   test('is not elected, unless an operator names it: it may be all that is left', () => {
@@ -67,7 +67,7 @@ describe('L7: a former primary that runs as a standby', () => {
     const named = { leader: null, candidate: 'alpha', scheduledAt: null, force: false };
     expect(ownBid(vacantWith(aKey(named)))?.unfit).toBeNull();
     const vacant = vacantWith(null);
-    expect(ownBid(vacant)?.unfit).toMatch(/beta wrote another timeline 2/);
+    expect(ownBid(vacant)?.unfit).toMatch(/beta wrote a different timeline 2/);
     expect(kindsOf(vacant)).not.toContain('acquire_leader');
   });
 

@@ -98,7 +98,7 @@ describe('the primary keeps running', () => {
     const silent = leader(withBeta(saying('beta', { rollCall: 0 })));
     expect(stops(silent)).toBe(false);
     expect(plan(silent).member.extras?.rollCall).toBe(index);
-    expect(plan(later(silent, 1_000)).member.extras?.handoverWaits).toBe('there is no sign of life from beta');
+    expect(plan(later(silent, 1_000)).member.extras?.handoverWaits).toBe('there is no response from beta');
     expect(droppedAs(later(silent, 7_000))).toBe('candidate_silent');
     const answered = leader(withBeta(saying('beta', { rollCall: index })));
     expect(actionsOf(answered, 'stop_server')).toMatchObject([{ successors: ['beta'] }]);
@@ -138,7 +138,7 @@ describe('the election', () => {
         members: new Map([...membersKey('beta'), ['alpha', alpha]]),
       });
     expect(holdOf(beside(bidding('alpha', { unfit: 'down' })), 'leader key')).toContain('lacks the last WAL of alpha');
-    expect(holdOf(beside(bidding('alpha', { position: 0x5178n })), 'leader key')).toBe('alpha is before it');
+    expect(holdOf(beside(bidding('alpha', { position: 0x5178n })), 'leader key')).toBe('it ranks behind alpha');
   });
 
   test.each([false, true])('returns to the former leader once all others have declined (pause: %s)', (pause) => {

@@ -39,7 +39,7 @@ describe('a cluster that is changed over from Patroni host by host', () => {
     const withGamma = (over: Partial<Member> = {}) => ({
       members: new Map([...membersKey('beta'), ['gamma', patroni('gamma', over)]]),
     });
-    expect(holdOf(beta(withGamma(), 4_900), 'leader key')).toBe('it waits for the bids of gamma');
+    expect(holdOf(beta(withGamma(), 4_900), 'leader key')).toBe('waiting for gamma to enter the election');
     expect(kindsOf(beta(withGamma(), 5_000))).toContain('acquire_leader');
     expect(kindsOf(beta(withGamma({ state: 'stopped' }), 0))).toContain('acquire_leader');
     expect(kindsOf(beta(withGamma({ tags: { ...noTags, nofailover: true } }), 0))).toContain('acquire_leader');
@@ -50,12 +50,12 @@ describe('a cluster that is changed over from Patroni host by host', () => {
       members: new Map([...membersKey('beta'), ['gamma', patroni('gamma', over)]]),
     });
     const more = withGamma({ xlogLocation: 0xffff_0000n });
-    expect(holdOf(beta(more, 14_900), 'leader key')).toBe('gamma is before it');
+    expect(holdOf(beta(more, 14_900), 'leader key')).toBe('it ranks behind gamma');
     expect(kindsOf(beta(more, 15_000))).toContain('acquire_leader');
     // Without a stream it may not know its timeline.
     const unknown = withGamma({ xlogLocation: 0xffff_0000n, timeline: null });
     expect(holdOf(beta(unknown, 14_900, { look: { receiver: null, timeline: 2 } }), 'leader key')).toBe(
-      'gamma is before it',
+      'it ranks behind gamma',
     );
   });
 
@@ -63,7 +63,7 @@ describe('a cluster that is changed over from Patroni host by host', () => {
     const withAlpha = (state: string) => ({
       members: new Map([...membersKey('beta'), ['alpha', patroni('alpha', { state })]]),
     });
-    const why = 'alpha, which a Patroni manages, still says to be the primary';
+    const why = 'alpha, which Patroni manages, still claims to be the primary';
     expect(holdOf(beta(withAlpha('running'), 60_000), 'leader key')).toBe(why);
     expect(kindsOf(beta(withAlpha('stopped'), 0))).toContain('acquire_leader');
   });
@@ -112,7 +112,7 @@ describe('a cluster that is changed over from Patroni host by host', () => {
         lead: { vacant, lastLeader: byPatroni },
       });
     expect(kindsOf(began('alpha'))).toContain('acquire_leader');
-    expect(holdOf(began('beta'), 'leader key')).toBe('gamma has led since');
+    expect(holdOf(began('beta'), 'leader key')).toBe('gamma has been the leader in the meantime');
   });
 
   test('with quorum commit a standby may lack what was acknowledged: it is not elected without votes', () => {
@@ -136,7 +136,7 @@ describe('a cluster that is changed over from Patroni host by host', () => {
       const disk = aDisk({ state: 'shut down in recovery', minRecoveryEndLsn: 0x5000n }, { isStandby: true });
       return managed('beta', { keys: managedKeys({ terms: null, members, history }), local: down(disk) });
     };
-    expect(holdOf(behind(null), 'server')).toBe('the history of timeline 2 of alpha is not there yet');
+    expect(holdOf(behind(null), 'server')).toBe('the history of timeline 2 of alpha is not available yet');
   });
 
   test('a standby that was taken over is started while a Patroni leads: that one lists no terms', () => {

@@ -49,7 +49,7 @@ describe('a promotion', () => {
   });
 
   test('needs enough of the lease', () => {
-    expect(holdOf(elected({}, { renewedAgoMs: 4_700 }), 'promotion')).toBe('too little is left of the lease');
+    expect(holdOf(elected({}, { renewedAgoMs: 4_700 }), 'promotion')).toBe('the lease is too close to expiry');
   });
 
   test('in synchronous mode comes after the key sync names the new leader alone', () => {
@@ -137,7 +137,7 @@ describe('a promotion', () => {
     const crashed = (timeline: number, ageMs: number): View =>
       elected({}, { look: { timeline }, lead: { offered: { timeline: 4, atMs: nowMs - ageMs } } });
     expect(holdOf(crashed(2, 3_000), 'promotion')).toBe(
-      'its server is on timeline 2, and was on 4 when it went for the leader key',
+      'its server is on timeline 2, but was on 4 when it entered the election',
     );
     expect(kindsOf(crashed(2, 3_000))).not.toContain('release_leader');
     expect(kindsOf(crashed(2, 11_000))).toContain('release_leader');

@@ -44,12 +44,12 @@ describe('L3: the race', () => {
 
   test('is not begun while another member makes a cluster', () => {
     const initialize = aKey('', { session: sessionOf('gamma') });
-    expect(holdOf(beta({ initialize }), 'leader key')).toBe('another member makes the cluster');
+    expect(holdOf(beta({ initialize }), 'leader key')).toBe('another member is bootstrapping the cluster');
   });
 
   test('waits a second for the bids of all that are alive', () => {
     const keys = { members: membersKey('beta', 'gamma') };
-    expect(holdOf(beta(keys), 'leader key')).toBe('it waits for the bids of gamma');
+    expect(holdOf(beta(keys), 'leader key')).toBe('waiting for gamma to enter the election');
     expect(acquires(beta(keys, 1_000))).toBe(true);
   });
 
@@ -64,7 +64,7 @@ describe('L3: the race', () => {
     ['among equals the one with more slots ready', { unreadySlots: 0, priority: 9 }, { unreadySlots: 1 }, 2_000],
     ['among equals the one with the higher priority', { priority: 2 }, { priority: 0 }, 2_000],
   ])('%s goes first, the next best after its head start', (_title, better, worse, headMs) => {
-    expect(holdOf(beta(withGamma(better), headMs - 100), 'leader key')).toBe('gamma is before it');
+    expect(holdOf(beta(withGamma(better), headMs - 100), 'leader key')).toBe('it ranks behind gamma');
     expect(acquires(beta(withGamma(better), headMs))).toBe(true);
     expect(acquires(beta(withGamma(worse)))).toBe(true);
   });
@@ -79,7 +79,7 @@ describe('L3: the race', () => {
     };
 
     test('among equals the one at the last leader’s site goes first, whatever its priority', () => {
-      expect(holdOf(atSites({ priority: 0 }), 'leader key')).toBe('gamma is before it');
+      expect(holdOf(atSites({ priority: 0 }), 'leader key')).toBe('it ranks behind gamma');
       expect(acquires(atSites({ priority: 0 }, {}, 2_000))).toBe(true);
       const elsewhere = { status: aKey(aStatus({ currentSite: 'dc3' }), { modifyIndex: 60 }) };
       expect(acquires(atSites({ priority: 0 }, elsewhere))).toBe(true);
@@ -93,7 +93,7 @@ describe('L3: the race', () => {
     test('a switchover that names a site goes there, to whom has as much', () => {
       const to = (site: string) => ({ failover: aRequest({ candidate: null, site }) });
       expect(acquires(atSites({}, to('dc2')))).toBe(true);
-      expect(holdOf(atSites({}, to('dc1')), 'leader key')).toBe('gamma is before it');
+      expect(holdOf(atSites({}, to('dc1')), 'leader key')).toBe('it ranks behind gamma');
       // A request may wait for its time, or for those slots, when the leader dies.
       expect(acquires(atSites({ unreadySlots: 1 }, to('dc1')))).toBe(true);
       expect(acquires(atSites({ position: 0x4fffn }, to('dc1')))).toBe(true);
@@ -108,14 +108,14 @@ describe('L3: the race', () => {
     expect(acquires(later(refused, 200))).toBe(true);
     const next = (agoMs: number): View =>
       beta(withGamma({ priority: 2 }), agoMs, { lead: { vacant: { isKeyDelayed: true } } });
-    expect(holdOf(next(11_900), 'leader key')).toBe('gamma is before it');
+    expect(holdOf(next(11_900), 'leader key')).toBe('it ranks behind gamma');
     expect(acquires(next(12_000))).toBe(true);
   });
 
   test('a bid that rests on a look from before the end of the stream is waited for, and nobody leads by one', () => {
     const old = bidding('gamma', { position: 0x4fffn, isProvisional: true });
     const keys = { members: new Map([...membersKey('beta'), ['gamma', old]]) };
-    expect(holdOf(beta(keys), 'leader key')).toBe('it waits for the bids of gamma');
+    expect(holdOf(beta(keys), 'leader key')).toBe('waiting for gamma to enter the election');
     expect(acquires(beta(keys, 1_000))).toBe(true);
     // The stream ends with the leader, and the look that shows it may have read the position before that.
     const lookAt = (startedAtMs: number): Undated => {
@@ -127,7 +127,9 @@ describe('L3: the race', () => {
     expect(ownBid(vacant)).toMatchObject({ isProvisional: true, position: 0x5000n });
     const ended = after(vacant, [lookAt(vacant.nowMs + 10)]);
     expect(ownBid(ended)).toMatchObject({ isProvisional: true, position: 0x5100n });
-    expect(holdOf(ended, 'leader key')).toBe('its server is looked at once more: WAL may have come since');
+    expect(holdOf(ended, 'leader key')).toBe(
+      'its WAL position is being checked again, because more WAL may have arrived',
+    );
     const again = after(ended, [lookAt(ended.nowMs + 10)]);
     expect(ownBid(again)?.isProvisional).toBe(false);
     expect(acquires(again)).toBe(true);
@@ -138,7 +140,7 @@ describe('L3: the race', () => {
   });
 
   test('nobody takes the key with too little of its own lease left, nor without Consul', () => {
-    expect(holdOf(beta({}, 0, { renewedAgoMs: 5_000 }), 'leader key')).toBe('too little is left of the lease');
+    expect(holdOf(beta({}, 0, { renewedAgoMs: 5_000 }), 'leader key')).toBe('the lease is too close to expiry');
     const broken = { kind: 'broken', sinceMs: nowMs, why: 'x' } as const;
     const view = beta();
     expect(acquires({ ...view, consul: { ...view.consul, contact: broken } })).toBe(false);
@@ -149,7 +151,7 @@ describe('L8: the former leader may still live', () => {
   test('a standby that was started after it had gone leaves it the time of ttl to come back', () => {
     const late = (agoMs: number, over: Partial<ClusterKeys> = {}): View =>
       beta(over, agoMs, { lead: { streamedRun: null } });
-    expect(holdOf(late(29_900), 'leader key')).toMatch(/^its server was started after alpha had gone/);
+    expect(holdOf(late(29_900), 'leader key')).toMatch(/^waiting for alpha: this server started after alpha was lost/);
     expect(acquires(late(30_000))).toBe(true);
     // The key sync says who has everything that was acknowledged, and an operator decides for himself.
     const config = leadConfig({ synchronousMode: true });
@@ -162,8 +164,8 @@ describe('L8: the former leader may still live', () => {
     const alive = (alpha = memberKeyOf('alpha')): Partial<ClusterKeys> => ({
       members: new Map([['alpha', alpha], ...membersKey('beta')]),
     });
-    expect(holdOf(beta(alive(), 60_000), 'leader key')).toBe('alpha, who led last, may still accept writes');
-    const stopped = bidding('alpha', { unfit: 'its server does not run' });
+    expect(holdOf(beta(alive(), 60_000), 'leader key')).toBe('the former leader alpha may still accept writes');
+    const stopped = bidding('alpha', { unfit: 'its server is not running' });
     expect(acquires(beta(alive(stopped)))).toBe(true);
   });
 
@@ -173,11 +175,11 @@ describe('L8: the former leader may still live', () => {
       members: new Map([['alpha', alpha], ['gamma', gamma], ...membersKey('beta')]),
     });
     const waiting = beta(members(memberKeyOf('alpha')), 60_000, { lead: { vacant: { openSinceMs: null } } });
-    const stopped = bidding('alpha', { unfit: 'its server does not run' });
+    const stopped = bidding('alpha', { unfit: 'its server is not running' });
     const keys = vacantKeys(members(stopped));
     const open = after(later(waiting, 1_000), [{ kind: 'keys', keys }]);
-    expect(holdOf(open, 'leader key')).toBe('gamma is before it');
-    expect(holdOf(later(open, 1_800), 'leader key')).toBe('gamma is before it');
+    expect(holdOf(open, 'leader key')).toBe('it ranks behind gamma');
+    expect(holdOf(later(open, 1_800), 'leader key')).toBe('it ranks behind gamma');
     expect(acquires(later(open, 2_000))).toBe(true);
   });
 
@@ -208,7 +210,7 @@ describe('L2: who can not lead', () => {
     ['the cluster is paused', beta({}, 0, { config: leadConfig({}, { pause: true }) })],
     ['it is not synchronous', sync({ leader: 'alpha', standbys: ['gamma'] })],
     ['it is on timeline 1, the newest is 2', onOldTimeline()],
-    ['it has WAL on timeline 1 after 0/4000, where a later leader left it', superseded()],
+    ['it has WAL on timeline 1 after 0/4000, where a later leader forked off', superseded()],
   ])('%s', (why, view) => {
     expect(unfit(view)?.replace(/ \(slotkeeper failover --candidate beta .*\)$/, '')).toBe(why);
     expect(ownBid(view)?.unfit).toBe(unfit(view));
@@ -269,7 +271,7 @@ describe('a request that names the next leader', () => {
   test('the candidate does not wait for anybody; the others wait ten seconds for it', () => {
     const failover = aRequest({ candidate: 'gamma' });
     const members = new Map([...membersKey('beta'), ['gamma', bidding('gamma', { position: 0x4000n })]]);
-    expect(holdOf(beta({ failover, members }, 9_900), 'leader key')).toBe('gamma is asked to lead');
+    expect(holdOf(beta({ failover, members }, 9_900), 'leader key')).toBe('gamma is the requested candidate');
     expect(acquires(beta({ failover, members }, 10_000))).toBe(true);
     const unfit = new Map([...membersKey('beta'), ['gamma', bidding('gamma', { unfit: 'x' })]]);
     expect(acquires(beta({ failover, members: unfit }))).toBe(true);
@@ -281,7 +283,7 @@ describe('a request that names the next leader', () => {
     const config = leadConfig({}, { pause: true });
     const failover = aRequest({ leader: null });
     const gone = beta({ failover }, 60_000, { config });
-    expect(holdOf(gone, 'leader key')).toMatch(/nobody stops it while the cluster is paused/);
+    expect(holdOf(gone, 'leader key')).toMatch(/it is not fenced while the cluster is paused/);
     expect(acquires(beta({ failover: aRequest({ leader: null, force: true }) }, 0, { config }))).toBe(true);
   });
 
@@ -289,7 +291,7 @@ describe('a request that names the next leader', () => {
     const pausedAgo = (agoMs: number, over: Pieces = {}): View =>
       beta({}, 60_000, { ...over, lead: joined({ vacant: { pausedUntilMs: nowMs - agoMs } }, over.lead) });
     expect(holdOf(pausedAgo(9_999), 'leader key')).toBe(
-      'alpha, who led last, may not have heard that the pause is over',
+      'the former leader alpha may not know yet that the cluster was resumed',
     );
     expect(acquires(pausedAgo(10_000))).toBe(true);
     const { receiver } = managed('beta').local.look!;

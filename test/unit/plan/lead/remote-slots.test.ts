@@ -146,7 +146,9 @@ describe('the leader of a standby cluster with follow_slots', () => {
       return remoteSlotsProblem({ ...leading(null), failures: new Map([['read_remote_slots', last]]) })?.fix;
     };
     expect(fixAfter(10_000, null)).toBeUndefined();
-    expect(fixAfter(20_000, null)).toMatch(/only if .* certainly writes no more: `slotkeeper promote-cluster`/);
+    expect(fixAfter(20_000, null)).toMatch(
+      /only if .* certainly accepts no more writes, run `slotkeeper promote-cluster`/,
+    );
     expect(fixAfter(20_000, '28000')).toContain('pg_hba.conf');
     expect(fixAfter(20_000, '28P01')).toContain('password');
     for (const answer of ['28000', '28P01', '55000', '57P03'])
@@ -173,7 +175,7 @@ describe('the leader of a standby cluster with follow_slots', () => {
     expect(wantedStatus(later(view, 15_000))?.extras?.remote?.isDemoted).toBe(false);
     expect(answeredFor(10, 0x7000n)).toBeUndefined();
     expect(wantedStatus(view)?.extras?.remote?.isDemoted).toBe(false);
-    expect(answeredFor(10, 0x7000n)).toMatch(/whichever server is the primary there/);
+    expect(answeredFor(10, 0x7000n)).toMatch(/the current primary of that site/);
   });
 });
 
@@ -249,7 +251,7 @@ describe('a slot that the remote primary does not have any more', () => {
     expect(lostAt(1)).toBeUndefined();
   });
 
-  const why = 'the remote primary does not have it any more';
+  const why = 'the remote primary no longer has it';
 
   test('is on record where it went with a failover there, and its copies stay', () => {
     expect(lostAt(2)).toMatchObject({ from: 0x3000n, why });

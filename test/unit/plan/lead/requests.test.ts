@@ -57,9 +57,7 @@ describe('restart', () => {
   });
 
   test('of a standby waits until it is known from where it is to stream afterwards', () => {
-    expect(kinds(asked('beta', { restart }))).toEqual([
-      'hold: alpha, the leader, has not said yet where it is reached',
-    ]);
+    expect(kinds(asked('beta', { restart }))).toEqual(['hold: the leader alpha has not published its address yet']);
     const keys = someKeys({ leader: null });
     const vacant = asked('beta', { restart }, { consul: { contact: { kind: 'good', atMs: nowMs }, keys } });
     expect(kinds(vacant)).toEqual(['restart_server']);
@@ -74,7 +72,7 @@ describe('restart', () => {
   test('of a primary that does not lead would let it write: it waits', () => {
     const keys = someKeys({ leader: null });
     const view = asked('alpha', { restart }, { consul: { contact: { kind: 'good', atMs: nowMs }, keys } });
-    expect(kinds(view)).toEqual(['hold: the server may accept writes, and this member does not lead']);
+    expect(kinds(view)).toEqual(['hold: the server may accept writes, but this member is not the leader']);
   });
 
   test('near the end of a lease waits for the next', () => {
@@ -85,7 +83,7 @@ describe('restart', () => {
       clampedFrom: null,
       renewedAtMs: nowMs - 11_000,
     } as const;
-    expect(kinds(asked('alpha', { restart }, { session }))).toEqual(['hold: too little is left of the lease']);
+    expect(kinds(asked('alpha', { restart }, { session }))).toEqual(['hold: the lease is too close to expiry']);
   });
 
   test('that has begun is not begun again', () => {
@@ -103,10 +101,10 @@ describe('a fresh copy', () => {
   });
 
   test.each<[string, DiskState | null, readonly string[]]>([
-    ['not looked at yet', null, ['hold: its data directory has not been looked at yet']],
+    ['not looked at yet', null, ['hold: its data directory has not been inspected yet']],
     ['left over', { kind: 'unfinished', what: 'clone' }, ['remove_data']],
     ['empty', { kind: 'empty' }, []],
-    ['foreign', { kind: 'foreign', what: 'photos' }, ['hold: the data directory holds something else (photos)']],
+    ['foreign', { kind: 'foreign', what: 'photos' }, ['hold: the data directory contains other files (photos)']],
   ])('the data is %s', (_what, disk, expected) => {
     expect(kinds(down(asked('beta', { reinitialize }), disk))).toEqual(expected);
   });

@@ -120,7 +120,7 @@ describe('after a Consul snapshot was restored, a standby', () => {
     const listed = newKeys({ sync: aKey(sync('alpha', 'beta'), { modifyIndex: 330 }) });
     const view = after(of('beta', listed), [restored()]);
     expect(holdOf(view, 'leader key')).toBe(
-      'alpha, who led last, may still accept writes: Consul was restored from a snapshot',
+      'the former leader alpha may still accept writes: Consul was restored from a snapshot',
     );
   });
 

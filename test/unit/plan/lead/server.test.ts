@@ -174,7 +174,7 @@ describe('where there is no data', () => {
     const listing = (...standbys: readonly string[]): View =>
       empty(managedKeys({ leader: null, sync: aKey({ leader: 'alpha', standbys }) }), { self });
     expect(serverOf(listing('beta', 'gamma'))).toEqual([]);
-    expect(holdOf(listing('gamma'), 'server')).toContain('the key sync counts on the data');
+    expect(holdOf(listing('gamma'), 'server')).toContain('the key sync relies on the data');
     expect(serverOf(listing('beta'))).toEqual(['restore_data']);
     const led = managedKeys({ leader: null, sync: aKey({ leader: 'gamma', standbys: [] }) });
     expect(serverOf(empty(led, { self }))).toEqual([]);
@@ -307,7 +307,7 @@ describe('a former primary', () => {
   test('is not started before it is known from where it is to stream', () => {
     const unreachable = after({ members: new Map() });
     expect(holdOf(former({ checkpointLsn: 0x4fffn }, unreachable), 'server')).toBe(
-      'beta, the leader, has not said yet where it is reached',
+      'the leader beta has not published its address yet',
     );
   });
 

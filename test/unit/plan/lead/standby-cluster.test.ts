@@ -77,7 +77,7 @@ describe('the leader of a standby cluster', () => {
     const view = { ...usual, memory: { ...usual.memory, lastStatus: before.value } };
     expect(wantedStatus(view)?.extras?.lost.get('orders')).toMatchObject({
       from: 0x3000n,
-      why: 'the cluster was made a standby cluster',
+      why: 'the cluster was converted to a standby cluster',
     });
     expect(actionsOf(view, 'drop_slot').map(({ slot }) => slot)).toEqual(['orders']);
     expect(holdOf(view, 'slots')).toBe('this is a standby cluster');
@@ -94,7 +94,7 @@ describe('the leader of a standby cluster', () => {
     expect(actionsOf(later(leading({ failover }), 1), 'release_leader')).toHaveLength(1);
     expect(kindsOf(leading({ failover }))).not.toContain('stop_server');
     const alone = leading({ failover }, { replication: [] });
-    expect(holdOf(alone, 'switchover')).toBe('gamma does not stream from this server');
+    expect(holdOf(alone, 'switchover')).toBe('gamma is not streaming from this server');
     expect(kindsOf(leading({ failover: aRequest({ leader: 'alpha', candidate: 'beta' }) }))).toContain(
       'clear_failover',
     );

@@ -36,7 +36,7 @@ test('L7: for a leader on an older timeline nothing is taken away before it has 
   const view = stopped(newer);
   expect(kindsOf(view)).toContain('compare_wal');
   for (const kind of ['rewind', 'remove_data', 'start_server']) expect(kindsOf(view)).not.toContain(kind);
-  expect(holdOf(view, 'server')).toContain('newer timeline than alpha');
+  expect(holdOf(view, 'server')).toContain('newer timeline than the leader alpha');
   expect(kindsOf(stopped(newer, 'missing'))).toContain('rewind');
 });
 
@@ -50,7 +50,7 @@ describe('L7: data that may hold WAL of no term', () => {
   ])('%s is compared with the WAL of the leader, which decides', (_title, disk) => {
     expect(actionsOf(stopped(disk), 'compare_wal')).toMatchObject([{ source: { member: 'alpha' } }]);
     expect(kindsOf(stopped(disk))).not.toContain('start_server');
-    expect(holdOf(stopped(disk), 'server')).toMatch(/it is compared with the WAL of alpha$/);
+    expect(holdOf(stopped(disk), 'server')).toMatch(/comparing its WAL with that of alpha$/);
     expect(kindsOf(stopped(disk, 'held'))).toContain('start_server');
     expect(kindsOf(stopped(disk, 'missing'))).toContain('remove_data');
     expect(kindsOf(stopped(disk, 'gone'))).toContain('remove_data');
@@ -136,7 +136,7 @@ describe('a standby that runs', () => {
     };
     const why = { code: 'starved' };
     expect(receivesNoWalBecause(starving(null, 0x4f80n))).toEqual(why);
-    expect(ownBid(starving(null, 0x4f80n))?.unfit).toBe('it receives nothing, and the leader has gone on writing');
+    expect(ownBid(starving(null, 0x4f80n))?.unfit).toBe('it receives no WAL, although the leader is writing');
     // Nothing was written, or it had all of it when the stream ended.
     expect(receivesNoWalBecause(starving(null, 0x4f00n))).toBeNull();
     expect(receivesNoWalBecause(starving('held', 0x5000n))).toBeNull();

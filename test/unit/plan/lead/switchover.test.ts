@@ -145,9 +145,9 @@ describe('a switchover', () => {
   });
 
   test.each<[string, Partial<ClusterKeys>, Pieces]>([
-    ['gamma is not there', { failover: aRequest({ candidate: 'gamma' }) }, {}],
+    ['gamma is not a current member', { failover: aRequest({ candidate: 'gamma' }) }, {}],
     ['the server of beta is starting', betaWith({ state: 'starting' }), {}],
-    ['beta does not stream from this server', {}, { look: { replication: [] } }],
+    ['beta is not streaming from this server', {}, { look: { replication: [] } }],
     ['beta is more than 16 MiB of WAL behind', {}, { look: { currentLsn: 0x4f00n + 0x2000000n } }],
     ['beta is not synchronous', {}, { config: leadConfig({ synchronousMode: true }) }],
     ['slots on beta are not ready: orders', unready, {}],
@@ -164,7 +164,7 @@ describe('a switchover', () => {
       asked({}, {}, { lead: { checkpointedAtMs: null, request: { index: 150, sinceMs: nowMs - agoMs } } });
     const said = (view: View) => actionsOf(view, 'publish_member')[0]?.member.extras?.handoverWaits ?? null;
     expect(said(writing(2_900))).toBeNull();
-    expect(said(writing(3_000))).toBe('a checkpoint is written first');
+    expect(said(writing(3_000))).toBe('waiting for a checkpoint');
   });
 
   test('does not wait for slots where it is forced', () => {

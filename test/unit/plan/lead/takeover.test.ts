@@ -35,8 +35,8 @@ describe('a standby that is taken over before its primary', () => {
   test('waits for the agent beside that, and says so', () => {
     const view = beta();
     expect(kindsOf(view)).not.toContain('acquire_leader');
-    expect(holdOf(view, 'leader key')).toContain('it gets its WAL from alpha.test:5432, which no agent');
-    expect(bidOf(view)?.unfit).toContain('it gets its WAL from alpha.test:5432');
+    expect(holdOf(view, 'leader key')).toContain('it streams from alpha.test:5432, which no agent');
+    expect(bidOf(view)?.unfit).toContain('it streams from alpha.test:5432');
     const problem = problemsOf(view).find(({ code }) => code === 'not_taken_over');
     expect(problem?.fix).toContain('slotkeeper failover demo --candidate beta');
   });
@@ -74,7 +74,7 @@ describe('data that was led here, in a Consul that has lost everything', () => {
 
 describe('data that was last led under another scope', () => {
   const lead = { data: { ledUnder: 'service/other' } };
-  const why = 'its data was last led under service/other';
+  const why = 'its data last belonged to service/other';
 
   test('is not led before an operator says so', () => {
     const view = beta({}, { lead, look: cut });

@@ -57,7 +57,7 @@ describe('L6.1: a bootstrap that ended after another member had made the cluster
     expect(serverOf(primary({}, claimedBy('gamma')))).toEqual([]);
     const waiting = stopped(aDisk(), made, claimedBy('beta'));
     expect(serverOf(waiting)).toEqual([]);
-    expect(holdOf(waiting, 'server')).toBe('another member makes the cluster');
+    expect(holdOf(waiting, 'server')).toBe('another member is bootstrapping the cluster');
     const givenUp = { ...claimedBy('beta'), initialize: null };
     expect(serverOf(stopped(aDisk(), made, givenUp))).toEqual(['start_server']);
   });

@@ -106,7 +106,7 @@ describe('what keeps a slot from being copied', () => {
       'copy of orders',
       /Consul/,
     ],
-    ['no session', ready(none, { session: { kind: 'none', why: '' } }), 'copy of orders', /no Consul session/],
+    ['no session', ready(none, { session: { kind: 'none', why: '' } }), 'copy of orders', /a Consul session is needed/],
     ['another timeline', ready({ ...none, timeline: 2 }), 'slots', /timeline/],
     [
       'wal_level, with which the server would not start again',
@@ -178,7 +178,7 @@ describe('slots that are replaced', () => {
   test('a physical slot of that name is in the way', () => {
     const view = ready({ slots: [aPhysicalSlot({ name: 'orders' })] });
     expect(kindsOf(view)).not.toContain('copy_slots');
-    expect(holdOf(view, 'slot orders')).toBe('a physical slot has its name here');
+    expect(holdOf(view, 'slot orders')).toBe('a physical slot here has the same name');
   });
 
   test('one that stays older than the slot on the primary, a copy whose agent died before it knew', () => {

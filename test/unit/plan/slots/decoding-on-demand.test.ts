@@ -31,7 +31,7 @@ describe('decoding that begins with the first logical slot', () => {
 
   test('is begun by the primary for the templates of its standbys, which could not be made before', () => {
     expect(holdOf(server('beta', []), `template slot ${templateName('postgres')}`)).toMatch(
-      /the primary has no logical slot yet/,
+      /no logical slot can be created here until the primary has one/,
     );
     expect(actionsOf(server('alpha', [aPhysicalSlot()]), 'create_logical_slot').map(({ slot }) => slot)).toEqual([
       template,
@@ -41,7 +41,7 @@ describe('decoding that begins with the first logical slot', () => {
   test('goes on until a declared slot is there', () => {
     const waiting = server('alpha', [aPhysicalSlot(), kept()], { ledger });
     expect(actionsOf(waiting, 'drop_slot')).toEqual([]);
-    expect(holdOf(waiting, 'slot orders')).toMatch(/first makes a template slot/);
+    expect(holdOf(waiting, 'slot orders')).toMatch(/to create the template slot/);
     const complete = server('alpha', [aPhysicalSlot(), kept(), aLogicalSlot()], { ledger });
     expect(actionsOf(complete, 'drop_slot').map(({ slot }) => slot)).toEqual([template]);
   });

@@ -93,7 +93,7 @@ describe('hot_standby_feedback', () => {
     expect(codes(tried)).not.toContain('hot_standby_feedback');
     const overruled = later(tried, 1_000);
     expect(kindsOf(overruled)).not.toContain('set_feedback');
-    expect(holdOf(overruled, 'hot_standby_feedback')).toContain('still says off');
+    expect(holdOf(overruled, 'hot_standby_feedback')).toContain('still reports it as off');
     expect(codes(overruled)).toContain('hot_standby_feedback');
     expect(kindsOf(later(tried, 60_000))).toContain('set_feedback');
 

@@ -22,7 +22,7 @@ describe('a slot that stops the synchronisation of all', () => {
     [
       'ignored',
       { slots: [orphan], config: { slots: new Map(), ignoreSlots: [{ database: 'shop' }] } },
-      'ignore_slots covers it',
+      'it matches ignore_slots',
       'native_orphan',
     ],
     ['there in pause', { slots: [orphan], config: { pause: true } }, 'the cluster is paused', null],

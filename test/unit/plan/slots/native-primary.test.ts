@@ -41,7 +41,7 @@ describe('the mark for synchronisation', () => {
   test('waits while the slot is in use, since PostgreSQL would wait', () => {
     const view = onPrimary({ ...native, slots: [{ ...plain, active: true }], report });
     expect(marks(view)).toEqual([]);
-    expect(holdOf(view, 'slot orders')).toBe('it is to be marked for synchronisation by PostgreSQL, but it is in use');
+    expect(holdOf(view, 'slot orders')).toBe('it is in use, so it cannot be marked for native synchronization');
   });
 
   test('that the slot had before a promotion is set again, and one that is taken away later is not', () => {
@@ -232,7 +232,7 @@ describe('an idle slot that a standby waits for', () => {
     const late = later(withSlot(tried, {}), 59_000);
     expect(moves(late)).toBe(false);
     expect(holdOf(late, 'slot orders')).toBe(
-      'beta cannot take it over before it moves, but changes from 0/3000 on wait for its consumer',
+      'it must advance before it can be copied to beta, but its consumer has not read the changes from 0/3000 on',
     );
     expect(moves(later(late, 1_000))).toBe(true);
   });

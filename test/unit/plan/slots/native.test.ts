@@ -126,7 +126,7 @@ describe('what PostgreSQL needs to synchronise slots', () => {
   test.each([
     ['the primary has no such slot', null, 'has no physical slot beta'],
     ['it reserves nothing', aLink({ restartLsn: null }), 'reserves no WAL yet'],
-    ['somebody else uses it', aLink({ active: true }), 'somebody else streams through the physical slot beta'],
+    ['somebody else uses it', aLink({ active: true }), 'another server streams through the physical slot beta'],
   ])('primary_slot_name is not set while %s', (_name, link, why) => {
     const view = linked(slotName, link);
     expect(settingsLane(view)).toEqual([]);
@@ -138,7 +138,7 @@ describe('what PostgreSQL needs to synchronise slots', () => {
     const [action] = actionsOf(view, 'alter_settings');
     const tried = withLook(after(view, [done(action!, null)]), notSet);
     expect(changesOf(tried)).toEqual([]);
-    expect(holdOf(tried, 'sync_replication_slots')).toContain('the server still says that it is not');
+    expect(holdOf(tried, 'sync_replication_slots')).toContain('it was set, but the change has not taken effect');
     expect(problemsOf(tried)).not.toContain('native_setting');
     expect(problemsOf(later(tried, 2_000))).toContain('native_setting');
     expect(changesOf(later(tried, 60_000))).toHaveLength(1);
@@ -198,7 +198,7 @@ describe('PostgreSQL is asked to synchronise at once', () => {
     expect(isAsked(onStandby())).toBe(false);
     const view = onStandby(missing);
     expect(isAsked(view)).toBe(false);
-    expect(holdOf(view, 'slot orders')).toBe('PostgreSQL has not synchronised it to this standby yet');
+    expect(holdOf(view, 'slot orders')).toBe('PostgreSQL has not synchronized it to this standby yet');
     expect(isAsked(later(view, 500))).toBe(true);
     expect(isAsked(later(onStandby({ slots: [aSyncedSlot({ temporary: true })] }), 500))).toBe(true);
 
@@ -243,7 +243,7 @@ describe('PostgreSQL is asked to synchronise at once', () => {
 describe('a slot that PostgreSQL made and does not keep any more', () => {
   test('is left to it when the mark was taken away', () => {
     const view = onStandby({ report: { failover: false } });
-    expect(holdOf(view, 'slot orders')).toContain('not marked for synchronisation on the primary any more');
+    expect(holdOf(view, 'slot orders')).toContain('no longer marked for synchronization on the primary');
     const touching = plan(view).actions.filter((action) => 'slot' in action && action.slot === 'orders');
     expect(touching).toEqual([]);
   });
@@ -257,7 +257,7 @@ describe('a slot that PostgreSQL made and does not keep any more', () => {
   test('is a problem on a cascade, where nobody can move or drop it', () => {
     const view = onStandby(fromGamma);
     expect(problemsOf(view)).toContain('native_stuck');
-    expect(holdOf(view, 'slot orders')).toContain('cascade');
+    expect(holdOf(view, 'slot orders')).toContain('cascading standby');
     expect(kindsOf(view)).not.toContain('drop_slot');
     expect(problemsOf(onStandby())).not.toContain('native_stuck');
   });

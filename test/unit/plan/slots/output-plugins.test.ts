@@ -53,7 +53,9 @@ describe('an output plugin that the server refuses', () => {
 test('an output plugin that is not installed keeps a slot from being ready, and is told', () => {
   const view = withLook('beta', { missingPlugins: [plugin] });
   expect(view.verdicts[0]?.verdict.kind).toBe('not_ready');
-  expect(problemsOf(view)).toEqual([['output_plugin_missing', `install the package that has ${plugin} on this host`]]);
+  expect(problemsOf(view)).toEqual([
+    ['output_plugin_missing', `install the package that provides ${plugin} on this host`],
+  ]);
 });
 
 describe('the list of a managed server', () => {

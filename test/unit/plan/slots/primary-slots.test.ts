@@ -165,7 +165,7 @@ describe('what is dropped on a primary (S4)', () => {
   test('not while its consumer may only be starting again', () => {
     const view = unused(aView('alpha', made('orders', { config: undeclared })), 9_000);
     expect(kindsOf(view)).not.toContain('drop_slot');
-    expect(holdOf(view, 'slot orders')).toContain('is dropped when nobody uses it for 10 s');
+    expect(holdOf(view, 'slot orders')).toContain('is dropped once it has been unused for 10 s');
   });
 });
 
@@ -189,10 +189,10 @@ test('a slot of another kind under a declared name is a conflict that is told, w
   const conflict = (slot: Slot, config = aConfig()) =>
     problemsOf(withLook('alpha', { slots: [slot] }, { config })).find((problem) => problem.code === 'slot_conflict')
       ?.what;
-  expect(conflict(aLogicalSlot({ plugin: 'test_decoding' }))).toContain('stays followed and keeps its copies');
-  expect(conflict(aPhysicalSlot({ name: 'orders' }))).toContain('nothing to protect');
+  expect(conflict(aLogicalSlot({ plugin: 'test_decoding' }))).toContain('stays protected and keeps its copies');
+  expect(conflict(aPhysicalSlot({ name: 'orders' }))).toContain('its consumer is not protected');
   const physical = aConfig({ slots: new Map([['orders', { type: 'physical' }]]) });
-  expect(conflict(aLogicalSlot(), physical)).toContain('stays followed');
+  expect(conflict(aLogicalSlot(), physical)).toContain('stays protected');
   expect(conflict(aLogicalSlot())).toBeUndefined();
   expect(
     holdOf(withLook('alpha', { slots: [] }, { config: aConfig(), ...neverFollowed }), 'slot orders'),

@@ -84,7 +84,7 @@ describe('the record of a promotion', () => {
         slot: 'orders',
         from: 0x3000n,
         to: null,
-        why: 'it was not proved usable when its server was promoted: no snapshot',
+        why: 'it had not been verified as usable when its server was promoted: no snapshot',
       },
     ]);
   });
@@ -112,7 +112,7 @@ describe('the record of a promotion', () => {
     const orders = { ...ledger.slots.get('orders')!, identity: 'orders#1' };
     const known = { ...ledger, slots: new Map([['orders', orders]]) };
     const entry = lastOf(wantedSlotHistory(promoted({ kind: 'ready' }, slots, known)));
-    const why = 'it was dropped and made again on the primary';
+    const why = 'it was dropped and recreated on the primary';
     expect(entry?.gaps).toEqual([{ slot: 'orders', from: 0x3000n, to: 0x4800n, why }]);
     const same = slots.map((slot) => ({ ...slot, identity: 'orders#1' }));
     expect(lastOf(wantedSlotHistory(promoted({ kind: 'ready' }, same, known)))?.gaps).toEqual([]);
@@ -212,7 +212,7 @@ describe('a slot that was made anew on the primary', () => {
   const gone = look({ slots: [aPhysicalSlot()] });
   const again = look({ slots: [aPhysicalSlot(), aLogicalSlot({ confirmedFlushLsn: 0x4800n, restartLsn: 0x4700n })] });
   const building = look({ slots: [aPhysicalSlot(), aLogicalSlot({ confirmedFlushLsn: null, active: true })] });
-  const gap = { slot: 'orders', from: 0x3000n, to: 0x4800n, why: 'it was dropped and made again on the primary' };
+  const gap = { slot: 'orders', from: 0x3000n, to: 0x4800n, why: 'it was dropped and recreated on the primary' };
   const recorded = (view: View): View => {
     const keys = { ...view.consul.keys!, index: 130, slotHistory: aKey(wantedSlotHistory(view)) };
     return after(view, [{ kind: 'keys', keys }]);

@@ -19,7 +19,7 @@ const ofProcess = { pid: 4711, database: 'shop', ageMs: 95_000 };
 test('a slot that waits for a transaction names it, with its age and what ends it', () => {
   expect(problemWith(ofProcess)).toMatchObject({
     severity: 'warning',
-    what: expect.stringMatching(/slot orders .* pid 4711 in database shop, is open for 95 s/) as string,
+    what: expect.stringMatching(/slot orders .* pid 4711 in database shop, has been open for 95 s/) as string,
     fix: expect.stringContaining('pg_terminate_backend(4711)') as string,
   });
   expect(problemWith({ gid: "it's", database: 'shop', ageMs: 95_000 })).toMatchObject({

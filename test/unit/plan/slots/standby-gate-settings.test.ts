@@ -137,7 +137,7 @@ describe('a change that does not work', () => {
   test('without effect is not repeated in a loop, and is a problem', () => {
     const tried = looked(after(looked(aGateView(), aGateLook()), [done(action!, null)]), aGateLook());
     expect(changesOf(tried)).toEqual([]);
-    expect(holdOf(tried, 'gate')).toContain('still says otherwise');
+    expect(holdOf(tried, 'gate')).toContain('the change has not taken effect');
     // a reload may take a moment
     expect(gateCodesOf({ view: tried })).toEqual([]);
     const overruled = looked(tried, aGateLook(), 2_000);

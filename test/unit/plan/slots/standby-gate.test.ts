@@ -262,7 +262,7 @@ describe('N of M', () => {
       aGateLook(slots({ restartLsn: written - 2n }, { restartLsn: written - 1n })),
     );
     expect(listed(now)).toEqual(['gamma']);
-    expect(leftOut(now)).toEqual({ beta: 'enough others are waited for' });
+    expect(leftOut(now)).toEqual({ beta: 'enough other standbys are listed' });
     expect(listed(step(now, 100, slots({}, { restartLsn: written - 1n })))).toEqual(['gamma']);
   });
 

@@ -224,7 +224,7 @@ describe('dropping what nobody follows (S4)', () => {
   test.each(['nofailover', 'nostream'])('a member tagged %s has none', (tag) => {
     const view = aView('beta', { self: aSelf('beta', { tags: { ...noTags, [tag]: true } }), config: aConfig() });
     expect(actionsOf(view, 'drop_slot')).toEqual([
-      { kind: 'drop_slot', slot: 'orders', type: 'logical', role: 'standby', why: 'nobody follows it' },
+      { kind: 'drop_slot', slot: 'orders', type: 'logical', role: 'standby', why: 'it is no longer protected' },
     ]);
     expect(holdOf(view, 'slots')).toBe(`this member is tagged ${tag}`);
   });
@@ -242,6 +242,6 @@ describe('dropping what nobody follows (S4)', () => {
 });
 
 test('a standby says why it does nothing', () => {
-  expect(holdOf(withKeys('beta', { leader: null }), 'slots')).toContain("the primary's slots are not known");
+  expect(holdOf(withKeys('beta', { leader: null }), 'slots')).toContain("the primary's slots are unknown");
   expect(holdOf(withLook('beta', { timeline: 2 }), 'slots')).toBe('this standby is on timeline 2, the primary on 1');
 });

@@ -87,7 +87,7 @@ describe('the primary, for the templates of its standbys', () => {
         { kind: 'look', startedAtMs: nowMs + 50, look },
       ]);
     };
-    expect(holdOf(view(new Map()), 'slot orders')).toMatch(/beta first makes a template/);
+    expect(holdOf(view(new Map()), 'slot orders')).toMatch(/waiting for beta to create the template/);
     expect(actionsOf(view(new Map([['shop', 1n]])), 'create_logical_slot')).toHaveLength(1);
     expect(actionsOf(later(view(new Map()), 3_100), 'create_logical_slot')).toHaveLength(1);
     // agents that are started together

@@ -94,7 +94,7 @@ test('a consumer’s own slot is no copy of one that gets its name on the primar
   const view = after(standby(), [look([orders, behind]), { kind: 'keys', keys: keysWith(['orders', 'warehouse']) }]);
   expect(actionsOf(view, 'advance_logical_slot')).toEqual([]);
   expect(dropped(view)).toEqual([]);
-  expect(holdOf(view, 'slot warehouse')).toContain('a consumer has made a slot of this name');
+  expect(holdOf(view, 'slot warehouse')).toContain('a consumer has created a slot of the same name');
   expect(view.verdicts.find(({ slot }) => slot === 'warehouse')?.verdict.kind).toBe('not_ready');
 });
 

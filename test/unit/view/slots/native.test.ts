@@ -58,22 +58,22 @@ describe('a slot that PostgreSQL synchronises', () => {
     [
       'that is not here names the settings that it waits for',
       { slots: [], settings: { syncReplicationSlots: false, upstreamDatabase: null } },
-      "not_ready: PostgreSQL's slot synchronisation needs dbname in primary_conninfo, sync_replication_slots",
+      "not_ready: PostgreSQL's slot synchronization needs dbname in primary_conninfo, sync_replication_slots",
     ],
     [
       'that is not here waits for PostgreSQL when all settings are there',
       { slots: [] },
-      'not_ready: PostgreSQL has not synchronised it to this standby yet',
+      'not_ready: PostgreSQL has not synchronized it to this standby yet',
     ],
     [
       'is not ready while a slot of its name that PostgreSQL did not make is here',
       { slots: [aLogicalSlot({ failover: true })] },
-      "not_ready: PostgreSQL's slot synchronisation is stopped by slots here that it did not make: orders",
+      "not_ready: PostgreSQL's slot synchronization is blocked by slots that it did not create: orders",
     ],
     [
       'is not ready while a physical slot has its name',
       { slots: [aPhysicalSlot({ name: 'orders' })] },
-      'not_ready: a physical slot has its name here',
+      'not_ready: a physical slot here has the same name',
     ],
     [
       'is not ready while it is temporary because it would begin too early',
@@ -81,8 +81,8 @@ describe('a slot that PostgreSQL synchronises', () => {
         slots: [aSyncedSlot({ ...temporary, restartLsn: 0x2400n, catalogXmin: 744 })],
         report: { restartLsn: 0x2000n, catalogXmin: 739 },
       },
-      'not_ready: temporary until its consumer goes on: on the primary it needs WAL from 0/2000 and catalog rows from xid 739, here it begins at 0/2400 and xid 744; ' +
-        `one that is connected but quiet goes on by a heartbeat in its database: ${heartbeat}`,
+      'not_ready: temporary until its consumer advances: on the primary it needs WAL from 0/2000 and catalog rows from xid 739, but here it begins at 0/2400 and xid 744; ' +
+        `to advance an idle consumer, write a heartbeat to its database: ${heartbeat}`,
     ],
     [
       'is not ready while it is temporary for no reason that is known',

@@ -65,7 +65,7 @@ describe('the verdict on a standby (S2): ready only when all of it is known', ()
       /not on this standby yet: it did not work/,
     ],
     ['ahead of its consumer', local({ confirmedFlushLsn: 0x3001n }), 'ahead', /0\/3001/],
-    ['another plugin', local({ plugin: 'wal2json' }), 'not_ready', /another slot of that name/],
+    ['another plugin', local({ plugin: 'wal2json' }), 'not_ready', /a different slot has the same name/],
     [
       'another one that only a restart can replace',
       withLook(
@@ -78,13 +78,13 @@ describe('the verdict on a standby (S2): ready only when all of it is known', ()
         },
       ),
       'not_ready',
-      /another slot of that name.*; it takes a restart, which failover_slots.restart does not allow/,
+      /a different slot has the same name.*; copying it requires a restart, which failover_slots.restart does not allow/,
     ],
     [
       'a physical slot has its name',
       withLook('beta', { slots: [aPhysicalSlot({ name: 'orders' })] }),
       'not_ready',
-      /a physical slot has its name here/,
+      /a physical slot here has the same name/,
     ],
     ['invalidated here', local({ invalidation: 'rows_removed' }), 'lost', /rows_removed/],
     [
@@ -103,7 +103,7 @@ describe('the verdict on a standby (S2): ready only when all of it is known', ()
         status: statusKey({ logical: reports(['orders', aLogicalReport({ incarnation: 0x2800n })]) }),
       }),
       'not_ready',
-      /was here before the slot was made/,
+      /predates the slot on the primary/,
     ],
     ['no catalog_xmin', local({ catalogXmin: null }), 'not_ready', /no position/],
     ['temporary', local({ temporary: true }), 'not_ready', /temporary/],
@@ -129,7 +129,7 @@ describe('the verdict on a standby (S2): ready only when all of it is known', ()
       null,
     ],
     ['protected from a later xid on', aView('beta', remembering(701)), 'not_ready', /older than 701/],
-    ['not known since when it is protected', aView('beta', remembering(null)), 'not_ready', /not confirmed/],
+    ['not known since when it is protected', aView('beta', remembering(null)), 'not_ready', /not yet confirmed/],
     [
       'across the end of the xid circle',
       local(
@@ -196,7 +196,7 @@ describe('the verdict on the primary', () => {
     expect(verdictOf(local({ confirmedFlushLsn: null }))).toEqual({
       kind: 'not_ready',
       code: 'being_created',
-      reason: expect.stringContaining('it is being made') as string,
+      reason: expect.stringContaining('it is being created') as string,
     });
     expect(verdictOf(withLook('alpha', { slots: [] }))?.kind).toBe('not_ready');
   });
@@ -294,7 +294,7 @@ describe('a cascade', () => {
     const view = after(start, [look, keys(200, 199)]);
     expect(verdictOf(view)).toMatchObject({
       kind: 'not_ready',
-      reason: expect.stringContaining('not confirmed') as string,
+      reason: expect.stringContaining('not yet confirmed') as string,
     });
     expect(verdictOf(after(view, [keys(200, 200)]))?.kind).toBe('ready');
   });
