@@ -64,7 +64,7 @@ groups:
           severity: critical
         annotations:
           summary: Slot {{ $labels.slot }} on {{ $labels.name }} ({{ $labels.scope }}) will exceed max_slot_wal_keep_size in about {{ $value | humanizeDuration }}
-          description: "Start the consumer, or find out why it is slow. If nobody needs the slot any more, take it out of the configuration, or drop it: `SELECT pg_drop_replication_slot('<slot>')`."
+          description: "Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or drop it: `SELECT pg_drop_replication_slot('<slot>')`."
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumer_behind'
       - alert: SlotkeeperConsumersAhead
         expr: slotkeeper_problems{code="consumers_ahead"} > 0

@@ -46,11 +46,11 @@ export interface BackupNeeds {
 export function backupInfo(options: BackupInfoOptions, terminal: Terminal): Promise<ExitCode> {
   const { keepFrom, restoreCommand, json } = options;
   if (keepFrom !== null && !/^[0-9A-F]{24}(\.[0-9A-F]{8}\.backup|\.partial)?$/.test(keepFrom))
-    throw new UsageError(`--keep-from is ${keepFrom}, allowed is the name of a WAL file or of a backup's history file`);
+    throw new UsageError(`--keep-from takes the name of a WAL file or a backup history file, not ${keepFrom}`);
   return withCluster(options, terminal, async ({ keys }) => {
     const needs = backupNeeds(keys);
     if (needs === null)
-      throw new Error('the leader does not say which slots it has: no slotkeeper agent has led here yet');
+      throw new Error('the leader has not published its slots: no slotkeeper agent has been the leader yet');
     if (keepFrom !== null) {
       terminal.out(olderOf(keepFrom, needs));
       return exitCodes.ok;
@@ -102,7 +102,7 @@ export function olderOf(file: string, { oldest }: BackupNeeds): string {
 export function needLines(needs: BackupNeeds, missing: string | null, fitting: Fitting): readonly string[] {
   const { slots, oldest } = needs;
   if (oldest === null)
-    return ['No slot needs WAL from before a backup.', ...slots.map(({ slot }) => `${slot} is lost already.`)];
+    return ['No slot needs WAL from before a backup.', ...slots.map(({ slot }) => `${slot} is already lost.`)];
   const columns = [left('Slot'), right('Starts at'), left('In WAL file'), right('Bytes back')];
   const rows = slots.map((need) =>
     need.restart_lsn === null
@@ -117,7 +117,7 @@ export function needLines(needs: BackupNeeds, missing: string | null, fitting: F
       ? []
       : noteLines(
           ' ! ',
-          `The archive does not give that file: ${missing}. After a restore ${oldest.slot} would be lost.`,
+          `That file could not be fetched from the archive: ${missing}. After a restore, ${oldest.slot} would be lost.`,
           fitting,
           'red',
         )),

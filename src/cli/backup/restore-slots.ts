@@ -34,7 +34,7 @@ export interface RestoreSlotsOptions {
 export async function restoreSlotsCommand(options: RestoreSlotsOptions, terminal: Terminal): Promise<ExitCode> {
   const beyond = options.beyond === null ? null : parseLsn(options.beyond);
   if (beyond === undefined)
-    throw new UsageError(`--beyond is ${options.beyond ?? ''}, allowed is a position such as 5/A000028`);
+    throw new UsageError(`--beyond takes a WAL position such as 5/A000028, not ${options.beyond ?? ''}`);
   const restored = await restoreSlots(await workOf(options), beyond, terminal.stop);
   if (options.json) terminal.out(toJson(restored));
   else for (const line of restoredLines(restored, terminal)) terminal.out(line);
@@ -43,11 +43,11 @@ export async function restoreSlotsCommand(options: RestoreSlotsOptions, terminal
 
 async function workOf({ dataDir, binDir, configDir, username }: RestoreSlotsOptions): Promise<ManagedContext> {
   const major = await majorOnDisk(dataDirectory(resolve(dataDir)));
-  if (major === null) throw new UsageError(`${dataDir} is no data directory of PostgreSQL`);
+  if (major === null) throw new UsageError(`${dataDir} is not a PostgreSQL data directory`);
   const rival = configDir === null ? await rivalConfigOf(resolve(dataDir)) : null;
   if (rival !== null)
     throw new UsageError(
-      `${dataDir} and ${rival} have a postgresql.conf each. Say by --config-dir with which of them the server will start`,
+      `both ${dataDir} and ${rival} contain a postgresql.conf; use --config-dir to specify which one the server will start with`,
     );
   const settings: ManagedServerSettings = {
     scope: '',
@@ -81,18 +81,18 @@ async function workOf({ dataDir, binDir, configDir, username }: RestoreSlotsOpti
 }
 
 const sharedArchive =
-  'While the original runs, give this server another archive before you start it: standbys of the original would follow the timeline ' +
-  'that it puts into theirs.';
+  "If the original cluster is still running, give this server a different archive before you start it. Otherwise the original's standbys " +
+  'would follow the timeline that this server archives.';
 
 const unknownSlots = (notedAt: string): string =>
-  `Slots that were made after ${notedAt} are unknown, and lost. The agent of the original had stopped by then, or is no superuser, or the ` +
-  'archive lacks WAL that would tell.';
+  `Slots created after ${notedAt} are unknown and lost. Either the original's agent had stopped by then, or it is not a superuser, or the ` +
+  'archive lacks the WAL that records them.';
 
 export function restoredLines(
   { end, notedAt, isCurrent, slots, consumersAt, archives, warnings = [] }: RestoredSlots,
   fitting: Fitting,
 ): readonly string[] {
-  const columns = [left('Slot'), right('Goes on at'), right('Changes waiting'), left('Lost')];
+  const columns = [left('Slot'), right('Resumes at'), right('Changes waiting'), left('Lost')];
   const rows = slots.map(({ slot, position, waiting, why }) => [
     slot,
     why === null ? formatLsn(position) : '',
@@ -101,14 +101,14 @@ export function restoredLines(
   ]);
   const ahead =
     `The restored data ends at ${formatLsn(end)}. Consumers of the original may have changes from ` +
-    `${describeRange({ from: end, to: consumersAt })} that are not in this data. What is written next comes after them.`;
+    `${describeRange({ from: end, to: consumersAt })} that this data lacks. New WAL is written after that range.`;
   return [
     ...(slots.length === 0 ? [] : tableLines({ title: null, columns, rows }, fitting)),
     ...noteLines(
       ' ',
       notedAt === null
-        ? 'No agent has written down which slots the original had: they are lost.'
-        : `An agent wrote down at ${formatLsn(notedAt)} ${slots.length === 0 ? 'that there were no slots' : 'which slots there were'}.`,
+        ? 'No agent recorded the slots of the original cluster, so they are lost.'
+        : `At ${formatLsn(notedAt)}, an agent recorded ${slots.length === 0 ? 'that there were no slots' : 'which slots existed'}.`,
       fitting,
     ),
     ...(notedAt === null || isCurrent ? [] : noteLines(' ! ', unknownSlots(formatLsn(notedAt)), fitting)),

@@ -29,7 +29,7 @@ const requestTimeoutMs = 10_000;
 /** `slotkeeper connect`: forwards connections to the present primary, until it is told to stop. */
 export async function connect(options: ConnectCommand, terminal: Terminal): Promise<ExitCode> {
   const given = [...listenPorts(options.listen, 'primary'), ...listenPorts(options.replica, 'replica')];
-  if (given.length === 0) throw new UsageError('--listen or --replica says where to listen, e.g. 127.0.0.1:6432');
+  if (given.length === 0) throw new UsageError('specify an address with --listen or --replica, e.g. 127.0.0.1:6432');
   if (!(options.waitSeconds >= 0 && options.waitSeconds <= 3_600))
     throw new UsageError('--wait takes seconds, from 0 to 3600');
 
@@ -76,7 +76,7 @@ function listenPorts(addresses: readonly string[], purpose: TargetRole): readonl
     // A port is part of the address here: there is none that everybody expects.
     const listen = parseAddress(text, 0);
     if (listen === undefined)
-      throw new UsageError(`${JSON.stringify(text)} is no address to listen on: host:port or [IPv6]:port is allowed`);
+      throw new UsageError(`invalid listen address ${JSON.stringify(text)}; use host:port or [IPv6]:port`);
     return { listen, purpose };
   });
 }

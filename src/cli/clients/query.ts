@@ -38,11 +38,13 @@ const connectTimeoutMs = 5_000;
 /** `slotkeeper query`: runs SQL on the leader, on a member, or on one with a role. A password is never on the command line. */
 export async function query(options: QueryOptions, terminal: Terminal): Promise<ExitCode> {
   const { command, file } = options;
-  if ((command === null) === (file === null)) throw new UsageError('give the SQL by --command, or a file by --file');
+  if ((command === null) === (file === null))
+    throw new UsageError('specify the SQL with --command, or a file with --file');
   const sql = command ?? (file === '-' ? await terminal.readInput() : await readFile(file ?? '', 'utf8'));
   const askPassword = async (): Promise<string | null> => (await terminal.ask?.('Password: ', 'secret')) ?? null;
   let typed = options.password ? await askPassword() : null;
-  if (options.password && typed === null) throw new UsageError('nobody is there to type the password: use PGPASSWORD');
+  if (options.password && typed === null)
+    throw new UsageError('cannot prompt for the password without a terminal; use PGPASSWORD');
 
   return watched(options.everySeconds, terminal, async (screen) => {
     const { address, ...chosen } = await withCluster(options, screen, ({ keys }) => serverOf(keys, options));

@@ -28,7 +28,7 @@ export async function subscriptionsAt(
   { addresses, credentials }: Target,
   signal: AbortSignal,
 ): Promise<readonly SubscriptionThere[]> {
-  let refusal: unknown = new Error('it is a standby: name its primary');
+  let refusal: unknown = new Error('it is a standby; specify its primary');
   for (const address of addresses) {
     const ask = <T>(database: string, statement: Statement<T>): Promise<T> =>
       inDatabase({ address: { ...address, database }, credentials }, (server) => server.run(statement, signal), signal);

@@ -65,7 +65,7 @@ export function routeOf(
   const [first] = reached;
   if (first === undefined) {
     const words = servers.map(({ host, port }) => `${host}:${port}`).join(', ');
-    return { goal: 'unknown', words: `${words}, no member` };
+    return { goal: 'unknown', words: `${words}, not a member` };
   }
   const names = reached.map(({ name }) => name).join(' or ');
   if (!['read-write', 'primary'].includes(connection.get('target_session_attrs') ?? '')) {
@@ -132,7 +132,7 @@ export function subscriptionRow(keys: ClusterKeys, there: SubscriptionThere, rou
 
 export function subscriptionLines(rows: readonly SubscriptionRow[], fitting: Fitting): readonly string[] {
   if (rows.length === 0) return ['No subscription there reads from this cluster.'];
-  const names = ['Subscriber', 'Database', 'Subscription', 'Leads to', 'Slot', 'On the standbys'];
+  const names = ['Subscriber', 'Database', 'Subscription', 'Connects to', 'Slot', 'On the standbys'];
   return tableLines(
     {
       title: null,

@@ -44,7 +44,7 @@ interface Judged {
  */
 export async function subscriptions(options: SubscriptionsOptions, terminal: Terminal): Promise<ExitCode> {
   const to = options.to === null ? null : parseAddress(options.to, 0);
-  if (to === undefined) throw new UsageError(`${JSON.stringify(options.to)} is no address: host:port is allowed`);
+  if (to === undefined) throw new UsageError(`invalid address ${JSON.stringify(options.to)}; use host:port`);
   const targets = await targetsOf(options.subscribers, terminal);
   return withCluster(options, terminal, async ({ keys, access }) => {
     const { found, hasFailed } = await readAll(targets, terminal);
@@ -117,7 +117,7 @@ async function mend(
 ): Promise<boolean> {
   const where = servers.map((server) => formatAddress(server)).join(', ');
   const nameOf = ({ row }: Judged): string => `${row.subscription} in ${row.database} on ${row.subscriber}`;
-  const question = `Let ${astray.map(nameOf).join(', ')} read from the primary, at ${where}?`;
+  const question = `Redirect ${astray.map(nameOf).join(', ')} to the primary, at ${where}?`;
   if (!force && !(await confirmed(terminal, question))) return false;
   let isDone = true;
   for (const one of astray) {
@@ -126,7 +126,7 @@ async function mend(
       const known = serversIn(one.there.connection);
       const named = servers.map((server) => known.find((it) => isSame(it, server)) ?? server);
       const reads = await redirect(one.there, named, terminal.stop);
-      if (!reads) throw new Error("it is changed, but does not receive anything yet: see the subscriber's log");
+      if (!reads) throw new Error("it was redirected, but receives nothing yet; see the subscriber's log");
       // With `--json`, standard output contains only JSON.
       (json ? terminal.err : terminal.out)(`Success: ${nameOf(one)} reads from the primary`);
     } catch (error) {

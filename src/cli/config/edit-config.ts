@@ -64,7 +64,7 @@ export function editConfig(options: EditOptions, terminal: Terminal): Promise<Ex
     const isScripted = options.replace !== null || options.apply !== null || options.set.length + options.pg.length > 0;
     // A configuration that is not even JSON can be edited as a text, or replaced, but not changed in parts.
     if (before === null && isScripted && options.replace === null) {
-      throw new ConfigurationError('the present configuration is not a JSON object; use --replace', []);
+      throw new ConfigurationError('the current configuration is not a JSON object; use --replace', []);
     }
     const put = (edit: Edit) => changeConfig(reading, { before, ...edit }, options, terminal);
     if (isScripted) return put(await scripted(before ?? {}, reading.keys, options, terminal));
@@ -109,7 +109,7 @@ async function changeConfig(
     else terminal.out(line);
   }
   const { scope } = reading.access;
-  if (reading.isNew) terminal.err(`Consul knows no cluster ${scope} yet: this is its first configuration`);
+  if (reading.isNew) terminal.err(`The cluster ${scope} does not exist in Consul yet; this is its first configuration`);
   if (!force && !(await confirmed(terminal, 'Apply these changes?'))) return exitCodes.failure;
   await writeConfig(reading, changed, terminal.stop, removed);
   terminal.out('Configuration changed');
@@ -190,8 +190,8 @@ function refuseMistakes(errors: readonly Problem[]): void {
 function refuseLost({ isConfigLost, access }: Pick<ClusterReading, 'isConfigLost' | 'access'>): void {
   if (!isConfigLost) return;
   throw new Error(
-    `Consul has no configuration of ${access.scope}, although something leads it; nothing was written. The leader puts back what was ` +
-      'lost: try again in a few seconds. If there never was one, write a whole one with slotkeeper edit-config --replace FILE',
+    `Consul has no configuration for ${access.scope}, although the cluster has a leader; nothing was written. The leader restores a lost ` +
+      'configuration, so try again in a few seconds. If there never was one, write a complete one with slotkeeper edit-config --replace FILE',
   );
 }
 
@@ -200,7 +200,10 @@ export function presentConfig(reading: Pick<ClusterReading, 'config' | 'isConfig
   refuseLost(reading);
   const value = parseConfigDocument(reading.config?.value ?? '{}');
   if (value !== null) return value;
-  throw new ConfigurationError('the cluster configuration is not a JSON object; slotkeeper edit-config mends it', []);
+  throw new ConfigurationError(
+    'the cluster configuration is not a JSON object; correct it with slotkeeper edit-config',
+    [],
+  );
 }
 
 /** Writes only if the key is unchanged since it was read; index 0 = the key must not exist yet. `removed`: slots to remove explicitly. */
@@ -222,8 +225,6 @@ export async function writeConfig(
     signal,
   );
   if (result.kind === 'refused') {
-    throw new Error(
-      `nothing was written, somebody else changed the configuration meanwhile (${result.why}): try again`,
-    );
+    throw new Error(`the configuration was changed concurrently (${result.why}); nothing was written. Try again`);
   }
 }

@@ -13,7 +13,7 @@ import type { Terminal } from '../terminal/terminal.ts';
 export function showConfig(options: AccessOptions & { readonly json: boolean }, terminal: Terminal): Promise<ExitCode> {
   return withCluster(options, terminal, ({ config, configProblems, names, keys }) => {
     if (config === null) {
-      terminal.err(`slotkeeper: there is no cluster configuration (key ${names.config}); edit-config makes one`);
+      terminal.err(`slotkeeper: there is no cluster configuration (key ${names.config}); create one with edit-config`);
       return exitCodes.failure;
     }
     const raw = config.value ?? '';
@@ -21,7 +21,7 @@ export function showConfig(options: AccessOptions & { readonly json: boolean }, 
     terminal.out(options.json ? raw : asYaml(raw));
     if (configProblems.length > 0) {
       const kept = keys.config?.value?.invalidSlots === undefined ? 'configuration' : 'declarations of these slots';
-      if (wrong) terminal.err(`slotkeeper: ${mistakes(configProblems)}; agents keep to the last good ${kept}`);
+      if (wrong) terminal.err(`slotkeeper: ${mistakes(configProblems)}; agents keep using the last valid ${kept}`);
       for (const line of problemLines(configProblems)) terminal.err(line);
     }
     return wrong ? exitCodes.badConfiguration : exitCodes.ok;

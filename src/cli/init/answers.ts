@@ -61,7 +61,8 @@ export async function answersFor(
       if (why === null) return known;
       throw new UsageError(`${question.option}: ${why}`);
     }
-    if (ask === undefined) throw new UsageError(`nothing tells ${question.words}; say it with ${question.option}`);
+    if (ask === undefined)
+      throw new UsageError(`could not detect ${question.words}; specify it with ${question.option}`);
     for (;;) {
       const { words, suggestion } = question;
       const hint = suggestion === null ? ', the same on all its hosts' : ` [${suggestion}]`;
@@ -81,7 +82,7 @@ export async function answersFor(
     },
     options.scope,
   );
-  const nameWords = { option: '--name', setting: 'name', words: "this member's name in it" };
+  const nameWords = { option: '--name', setting: 'name', words: "this member's name" };
   const name = await answer({ ...nameWords, suggestion: suggestedName(found, scope) }, options.name);
   const hostWords = { option: '--connect-address', words: 'the address at which other hosts reach this one' };
   const address = addressFrom(
@@ -149,9 +150,9 @@ async function loginElsewhere(
   const known = knownPassword(terminal);
   if (known !== null && (await enters(known)) === true) return { password: known, passfile: null, isMissing: false };
   if (ask === undefined) return { password, passfile: null, isMissing: true };
-  terminal.out(`The agent also connects to the other members, which ask for the password of ${username}.`);
+  terminal.out(`The agent also connects to the other members, which require the password of ${username}.`);
   terminal.out(
-    `Where it has none yet, give it one on the primary: ${shell`psql -c ${`\\password ${sqlIdentifier(username)}`}`.text}`,
+    `If the role has no password yet, set one on the primary: ${shell`psql -c ${`\\password ${sqlIdentifier(username)}`}`.text}`,
   );
   for (;;) {
     const typed = await ask('Password (empty: none for now): ', 'secret');
@@ -162,10 +163,10 @@ async function loginElsewhere(
 }
 
 const notReachable =
-  "the server listens on this host only: for standbys on others set listen_addresses = '*', restart it, and run this again with --force";
+  "the server listens on this host only; for standbys on other hosts, set listen_addresses = '*', restart it, and rerun this command with --force";
 const noPassword =
-  'other members will ask the agent for a password: run this again with --force and say it, or let pg_hba.conf trust them';
+  'other members will require a password from the agent; rerun this command with --force and enter it, or use trust in pg_hba.conf';
 const noRule = (unit: string): string =>
-  `the agent may not restart ${unit}: when a slot needs a restart, systemd loses sight of the server; install polkitd and run this again with --force`;
+  `the agent may not restart ${unit}, so systemd would lose track of the server when a slot needs a restart; install polkitd and rerun this command with --force`;
 const noToken =
-  'the token in CONSUL_HTTP_TOKEN is yours and is not written down: give the agent one of its own with --token-file and --force';
+  'the token in CONSUL_HTTP_TOKEN is yours and is not saved; give the agent its own with --token-file and --force';

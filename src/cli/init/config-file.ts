@@ -111,7 +111,9 @@ export function configFileText(settings: readonly Line[]): string {
     const line = `${text.padEnd(column)} # ${comment}`;
     return line.length <= width ? [line] : [`${/^ */.exec(text)?.[0] ?? ''}# ${comment}`, text];
   });
-  return ['# Written by slotkeeper init. All that may stand here: slotkeeper settings', '', ...written, ''].join('\n');
+  return ['# Written by slotkeeper init. To list all settings, run: slotkeeper settings', '', ...written, ''].join(
+    '\n',
+  );
 }
 
 function consulAddress(consul: ConsulConfig): [setting: string, value: string] {
@@ -120,9 +122,9 @@ function consulAddress(consul: ConsulConfig): [setting: string, value: string] {
   return consul.scheme === 'http' ? ['consul.host', address] : ['consul.url', `https://${address}`];
 }
 
-const passwordFile = "a password file, as PostgreSQL's .pgpass";
+const passwordFile = 'a password file in the format of .pgpass';
 /** Comments for settings that are part of a larger one, or have two names. */
 const ownComments: Readonly<Record<string, string>> = {
-  'postgresql.parameters.unix_socket_directories': 'the folder of that socket',
+  'postgresql.parameters.unix_socket_directories': 'the directory of that socket',
   'postgresql.passfile': passwordFile,
 };

@@ -30,7 +30,7 @@ export function consulOf(
   const rest = 'scope: any\nname: any\nconsul: {}\npostgresql: {data_dir: /}';
   const ofConsul = Object.entries(env).filter(([name]) => /^(PATRONI_)?CONSUL_/.test(name));
   const read = decodeAgentConfig(rest, Object.fromEntries(ofConsul), given);
-  if ('problems' in read) throw new ConfigurationError('it is not clear where Consul is', read.problems);
+  if ('problems' in read) throw new ConfigurationError('could not determine the address of Consul', read.problems);
   return read.config.consul;
 }
 

@@ -26,11 +26,13 @@ import type { Terminal } from '../terminal/terminal.ts';
 export async function init(options: InitOptions, terminal: Terminal): Promise<ExitCode> {
   const { configFile, yes, force } = options;
   if (!yes && terminal.ask === undefined)
-    throw new UsageError('nobody is there to answer questions; --yes takes what is found, and options say the rest');
+    throw new UsageError(
+      'cannot ask questions without a terminal; use --yes to accept the detected values, and options for the rest',
+    );
   if ((await presentFile(configFile)) !== null && !force && !(await isToBeReplaced(configFile, yes, terminal))) {
     const config = await agentConfig({ configFile, ha: null }, { env: {}, stop: terminal.stop });
     refuseOthers(config, options);
-    terminal.out(`${configFile} is there already, and stays as it is.`);
+    terminal.out(`${configFile} already exists, and was not changed.`);
     return conclude(config, configFile, terminal);
   }
   await refuseUnwritable(configFile);
@@ -45,7 +47,8 @@ export async function init(options: InitOptions, terminal: Terminal): Promise<Ex
     const { answers, notes } = await answersFor(found, consul, options, terminal);
     const text = configFileText(settingsFor(answers));
     const read = decodeAgentConfig(text, {});
-    if ('problems' in read) throw new ConfigurationError('no file was written: it would be wrong', read.problems);
+    if ('problems' in read)
+      throw new ConfigurationError('no file was written, because it would be invalid', read.problems);
     await writeConfigFile(configFile, text, server.account);
     terminal.out(`\n${configFile} is written.`);
     for (const note of notes) terminal.out(`  ! ${note}`);
@@ -57,7 +60,7 @@ export async function init(options: InitOptions, terminal: Terminal): Promise<Ex
 
 function isToBeReplaced(configFile: string, yes: boolean, { confirm }: Terminal): Promise<boolean> {
   if (yes || confirm === null) return Promise.resolve(false);
-  return confirm(`${configFile} is there already. Write it anew?`);
+  return confirm(`${configFile} already exists. Overwrite it?`);
 }
 
 /** Throws if the file contradicts the options. */
@@ -74,13 +77,15 @@ function refuseOthers(config: AgentConfig, options: InitOptions): void {
   const others = said.filter(([, present, asked]) => asked !== null && asked !== present);
   if (others.length === 0) return;
   const words = others.map(([setting, present, asked]) => `${setting} is ${present ?? 'not set'}, not ${asked ?? ''}`);
-  throw new Error(`${options.configFile} is there and says otherwise (${words.join('; ')}); --force writes it anew`);
+  throw new Error(
+    `${options.configFile} already exists with different settings (${words.join('; ')}); use --force to overwrite it`,
+  );
 }
 
 /** What is still missing, and the command that comes next. */
 async function conclude(config: AgentConfig, configFile: string, terminal: Terminal): Promise<ExitCode> {
   const findings = await diagnose(config, terminal.stop).catch((error: unknown) => {
-    terminal.err(`slotkeeper doctor cannot look: ${describeError(error)}`);
+    terminal.err(`could not run slotkeeper doctor: ${describeError(error)}`);
     return [];
   });
   const isOwn = ({ member }: { readonly member: string | null }): boolean => member === config.name;

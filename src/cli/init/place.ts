@@ -26,7 +26,7 @@ export async function refuseUnwritable(path: string): Promise<void> {
       return;
     } catch (error) {
       if (hasCode(error, 'ENOENT') && folder !== dirname(folder)) continue;
-      throw new Error(`${path} cannot be written here; run this as root, or name another file with -c`, {
+      throw new Error(`could not write ${path}; run this as root, or name another file with -c`, {
         cause: error,
       });
     }

@@ -120,8 +120,8 @@ async function withPassword(
   const known = knownPassword(terminal);
   if (known !== null) return meet(place, options, known, terminal.stop);
   if (terminal.ask === undefined) {
-    const how = 'set PGPASSWORD, or let pg_hba.conf have "local all postgres peer"';
-    throw new Error(`the server at ${place.host}:${place.port} asks for the password of ${user}: ${how}`);
+    const how = 'set PGPASSWORD, or add "local all postgres peer" to pg_hba.conf';
+    throw new Error(`the server at ${place.host}:${place.port} requires the password of ${user}: ${how}`);
   }
   for (let attempt = 1; ; attempt += 1) {
     const password = await terminal.ask(`Password of the role ${user}: `, 'secret');
@@ -142,18 +142,19 @@ export function knownPassword({ env }: Pick<Terminal, 'env'>): string | null {
 async function chosen(servers: readonly FoundServer[], terminal: Terminal): Promise<FoundServer> {
   const lines = servers.map(({ says }) => `  ${says.port}  ${says.dataDir} (${says.role})`);
   if (terminal.ask === undefined)
-    throw new UsageError(`several servers run here; name one by --port:\n${lines.join('\n')}`);
-  for (const line of ['Several servers run here:', ...lines]) terminal.out(line);
+    throw new UsageError(`several servers are running on this host; choose one with --port:\n${lines.join('\n')}`);
+  for (const line of ['Several servers are running on this host:', ...lines]) terminal.out(line);
   for (;;) {
-    const port = (await terminal.ask('Port of the server that is meant: ')).trim();
+    const port = (await terminal.ask('Port of the server to use: ')).trim();
     const server = servers.find(({ says }) => String(says.port) === port);
     if (server !== undefined) return server;
   }
 }
 
 function nothingRuns({ port }: ServerOptions): string {
-  const which = port === null ? 'no PostgreSQL server runs on this host' : `no server on this host has port ${port}`;
-  return `${which}: start it first, or say where it is with --host and --port`;
+  const which =
+    port === null ? 'no PostgreSQL server is running on this host' : `no server on this host has port ${port}`;
+  return `${which}: start it first, or specify it with --host and --port`;
 }
 
 function wantsPassword(error: unknown): boolean {

@@ -4,9 +4,9 @@ import type { Manager } from '../../postgres/sql/introduction.ts';
 import { knownScope, type Found } from './found.ts';
 
 const managerWords: Readonly<Record<Manager, string>> = {
-  patroni: 'Patroni leads this cluster. slotkeeper keeps its logical slots and leaves the rest to it.',
-  repmgr: 'repmgr looks after this cluster. slotkeeper follows whichever server it promotes.',
-  pg_auto_failover: 'pg_auto_failover leads this cluster. slotkeeper follows whichever server it promotes.',
+  patroni: 'Patroni manages this cluster. slotkeeper manages only its logical slots.',
+  repmgr: 'repmgr manages this cluster. slotkeeper follows whichever server it promotes.',
+  pg_auto_failover: 'pg_auto_failover manages this cluster. slotkeeper follows whichever server it promotes.',
 };
 
 /** What was found on this host, for a person to compare with what he knows. */
@@ -27,7 +27,7 @@ export function summaryLines(found: Found): readonly string[] {
       return `  ${isGiven(name) ? `${name} (${host})` : host} streams from it ${through(slot)}`;
     }),
     ...(manager === null ? [] : [managerWords[manager]]),
-    ...(scope === null ? [] : [`Consul knows the cluster: ${scope}${leader === null ? '' : `, led by ${leader}`}`]),
+    ...(scope === null ? [] : [`Found the cluster in Consul: ${scope}${leader === null ? '' : `, led by ${leader}`}`]),
   ];
 }
 

@@ -21,7 +21,7 @@ export function flush(options: FlushOptions, terminal: Terminal): Promise<ExitCo
   const named = { ...options, members: options.members.slice(0, -1) };
   return withNamedMembers(named, terminal, async (reading, names) => {
     if (what === 'restart') return flushRestarts(reading, names, options, terminal);
-    if (names.length > 0) throw new UsageError(`a switchover is one of the whole cluster, not of ${names.join(', ')}`);
+    if (names.length > 0) throw new UsageError(`a switchover applies to the whole cluster, not to ${names.join(', ')}`);
     return flushSwitchover(reading, terminal);
   });
 }
@@ -36,7 +36,7 @@ async function flushRestarts(
   const scheduled = members.filter(({ member }) => member.scheduledRestart !== null);
   for (const { name } of members.filter((member) => !scheduled.includes(member)))
     terminal.out(`No scheduled restart for member ${name}`);
-  const action = 'take back the scheduled restart of';
+  const action = 'cancel the scheduled restart of';
   if (scheduled.length === 0) return exitCodes.ok;
   if (!(await meant(reading, scheduled, { action, force }, terminal))) return exitCodes.failure;
   return takeRestartsBack(reading, scheduled, terminal);
@@ -64,7 +64,9 @@ async function flushSwitchover({ keys, names, consul }: ClusterReading, terminal
   const taken = { verb: 'delete-cas', key: names.failover, index: failover.modifyIndex } as const;
   const written = await consul.transact([taken], terminal.stop);
   if (written.kind === 'refused')
-    throw new Error(`it was not taken back, the request has changed meanwhile (${written.why}): look again`);
+    throw new Error(
+      `the switchover was not canceled, because the request changed concurrently (${written.why}); check it and try again`,
+    );
   terminal.out(`Success: ${failover.value?.scheduledAt == null ? 'pending' : 'scheduled'} switchover deleted`);
   return exitCodes.ok;
 }

@@ -64,9 +64,9 @@ async function isKnown(
     const left = managers.filter(([, { value }]) => value?.pause !== wanted).map(([name]) => name);
     return { isEnough: left.length === 0, seen: left };
   });
-  const goesOn = `the cluster is ${wanted ? 'paused' : 'resumed'}; members take notice without this command`;
+  const goesOn = `the cluster is ${wanted ? 'paused' : 'resumed'}; members will see the change without this command`;
   const unaware = await unlessInterrupted(everybody, terminal, goesOn);
   if (unaware.length === 0) return true;
-  terminal.err(`${unaware.join(', ')} did not take notice within ${timeoutMs / 1_000} seconds`);
+  terminal.err(`${unaware.join(', ')} did not acknowledge the change within ${timeoutMs / 1_000} seconds`);
   return false;
 }

@@ -35,7 +35,7 @@ export function reinit(options: ReinitOptions, terminal: Terminal, timeoutMs = u
   return withNamedMembers(options, terminal, async (reading, given) => {
     const names = given.length > 0 ? given : await askedFor(reading, terminal);
     const members = chooseMembers(reading.keys, names, 'replica');
-    const action = 'throw the data away and copy it anew on';
+    const action = 'delete the data and clone it again on';
     if (!(await meant(reading, members, { action, force }, terminal))) return exitCodes.failure;
     const started: ChosenMember[] = [];
     const ended = await askEach(
@@ -60,7 +60,7 @@ export function reinit(options: ReinitOptions, terminal: Terminal, timeoutMs = u
     if (!options.wait) return ended;
     const copied: boolean[] = [];
     for (const member of started) {
-      const goesOn = `${member.name} goes on copying; ${shell`slotkeeper list ${reading.access.scope}`.text} shows when it streams`;
+      const goesOn = `${member.name} continues copying; ${shell`slotkeeper list ${reading.access.scope}`.text} shows when it is streaming`;
       copied.push(await unlessInterrupted(isCopied(reading, member, terminal, timeoutMs), terminal, goesOn));
     }
     return copied.includes(false) ? exitCodes.failure : ended;
@@ -70,9 +70,9 @@ export function reinit(options: ReinitOptions, terminal: Terminal, timeoutMs = u
 /** Which members, where none is named: never all of them. */
 async function askedFor({ keys }: ClusterReading, { ask }: Terminal): Promise<readonly string[]> {
   const standbys = chooseMembers(keys, [], 'replica').map(({ name }) => name);
-  const answer = await ask?.(`Which member is to be copied anew [${standbys.join(', ')}]? `);
+  const answer = await ask?.(`Which member do you want to reinitialize [${standbys.join(', ')}]? `);
   const names = (answer ?? '').split(/[\s,]+/).filter((name) => name !== '');
-  if (names.length === 0) throw new UsageError(`name at least one member to copy anew: ${standbys.join(', ')}`);
+  if (names.length === 0) throw new UsageError(`name at least one member to reinitialize: ${standbys.join(', ')}`);
   return names;
 }
 
@@ -103,7 +103,7 @@ async function isCopied(
     }
     troubledMs += pollMs;
     if (troubledMs < timeoutMs) continue;
-    terminal.err(`Failed: reinitialize for member ${name} (${progress.why}); its agent goes on trying`);
+    terminal.err(`Failed: reinitialize for member ${name} (${progress.why}); its agent keeps retrying`);
     return false;
   }
 }

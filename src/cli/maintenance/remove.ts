@@ -33,13 +33,13 @@ export function remove(
 
     const ask = terminal.ask ?? (await answersFrom(terminal));
     if ((await ask('Name of the cluster to remove: ')).trim() !== scope)
-      throw new Error('that is not its name; nothing was removed');
-    const what = own.isBesidePatroni ? `what slotkeeper has noted about ${scope}` : `everything about ${scope}`;
-    if ((await ask(`Consul will forget ${what}. To go on, type "${aware}": `)).trim() !== aware)
-      throw new Error(`that is not "${aware}"; nothing was removed`);
+      throw new Error('the cluster name does not match; nothing was removed');
+    const what = own.isBesidePatroni ? `slotkeeper's own keys of ${scope}` : `all keys of ${scope}`;
+    if ((await ask(`This removes ${what} from Consul. To continue, type "${aware}": `)).trim() !== aware)
+      throw new Error(`the answer is not "${aware}"; nothing was removed`);
     const leader = leaderName(own.keys);
-    if (leader !== null && (await ask('The cluster has a leader. Its name: ')).trim() !== leader)
-      throw new Error('that is not the name of its leader; nothing was removed');
+    if (leader !== null && (await ask('The cluster has a leader. Enter its name: ')).trim() !== leader)
+      throw new Error("the leader's name does not match; nothing was removed");
 
     // Somebody may have started an agent while the questions were answered.
     const now = await ownKeys(reading, terminal.stop);
@@ -49,7 +49,9 @@ export function remove(
     const led = own.keys.terms?.value?.at(-1)?.leader;
     // Only the removed keys told which standbys lack commits.
     if (led !== undefined)
-      terminal.out(`To lead these servers again, start the agent of ${led} first: it led last, and has every commit`);
+      terminal.out(
+        `To manage these servers again, start the agent of ${led} first: it was the last leader, and has every commit`,
+      );
     return exitCodes.ok;
   });
 }
@@ -82,7 +84,7 @@ async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal):
   if (isSlotkeepers && !hasPatroni(keys)) return { isBesidePatroni: false, keys, names };
   if (besideNames.length === 0)
     throw new Error(
-      `a Patroni leads ${scope}, and none of its keys are slotkeeper's: ${shell`patronictl remove ${scope}`.text}`,
+      `Patroni manages ${scope}, and none of its keys belong to slotkeeper; use ${shell`patronictl remove ${scope}`.text}`,
     );
   const beside = decodeKeys(scopeKeys(namespace, scope, 'beside_patroni'), read, decodeDynamicConfig);
   refuseNewerKeys(beside.keys);
@@ -99,7 +101,7 @@ export function withoutNestedScopes(prefix: string, keys: readonly string[]): re
 function refuseLiving({ keys }: OwnKeys): void {
   const living = [...keys.members].filter(([, { session }]) => session !== null).map(([name]) => name);
   if (living.length > 0)
-    throw new Error(`${living.sort().join(', ')} still run: stop their agents first, or say --while-alive`);
+    throw new Error(`agents are still running on ${living.sort().join(', ')}; stop them first, or use --while-alive`);
 }
 
 async function removeKeys({ consul }: ClusterReading, names: readonly string[], signal: AbortSignal): Promise<void> {

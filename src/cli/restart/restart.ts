@@ -63,7 +63,7 @@ export function restart(options: RestartOptions, terminal: Terminal): Promise<Ex
     const chosen = pending && schedule === null ? all.filter(({ member }) => member.pendingRestart) : all;
     const members = options.any ? chosen.slice(0, 1) : chosen;
     if (members.length === 0) {
-      terminal.out('No member waits for a restart');
+      terminal.out('No member has a pending restart');
       return exitCodes.ok;
     }
     const due = members.filter((member) => isOlder(member, pgVersion));

@@ -53,9 +53,9 @@ const lastWordMs = 40_000;
 /** The leader asks a server that has not answered every five seconds. */
 const demotionHeardMs = 10_000;
 
-const seeLog = 'the other server can be reached, so see the log of PostgreSQL on the leader';
+const seeLog = 'the other server is reachable; see the PostgreSQL log on the leader';
 const stillSending =
-  'It gets no stream yet: the other server is a standby, and perhaps still gets WAL from here. promote-cluster there waits for it';
+  'It is not streaming yet, because the other server is a standby and may still be receiving WAL from here. promote-cluster there waits for that WAL';
 
 /** `slotkeeper promote-cluster`: a standby cluster becomes independent, and its leader accepts writes. */
 export async function promoteCluster(options: PromoteClusterOptions, terminal: Terminal): Promise<ExitCode> {
@@ -63,7 +63,7 @@ export async function promoteCluster(options: PromoteClusterOptions, terminal: T
   return withCluster(options, terminal, async (reading) => {
     const leader = leaderToAsk(reading, 'promote-cluster', terminal);
     if (!isStandbyCluster(reading.keys))
-      throw new Error('Cluster is not in the required state: it is no standby cluster');
+      throw new Error('Cluster is not in the required state: it is not a standby cluster');
     const heard = await untilHeard(reading, terminal);
     const keys = await untilSent({ ...reading, keys: heard }, leader, terminal);
     const beyond = wanted === null ? null : beyondRequest(keys, wanted);
@@ -84,7 +84,7 @@ async function untilHeard(reading: ClusterReading, terminal: Terminal): Promise<
   const remoteIn = (keys: ClusterKeys) => otherSiteOf(currentStatus(keys)?.extras);
   const remote = remoteIn(reading.keys);
   if (remote === undefined || remote.isDemoted || Date.now() - remote.atWallMs >= lastWordMs) return reading.keys;
-  terminal.out('The other site accepted writes a moment ago: waiting to hear whether it is demoted by now');
+  terminal.out('The other site accepted writes a moment ago; waiting to see whether it has been demoted');
   const heard = waitForKeys(reading, demotionHeardMs, terminal.stop, (keys) => ({
     isEnough: remoteIn(keys)?.isDemoted === true,
     seen: keys,
@@ -102,7 +102,7 @@ async function untilSent(reading: ClusterReading, leader: string, terminal: Term
     return status === null ? 0n : lackedOfSite(status);
   };
   if (lacked(reading.keys) === 0n) return reading.keys;
-  terminal.out(`${leader} still gets WAL of the other site, which is demoted: waiting for the rest`);
+  terminal.out(`${leader} is still receiving WAL from the demoted site; waiting for the rest`);
   const sent = waitForKeys(reading, timeoutMs, terminal.stop, (keys) => ({
     isEnough: lacked(keys) === 0n,
     seen: keys,
@@ -111,7 +111,7 @@ async function untilSent(reading: ClusterReading, leader: string, terminal: Term
   const left = lacked(keys);
   if (left === 0n) return keys;
   throw new Error(
-    `nothing was changed: ${leader} still lacks ${left} bytes of WAL that the demoted site has. Try again later, or give them up: ` +
+    `nothing was changed: ${leader} still lacks ${left} bytes of WAL that the demoted site has. Try again later, or discard them: ` +
       'slotkeeper edit-config --set standby_cluster=null',
   );
 }
@@ -124,13 +124,13 @@ export async function demoteCluster(
 ): Promise<ExitCode> {
   const { host, port, restore_command: command, primary_slot_name: slot } = options.standbyCluster;
   if ((host ?? port ?? command ?? null) === null)
-    throw new UsageError('at least one of --host, --port and --restore-command has to be given');
+    throw new UsageError('at least one of --host, --port and --restore-command is required');
   return withCluster(options, terminal, async (reading) => {
     leaderToAsk(reading, 'demote-cluster', terminal);
     if (isStandbyCluster(reading.keys)) throw new Error('Cluster is already in the required state');
     const own = memberAt(reading.keys, String(host), Number(port ?? 5432));
     if (own !== null)
-      throw new Error(`${String(host)} leads to ${own}, a member of this cluster, which can not follow itself`);
+      throw new Error(`${String(host)} points to ${own}, a member of this cluster; a cluster cannot follow itself`);
     const isStreaming = (host ?? port ?? null) !== null;
     const other = {
       ...{ host: String(host ?? 'localhost'), port: Number(port ?? 5432) },
@@ -147,7 +147,7 @@ export async function demoteCluster(
     const requests = siteSlot === null || timeline === undefined ? null : { siteSlot: { timeline, slot: siteSlot } };
     const given = Object.entries(options.standbyCluster).filter(([, value]) => value !== null);
     const { scope } = reading.access;
-    const question = `Are you sure you want to demote the cluster ${scope}? What only it has is lost once it follows the other.`;
+    const question = `Are you sure you want to demote the cluster ${scope}? Data that only this cluster has is lost once it follows the other.`;
     const patch = { standby_cluster: Object.fromEntries(given) };
     const stream = isStreaming
       ? { whyNoStream: () => askOther().then(({ isStandby }) => (isStandby ? null : seeLog), describeError) }
@@ -171,11 +171,10 @@ function leaderToAsk(
   terminal: Terminal,
 ): string {
   for (const line of listLines(summarize(access.scope, keys, configProblems), terminal)) terminal.out(line);
-  if (reader === 'observe')
-    throw new Error(`a Patroni leads the cluster ${access.scope}: patronictl ${command} does it`);
+  if (reader === 'observe') throw new Error(`Patroni manages the cluster ${access.scope}; use patronictl ${command}`);
   const leader = leaderName(keys);
   if (leader === null) throw new Error('This cluster has no leader');
-  if (isPausedIn(keys)) throw new Error('The cluster is paused: slotkeeper resume, and try again');
+  if (isPausedIn(keys)) throw new Error('The cluster is paused: run slotkeeper resume, and try again');
   return leader;
 }
 
@@ -234,7 +233,7 @@ async function change(
   const keys = await unlessInterrupted(
     done,
     terminal,
-    `it goes on; ${shell`slotkeeper list ${scope}`.text} shows how far it is`,
+    `the operation continues; ${shell`slotkeeper list ${scope}`.text} shows its progress`,
   );
   const leader = leaderName(keys);
   for (const line of listLines(summarize(scope, keys, []), terminal)) terminal.out(line);
@@ -254,8 +253,8 @@ async function change(
       terminal.out(`Success: ${leader} is a standby leader. ${stillSending}`);
       return exitCodes.ok;
     }
-    terminal.err(`${leader} is a standby leader, but gets no stream: ${why}`);
+    terminal.err(`${leader} is a standby leader, but is not streaming: ${why}`);
   }
-  terminal.err(`It is not done after ${limitMs / 1_000} seconds, and goes on`);
+  terminal.err(`The operation has not finished after ${limitMs / 1_000} seconds, and continues`);
   return exitCodes.failure;
 }

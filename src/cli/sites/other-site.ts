@@ -39,7 +39,9 @@ export async function askOtherServer(
   const config =
     file === null || access.agentUrl === null ? null : await agentConfig({ configFile: file, ha: null }, terminal);
   if (config?.scope !== access.scope)
-    throw new Error("only a member's host can ask that server: say it there, with the agent's file (--config)");
+    throw new Error(
+      "that server can be checked only from a member's host; run the command there, with the agent's file (--config)",
+    );
   const { address, credentials, replicationCredentials } = config.postgresql;
   const asker = { database: address.database, credentials: replicationCredentials ?? credentials };
   return stateToFollow(other, asker, keys.initialize?.value ?? null, terminal.stop);
@@ -60,7 +62,7 @@ export async function stateToFollow(
       throw new Error(`the system identifier of ${place} is ${state.systemIdentifier}, not ${systemIdentifier}`);
     if (slot !== null && state.slotType !== 'physical')
       throw new Error(
-        `${place} has no physical slot ${slot}: say slotkeeper edit-config --set slots.${slot}.type=physical there`,
+        `${place} has no physical slot ${slot}; run slotkeeper edit-config --set slots.${slot}.type=physical there`,
       );
     return state;
   } finally {

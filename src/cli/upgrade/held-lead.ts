@@ -78,7 +78,7 @@ export async function holdLead(
     return locked.kind === 'done';
   };
 
-  if (!(await take())) throw new Error(`${(await read()).leader?.value ?? 'another member'} leads`);
+  if (!(await take())) throw new Error(`${(await read()).leader?.value ?? 'another member'} is the leader`);
   const { terms } = await read();
   const ledLast = terms?.value?.at(-1)?.leader ?? member;
   const ended = new AbortController();
@@ -110,7 +110,8 @@ export async function holdLead(
         } catch (error) {
           if (!(error instanceof ConsulError)) throw error;
           if (performance.now() - renewedAtMs < ttlSeconds * 1_000) return ledLast === member;
-          if (!isTold) terminal.err(`Whether another member leads by now, only Consul knows: ${describeError(error)}`);
+          if (!isTold)
+            terminal.err(`Could not check in Consul whether another member is the leader now: ${describeError(error)}`);
           await delay(500);
         }
       }

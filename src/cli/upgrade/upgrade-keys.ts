@@ -66,13 +66,13 @@ export async function transferScope(
       const result = await place.consul.transact(operations, terminal.stop);
       if (result.kind === 'done') return;
       const same = JSON.stringify(operations);
-      if (same === refused) throw new Error(`Consul refuses to write it: ${result.why}`);
+      if (same === refused) throw new Error(`Consul refused the write: ${result.why}`);
       refused = same;
     } catch (error) {
       const isSilent = error instanceof ConsulError && (error.statusCode === null || error.statusCode >= 500);
       if (!isSilent || terminal.stop.aborted) throw error;
       const trouble = describeError(error);
-      if (trouble !== lastTrouble) terminal.err(`Consul has not answered yet, and is asked again: ${trouble}`);
+      if (trouble !== lastTrouble) terminal.err(`Consul has not answered yet; retrying: ${trouble}`);
       lastTrouble = trouble;
     }
     await delay(500, undefined, { signal: terminal.stop });
@@ -99,7 +99,7 @@ async function settleOnce(place: Place, { from, to }: Pick<Change, 'from' | 'to'
   const signal = new AbortController().signal;
   const entry = (await read(place, signal)).find(({ key }) => key === place.names.initialize);
   if (entry?.value === to) return to;
-  if (entry?.value !== from) throw new Error(`the scope is that of cluster ${entry?.value ?? 'none'} now`);
+  if (entry?.value !== from) throw new Error(`the scope now belongs to cluster ${entry?.value ?? 'none'}`);
   const { key, modifyIndex: index } = entry;
   const renewal: readonly TxnOperation[] = [
     { verb: 'check-index', key, index },
@@ -119,7 +119,7 @@ export function transferOperations(
   const initialize = entryOf(names.initialize);
   if (initialize?.value === to) return null;
   if (initialize?.value !== from)
-    throw new Error(`the scope is that of cluster ${initialize?.value ?? 'none'} now, not of ${from}`);
+    throw new Error(`the scope now belongs to cluster ${initialize?.value ?? 'none'}, not to ${from}`);
   const former = ofOneCluster(names).filter((key) => entryOf(key) !== undefined);
   return [
     { verb: 'check-session', key: names.leader, session },

@@ -32,7 +32,10 @@ export async function onUpgradeScene(
 ): Promise<ExitCode> {
   const config = await agentConfig(options, terminal);
   if (config.managed === null)
-    throw new ConfigurationError('slotkeeper leaves the servers of this cluster alone: it needs ha: manage', []);
+    throw new ConfigurationError(
+      'slotkeeper does not manage the servers of this cluster; the upgrade requires ha: manage',
+      [],
+    );
   const access = { configFile: options.configFile, consul: null, scope: null, namespace: null, tokenFile: null };
   return withCluster(access, terminal, async (reading) => {
     refuseNewerKeys(reading.keys);
@@ -76,7 +79,8 @@ export async function insteadOfAgent<T>(
 ): Promise<T> {
   for (const dataDir of dataDirs) {
     await holdData(config, dataDir).catch((cause: unknown) => {
-      const what = 'the agent of this member runs. In a pause its server runs on without it: stop it, and try again';
+      const what =
+        'the agent of this member is running; stop it and try again. While the cluster is paused, its server keeps running';
       throw new Error(what, { cause });
     });
   }
@@ -85,7 +89,7 @@ export async function insteadOfAgent<T>(
   try {
     // A request of a killed command may have reached Consul only now. No other can follow, because that command's session is gone.
     if (stageOf(note, await countingCluster(reading)) !== stage)
-      throw new Error('what an earlier command has begun got through only now: say the same again');
+      throw new Error('a change by an earlier command has only now taken effect; run the same command again');
     return await work(lead);
   } finally {
     await lead.release();

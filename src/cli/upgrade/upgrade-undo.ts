@@ -26,21 +26,21 @@ export function undoUpgrade(
   return onUpgradeScene(options, terminal, async (scene) => {
     const { note, stage, reading, config } = scene;
     if (note === null) throw new Error('there is no upgrade to undo on this host');
-    if (stage === 'elsewhere') throw new Error('the scope is that of another cluster by now: nothing is undone');
+    if (stage === 'elsewhere') throw new Error('the scope now belongs to another cluster; nothing was undone');
     const leader = leaderName(reading.keys);
     if (leader !== null && leader !== config.name)
-      throw new Error(`${leader} leads by now: only the member that was upgraded can go back`);
+      throw new Error(`${leader} is the leader now; only the member that was upgraded can revert`);
     const { old, made } = await worksOf(scene, note);
     await expectOldData(old, note.old.identifier);
     // After an upgrade that was broken off, the old server may still run, and nobody uses the new one.
     if (stage !== 'broken_off') await expectStart(old, terminal.stop);
-    const question = 'What has been written since the upgrade will be missing. Go back to the old data?';
+    const question = 'Everything written since the upgrade will be missing. Revert to the old data?';
     if (stage !== 'broken_off' && !options.force && !(await confirmed(terminal, question))) return exitCodes.failure;
     await insteadOfAgent(scene, [note.old.dataDir, note.new.dataDir], terminal, async (lead) => {
       if (stage === 'broken_off') return restartOldServer({ old, made }, note, lead, null, terminal);
       // The other member's server may still run, and its consumers may have read further than is known here.
       if (!(await lead.isUnbroken()))
-        throw new Error('another member led last: hand over to this one first, by slotkeeper switchover');
+        throw new Error('another member was the last leader; first switch over to this one with slotkeeper switchover');
       const change = { from: note.new.identifier ?? '', to: note.old.identifier, keys: note.keys };
       // The agent may have started the new server. This keeps its data from being deleted, even if the command is killed and repeated.
       await writeUpgradeNote({ ...note, new: { ...note.new, isOpen: true } }, old.user);
@@ -55,7 +55,7 @@ export function undoUpgrade(
       } catch (error) {
         // Before `isBeyond` Consul's answer does not matter: an interrupted undo may already have named the old cluster there.
         if (!isBeyond || (await settle(reading, change)) !== change.to) {
-          terminal.err('It did not work, and the new server comes back.');
+          terminal.err('The undo failed; restoring the new server.');
           await openServer(made, null, never);
           throw error;
         }
@@ -64,13 +64,17 @@ export function undoUpgrade(
       await forgetUpgrade(note, old.user);
     });
     const { dataDir, binDir } = note.old;
-    terminal.out('Success: the old server accepts writes. What is left to do:');
-    terminal.out(`  1. See that the agent's file says data_dir: ${dataDir} and bin_dir: ${binDir}`);
+    terminal.out('Success: the old server accepts writes. Next steps:');
+    terminal.out(`  1. Check that the agent's file has data_dir: ${dataDir} and bin_dir: ${binDir}`);
     terminal.out('  2. systemctl start slotkeeper');
     terminal.out('  3. slotkeeper resume');
     if (stage === 'broken_off') return exitCodes.ok;
-    terminal.out('  4. On each standby that was upgraded: the settings as they were, and systemctl restart slotkeeper');
-    terminal.out(`What was written since the upgrade is in ${note.new.dataDir}. Delete it before you upgrade again.`);
+    terminal.out(
+      '  4. On each standby that was upgraded: restore the previous settings, then systemctl restart slotkeeper',
+    );
+    terminal.out(
+      `The data written since the upgrade is in ${note.new.dataDir}. Delete that directory before you upgrade again.`,
+    );
     return exitCodes.ok;
   });
 }
@@ -103,11 +107,13 @@ export async function restartOldServer(
       await discard(made, identifier);
       await forgetUpgrade(note, old.user);
     } catch (error) {
-      const what = `The old server runs, but ${note.new.dataDir} could not be deleted`;
-      terminal.err(`WARNING: ${what}: ${describeError(error)}. slotkeeper upgrade --undo tries it again.`);
+      const what = `The old server is running, but ${note.new.dataDir} could not be deleted`;
+      terminal.err(`WARNING: ${what}: ${describeError(error)}. Run slotkeeper upgrade --undo to retry.`);
     }
     return;
   }
   await closeForGood(old);
-  throw new Error('another member has led since: the old server stays down. Start its agent, which lets it follow');
+  throw new Error(
+    'another member has been the leader in the meantime, so the old server stays down. Start its agent to make it follow',
+  );
 }

@@ -22,7 +22,7 @@ export function newDataDir(old: string, major: number): string {
 
 /** Settings that the new version does not take. */
 export function checkLines(refused: readonly string[]): readonly string[] {
-  return refused.length === 0 ? [] : [`WARNING: the new version does not take these settings: ${refused.join(', ')}`];
+  return refused.length === 0 ? [] : [`WARNING: the new version rejects these settings: ${refused.join(', ')}`];
 }
 
 /** From this version on pg_upgrade keeps most statistics. */
@@ -40,18 +40,18 @@ export function nextSteps(
   const settings = [
     `       data_dir: ${made.dataDir}`,
     `       bin_dir: ${made.binDir}`,
-    ...(hasConfigDir ? ['       and without config_dir'] : []),
+    ...(hasConfigDir ? ['       and remove config_dir'] : []),
   ];
   return [
     '',
-    `Success: the new server accepts writes. What is left to do:`,
-    "  1. In the agent's file, below postgresql:",
+    'Success: the new server accepts writes. Next steps:',
+    "  1. In the agent's file, under postgresql:",
     ...settings,
     '  2. systemctl start slotkeeper',
     '  3. slotkeeper resume',
     `  4. On each standby${others.length === 0 ? '' : ` (${others.join(', ')})`}: the same two settings, then systemctl restart slotkeeper. It copies the leader.`,
     `  5. ${shellWord(made.binDir)}/vacuumdb --all --analyze-in-stages${major < statisticsSince ? '' : ' --missing-stats-only'}`,
-    '  6. Make a new backup: older ones are of the old version.',
-    `The old data is in ${old.dataDir}. As long as it is there, slotkeeper upgrade --undo goes back to it, without what is written from now on.`,
+    '  6. Take a new backup: older ones are for the old version.',
+    `The old data is in ${old.dataDir}. While it exists, slotkeeper upgrade --undo reverts to it, without anything written from now on.`,
   ];
 }

@@ -61,14 +61,17 @@ export interface UpgradeCommandOptions extends AgentFileOptions {
 export function upgrade(options: UpgradeCommandOptions, terminal: Terminal): Promise<ExitCode> {
   return onUpgradeScene(options, terminal, async (scene) => {
     const { stage, note } = scene;
-    if (stage === 'elsewhere') throw new Error('the scope is that of another cluster by now: nothing is upgraded');
+    if (stage === 'elsewhere') throw new Error('the scope now belongs to another cluster; nothing was upgraded');
     if (stage === 'turned_back')
       throw new Error(
-        'the old cluster counts again, and the new one has been in use: slotkeeper upgrade --undo comes first',
+        'the scope belongs to the old cluster again, but the new one has been used; run slotkeeper upgrade --undo first',
       );
     if (stage === 'changed_over' && note !== null && note.old.dataDir === resolve(scene.config.postgresql.dataDir)) {
       await expectMadeFor(note, options.to);
-      if (options.dryRun) throw new Error('the new cluster counts already: say the same without --dry-run to end it');
+      if (options.dryRun)
+        throw new Error(
+          'the scope already belongs to the new cluster; run the same command without --dry-run to finish',
+        );
       return finish(scene, note, options.to, terminal);
     }
     const programs = await programsIn(options.binDir, options.to, terminal.stop);
@@ -82,7 +85,7 @@ async function dryRun(
   options: UpgradeCommandOptions,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  if (stage === 'broken_off') throw new Error('an upgrade was broken off: slotkeeper upgrade --undo comes first');
+  if (stage === 'broken_off') throw new Error('an upgrade was interrupted; run slotkeeper upgrade --undo first');
   expectLeader(config.name, reading.keys, leaderName(reading.keys));
   const { old, target } = await works(config, programs, options);
   const original = await check(old, target, programs, options, terminal);
@@ -113,17 +116,18 @@ async function run(
   const { keys } = reading;
   expectLeader(config.name, keys, leaderName(keys) ?? keys.terms?.value?.at(-1)?.leader ?? null);
   if (keys.config?.value?.pause !== true)
-    throw new Error('first say slotkeeper pause --wait; then stop the agent of this member, and try again');
+    throw new Error('first run slotkeeper pause --wait; then stop the agent of this member, and try again');
   const { old, target } = await works(config, programs, options);
   const dataDirs = [old.place.directory.root, target.place.directory.root];
   return insteadOfAgent(scene, dataDirs, terminal, async (lead) => {
     if (stage === 'broken_off' && note !== null) {
-      terminal.out('An upgrade was broken off. The old server comes back first.');
+      terminal.out('An upgrade was interrupted. Restoring the old server first.');
       await restartOldServer(await worksOf(scene, note), note, lead, null, terminal);
     }
     const original = await check(old, target, programs, options, terminal);
     if (original === null) return exitCodes.failure;
-    const question = 'Nobody can write until it is done, and no other member can take over. Upgrade now?';
+    const question =
+      'Clients cannot write until the upgrade is finished, and no other member can take over. Upgrade now?';
     if (!options.force && !(await confirmed(terminal, question))) return exitCodes.failure;
     const { binDir, systemIdentifier: identifier } = original.server;
     const begun: UpgradeNote = {
@@ -134,7 +138,7 @@ async function run(
     };
     await claim(target);
     await writeUpgradeNote(begun, old.user);
-    terminal.out('- make an empty cluster of the new version, and have pg_upgrade compare the two');
+    terminal.out('- create an empty cluster of the new version, and check compatibility with pg_upgrade');
     const refused = await prepare(old, target, original, howOf(options, programs), terminal.stop).catch(
       async (error: unknown) => {
         await discard(target, null);
@@ -183,7 +187,7 @@ async function switchToNewCluster(
   const pid = await postmasterPid(old.place.directory);
   const like = pid === null ? null : await startEnvironmentOf(pid);
   terminal.out(
-    `(if this host is lost meanwhile: delete ${reading.names.leader} in Consul and say slotkeeper resume, and another member leads)`,
+    `(if this host is lost meanwhile, delete ${reading.names.leader} in Consul and run slotkeeper resume, so that another member takes over)`,
   );
   try {
     const identifier = await upgradeData(old, made, original, how, terminal.stop);
@@ -193,14 +197,14 @@ async function switchToNewCluster(
     if (!synchronousMode || synchronousModeStrict)
       await keepWaitingForStandbys(made.place.directory, original.settings);
     await release(made);
-    tell('tell Consul that the new cluster counts');
-    if (!(await lead.isUnbroken())) throw new Error('another member has led meanwhile');
+    tell('assign the scope to the new cluster in Consul');
+    if (!(await lead.isUnbroken())) throw new Error('another member has been the leader in the meantime');
     const change = { from: begun.old.identifier, to: identifier, keys: {}, session: lead.session() };
     await transferScope(reading, change, terminal).catch(async (error: unknown) => {
       if ((await settle(reading, change)) === change.from) throw error;
     });
   } catch (error) {
-    terminal.err(`It did not work, and the old server comes back: ${describeError(error)}`);
+    terminal.err(`The upgrade failed; restoring the old server: ${describeError(error)}`);
     await restartOldServer({ old, made }, note, lead, like, terminal);
     throw error;
   }
@@ -214,7 +218,8 @@ async function openNew({ old, made }: Works, note: UpgradeNote, like: StartEnvir
   // From now on the new cluster may have data that is nowhere else.
   await writeUpgradeNote({ ...note, new: { ...note.new, isOpen: true } }, made.user);
   await openServer(made, like, never).catch((cause: unknown) => {
-    const what = 'the new server does not start. Mend it and say the same again, or slotkeeper upgrade --undo';
+    const what =
+      'the new server does not start. Fix the cause and run the same command again, or run slotkeeper upgrade --undo';
     throw new Error(what, { cause });
   });
 }
@@ -226,7 +231,7 @@ const never = new AbortController().signal;
 async function finish(scene: UpgradeScene, note: UpgradeNote, major: number, terminal: Terminal): Promise<ExitCode> {
   await insteadOfAgent(scene, [note.old.dataDir, note.new.dataDir], terminal, async (lead) => {
     if (!(await lead.isUnbroken()))
-      throw new Error('another member has led the new cluster: start the agent of this one');
+      throw new Error('another member has been the leader of the new cluster; start the agent of this member');
     const both = await worksOf(scene, note);
     // The distribution's unit may have started the old server, for example after a reboot. It would occupy the port.
     if ((await postmasterPid(both.old.place.directory)) !== null) await closeForGood(both.old);
@@ -247,15 +252,15 @@ async function works(
   const target = await workAt(config, { dataDir: resolve(dataDir ?? newDataDir(own.dataDir, to)), binDir });
   const [from, into] = [old, target].map(({ place }) => `${place.directory.root}/`);
   if (from?.startsWith(into ?? '') === true || into?.startsWith(from ?? '') === true)
-    throw new UsageError(`--data-dir is ${into ?? ''}, allowed is a folder outside of ${from ?? ''}`);
+    throw new UsageError(`--data-dir must be a directory outside ${from ?? ''}, not ${into ?? ''}`);
   return { old, target: { ...target, user: old.user } };
 }
 
 function expectLeader(name: string, { config }: ClusterKeys, leader: string | null): void {
   if ((config?.value?.lead.standbyCluster ?? null) !== null)
-    throw new Error('this is a standby cluster: upgrade the one that it follows, and make this one anew');
+    throw new Error('this is a standby cluster; upgrade the cluster that it follows, then rebuild this one');
   if (leader !== name)
-    throw new Error(`the leader's data is upgraded, and ${leader ?? 'nobody'} leads: go to its host`);
+    throw new Error(`the upgrade must run on the leader's host, and ${leader ?? 'no member'} is the leader`);
 }
 
 /** Shows what prevents the upgrade; null = something must be repaired first. */
@@ -273,7 +278,7 @@ async function check(
   for (const { severity, what, fix } of findings) terminal.out(`${severity.toUpperCase()}: ${what} [${fix}]`);
   for (const unit of await bootUnits(old.place.directory.root)) {
     const { fix } = bootUnitFinding(old.settings.member, unit);
-    terminal.out(`WARNING: ${unit} starts the old server with the machine, also in the place of the new one [${fix}]`);
+    terminal.out(`WARNING: ${unit} starts the old server at boot, even in place of the new one [${fix}]`);
   }
   return findings.some(({ severity }) => severity === 'error') ? null : original;
 }

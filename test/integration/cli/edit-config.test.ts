@@ -109,7 +109,9 @@ describe('edit-config on a real Consul', () => {
       await store('{"ttl":50}');
       return true;
     };
-    await expect(edit({ set: ['ttl=40'], force: false }, terminal({ confirm }))).rejects.toThrow('somebody else');
+    await expect(edit({ set: ['ttl=40'], force: false }, terminal({ confirm }))).rejects.toThrow(
+      'changed concurrently',
+    );
     expect(await stored()).toEqual({ ttl: 50 });
   });
 

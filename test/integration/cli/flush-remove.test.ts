@@ -83,10 +83,10 @@ describe('what takes back and removes', () => {
   });
 
   it.each([
-    ['another name', ['other', 'Yes I am aware', 'alpha'], 'not its name'],
+    ['another name', ['other', 'Yes I am aware', 'alpha'], 'the cluster name does not match'],
     ['a plain yes', ['', 'yes', 'alpha'], 'that is not "Yes I am aware"'],
-    ['another leader', ['', 'Yes I am aware', 'beta'], 'not the name of its leader'],
-    ['nothing', [], 'not its name'],
+    ['another leader', ['', 'Yes I am aware', 'beta'], "the leader's name does not match"],
+    ['nothing', [], 'the cluster name does not match'],
   ])('remove: %s removes nothing', async (_what, answers, why) => {
     await some.cluster(scope, ['alpha']);
     const typed = answers.map((answer) => (answer === '' ? scope : answer));
@@ -97,7 +97,7 @@ describe('what takes back and removes', () => {
   it('remove: not while members run, unless it is told to', async () => {
     await some.cluster(scope, ['alpha', 'beta']);
     const answers = [scope, 'Yes I am aware', 'alpha'];
-    await expect(removed(answers)).rejects.toThrow('alpha, beta still run');
+    await expect(removed(answers)).rejects.toThrow('still running on alpha, beta');
     expect(await some.keysOf(scope)).toHaveLength(4);
     expect(await removed(answers, true)).toBe(exitCodes.ok);
     expect(await some.keysOf(scope)).toEqual([]);

@@ -99,7 +99,12 @@ describe('init on real servers', () => {
   }
 
   it.each<[string, Readonly<Record<string, string>>, number, RegExp]>([
-    ['nothing tells the scope', {}, exitCodes.usage, /nothing tells the name of the cluster; say it with --scope/],
+    [
+      'nothing tells the scope',
+      {},
+      exitCodes.usage,
+      /could not detect the name of the cluster; specify it with --scope/,
+    ],
     ['a scope that is none', { scope: 'a//b' }, exitCodes.usage, /--scope: "a\/b" is not allowed here/],
     ['an address that is none', { 'connect-address': 'x:y' }, exitCodes.usage, /--connect-address: "x:y" is not/],
     ['no such mode', { ha: 'lead' }, exitCodes.usage, /--ha: "lead" is neither observe nor manage/],
@@ -117,7 +122,7 @@ describe('init on real servers', () => {
 
   it('asks nobody who is not there', async () => {
     const { code, out } = await slotkeeper('init', file('wrong'), ...optionsFor(primary));
-    expect(out).toContain('nobody is there to answer questions; --yes takes what is found');
+    expect(out).toContain('cannot ask questions without a terminal; use --yes to accept the detected values');
     expect(code).toBe(exitCodes.usage);
   });
 
@@ -167,11 +172,11 @@ describe('init on real servers', () => {
     const path = file('first');
     const before = await readFile(path, 'utf8');
     const same = await slotkeeper('init', path, '--yes', ...optionsFor(primary, { scope: 'shop' }));
-    expect(same).toMatchObject({ code: exitCodes.ok, out: expect.stringContaining('stays as it is') as string });
+    expect(same).toMatchObject({ code: exitCodes.ok, out: expect.stringContaining('was not changed') as string });
     expect(same.out).toMatch(/Next: slotkeeper slots -c .*first\.yml\n$/);
     const other = await slotkeeper('init', path, '--yes', ...optionsFor(primary, { name: 'other' }));
     expect(other.code).toBe(exitCodes.failure);
-    expect(other.out).toMatch(/name is .*, not other.*; --force writes it anew/);
+    expect(other.out).toMatch(/name is .*, not other.*; use --force to overwrite it/);
     expect(await readFile(path, 'utf8')).toBe(before);
     const forced = await slotkeeper('init', path, '--yes', '--force', ...optionsFor(primary, { name: 'other' }));
     expect(forced.code).toBe(exitCodes.ok);
@@ -220,7 +225,7 @@ describe('init on real servers', () => {
       const { terminal, said } = person([
         ['name of the cluster', 'a//b'],
         ['name of the cluster', ''],
-        ['name in it', 'third'],
+        ["member's name", 'third'],
         ['promotes', 'me'],
       ]);
       expect(await init(options({}), terminal)).toBe(exitCodes.ok);
@@ -235,7 +240,7 @@ describe('init on real servers', () => {
       const before = await readFile(file('asked'), 'utf8');
       const { terminal, said } = person([]);
       expect(await init(options({}), terminal)).toBe(exitCodes.ok);
-      expect(said[0]).toContain('is there already. Write it anew?');
+      expect(said[0]).toContain('already exists. Overwrite it?');
       expect(await readFile(file('asked'), 'utf8')).toBe(before);
     });
 

@@ -162,11 +162,13 @@ describe('the commands of operators', () => {
     const become = (role: 'primary' | 'standby_leader', more: Partial<Member> = {}) =>
       lock('members/alpha', encodeMember(aMember('alpha', { role, ...more })));
     await expect(demotion({ host: null, port: null, restore_command: null })).rejects.toThrow(UsageError);
-    await expect(promoteCluster({ ...access(), force: true }, terminal())).rejects.toThrow('it is no standby cluster');
+    await expect(promoteCluster({ ...access(), force: true }, terminal())).rejects.toThrow(
+      'it is not a standby cluster',
+    );
 
     const alpha = new URL(aMember('alpha').connUrl!);
     await expect(demotion({ ...settings, host: alpha.hostname, port: Number(alpha.port) })).rejects.toThrow(
-      'leads to alpha, a member of this cluster, which can not follow itself',
+      'points to alpha, a member of this cluster; a cluster cannot follow itself',
     );
     const demoted = demotion(settings);
     const config = '{"ttl":30,"standby_cluster":{"host":"10.1.0.1","port":5433}}';
@@ -196,7 +198,9 @@ describe('the commands of operators', () => {
     await expect(demotion(() => Promise.reject(new Error('it has no slot')))).rejects.toThrow(
       'nothing was changed: this cluster could not follow 10.1.0.1:5433',
     );
-    await expect(demotion()).rejects.toMatchObject({ cause: { message: /^only a member's host can ask/ } });
+    await expect(demotion()).rejects.toMatchObject({
+      cause: { message: /^that server can be checked only from a member's host/ },
+    });
     expect(await stored('config')).toBe('{"ttl":30}');
   });
 
@@ -217,7 +221,9 @@ describe('the commands of operators', () => {
       what: 'the wait for word of the demotion',
     });
     await statusAt(0x8000n);
-    await eventually(() => told.said.some((line) => line.startsWith('alpha still gets WAL')), { what: 'the wait' });
+    await eventually(() => told.said.some((line) => line.startsWith('alpha is still receiving WAL')), {
+      what: 'the wait',
+    });
     expect(await stored('config')).toBe(config);
     await statusAt(0x9000n);
     await eventually(async () => (await stored('config')) === '{"ttl":30}', { what: 'a cluster of its own' });
@@ -247,7 +253,7 @@ describe('the commands of operators', () => {
     await remove('config');
     await lock('members/alpha', encodeMember(aMember('alpha', { extras: null })));
     const options = { ...access(), pg: [], apply: null, replace: null, force: true, quiet: true };
-    const lost = `Consul has no configuration of ${scope}`;
+    const lost = `Consul has no configuration for ${scope}`;
     await expect(pause({ ...access(), wait: false }, terminal())).rejects.toThrow(lost);
     await expect(resume({ ...access(), wait: false }, terminal())).rejects.toThrow(lost);
     await expect(editConfig({ ...options, set: ['ttl=40'] }, terminal())).rejects.toThrow(lost);
@@ -264,7 +270,7 @@ describe('the commands of operators', () => {
     await some.set(`${scope}/config`, '{"loop_wait":1}');
     const told = terminal();
     expect(await pause({ ...access(), wait: true }, told)).toBe(exitCodes.failure);
-    expect(told.said.at(-1)).toMatch(/^alpha did not take notice/);
+    expect(told.said.at(-1)).toMatch(/^alpha did not acknowledge the change/);
   });
 
   it('reinit --wait: ends when the server of the copy can not be started, and says why', async () => {

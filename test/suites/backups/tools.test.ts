@@ -119,7 +119,7 @@ describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (_,
     await tool.backup();
     await tool.expireBlindly();
     await expect(askArchive()).rejects.toThrow(
-      /The archive does not give that file: .*After a restore orders would be/s,
+      /That file could not be fetched from the archive: .*After a restore, orders would be/s,
     );
   });
 });

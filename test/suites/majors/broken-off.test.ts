@@ -29,14 +29,14 @@ const named = process.env['SLOTKEEPER_TEST_PG_MAJORS']?.split(',').map(Number) ?
 
 /** What the command says before each step, and how it is gone on from there. */
 const steps = [
-  ['make an empty cluster', 'undo'],
+  ['create an empty cluster', 'undo'],
   ['keep writers out', 'agent'],
   ['keep writers out', 'undo'],
   ['stop the old server', 'agent'],
   ['look again', 'undo'],
   ['run pg_upgrade', 'undo'],
   ['make the slots', 'undo'],
-  ['tell Consul', 'undo'],
+  ['assign the scope', 'undo'],
 ] as const;
 
 describe.each(await upgradableMajors(named))('an upgrade from PostgreSQL %i that is broken off', (major) => {
@@ -106,7 +106,7 @@ describe.each(await upgradableMajors(named))('an upgrade from PostgreSQL %i that
   test('an agent that runs is not worked against', async () => {
     await expect(slotkeeper(member(), ...words().slice(0))).rejects.toThrow('slotkeeper pause --wait');
     await slotkeeper(member(), 'pause', '--wait');
-    await expect(slotkeeper(member(), ...words())).rejects.toThrow('the agent of this member runs');
+    await expect(slotkeeper(member(), ...words())).rejects.toThrow('the agent of this member is running');
     await slotkeeper(member(), 'resume');
   });
 
@@ -204,7 +204,7 @@ describe.each(await upgradableMajors(named))('an upgrade from PostgreSQL %i that
     const [port] = await Promise.all([takePort(), expect(undone).rejects.toThrow()]);
     port.close();
     // What was written since the upgrade stays, also now that the old cluster counts.
-    await expect(slotkeeper(member(), ...words())).rejects.toThrow('the new one has been in use');
+    await expect(slotkeeper(member(), ...words())).rejects.toThrow('the new one has been used');
     await slotkeeper(member(), 'upgrade', '--undo', '--force');
     await nameOldServer(member());
     await withAgent();

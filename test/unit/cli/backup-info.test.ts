@@ -34,7 +34,7 @@ describe('backup-info', () => {
     expect(needs.oldest).toMatchObject({ slot: 'orders', wal_bytes: Number(167n * megabyte) });
     expect(needLines(needs, 'no such file', plain).slice(-2)).toEqual([
       ' A backup that begins now needs WAL from 000000010000000000000002 on, for orders.',
-      ' ! The archive does not give that file: no such file. After a restore orders would be lost.',
+      ' ! That file could not be fetched from the archive: no such file. After a restore, orders would be lost.',
     ]);
   });
 
@@ -54,7 +54,7 @@ describe('backup-info', () => {
   it('leaves out a slot that is lost, and says so', () => {
     const needs = backupNeeds(withSlots({ orders: null }))!;
     expect(needs.oldest).toBeNull();
-    expect(needLines(needs, null, plain)).toContain('orders is lost already.');
+    expect(needLines(needs, null, plain)).toContain('orders is already lost.');
   });
 
   it('does not take "nobody has said" for "none"', () => {

@@ -107,8 +107,8 @@ describe('what init finds out', () => {
       '  configuration: /etc/postgresql/16/main/postgresql.conf',
       '  db2 (10.0.0.2) streams from it through the slot db2',
       '  10.0.0.3 streams from it through the slot db3',
-      'repmgr looks after this cluster. slotkeeper follows whichever server it promotes.',
-      'Consul knows the cluster: shop, led by db1',
+      'repmgr manages this cluster. slotkeeper follows whichever server it promotes.',
+      'Found the cluster in Consul: shop, led by db1',
     ]);
   });
 });
@@ -152,7 +152,7 @@ describe('the file that init writes', () => {
 
   it('is short, and says of each setting what it is', () => {
     const text = configFileText(settingsFor(answers()));
-    expect(text).toBe(`# Written by slotkeeper init. All that may stand here: slotkeeper settings
+    expect(text).toBe(`# Written by slotkeeper init. To list all settings, run: slotkeeper settings
 
 scope: shop                             # the name of the cluster
 name: db1                               # this member's name in it

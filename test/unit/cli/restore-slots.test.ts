@@ -23,13 +23,13 @@ describe('restore-slots', () => {
   });
 
   it('does not take "nobody has written it down" for "none"', () => {
-    expect(lines({})).toContain('An agent wrote down at 0/BFF0000 that there were no slots.');
+    expect(lines({})).toContain('At 0/BFF0000, an agent recorded that there were no slots.');
     expect(lines({ notedAt: null, isCurrent: false })).toContain('they are lost');
   });
 
   it('does not take an old list for a whole one', () => {
     expect(lines({})).not.toContain('unknown');
-    expect(lines({ isCurrent: false })).toContain('Slots that were made after 0/BFF0000 are unknown, and lost.');
+    expect(lines({ isCurrent: false })).toContain('Slots created after 0/BFF0000 are unknown and lost.');
   });
 
   it('says nothing of consumers that are behind', () => {
@@ -37,7 +37,7 @@ describe('restore-slots', () => {
   });
 
   it('warns of an archive that the original may have, too', () => {
-    expect(lines({})).toContain('another archive');
+    expect(lines({})).toContain('a different archive');
     expect(lines({ archives: false })).not.toContain('archive');
   });
 });

@@ -40,8 +40,8 @@ describe('where a subscription leads', () => {
     ['host=db2,db1', 'elsewhere', 'pg2 or pg1'],
     ['host=db1 target_session_attrs=read-write', 'primary_now', 'the primary, if that is pg1'],
     ['host=db2 target_session_attrs=primary', 'elsewhere', 'the primary, if that is pg2'],
-    ['host=proxy port=6432', 'unknown', 'proxy:6432, no member'],
-    ['host=primary.other.service.consul', 'unknown', 'primary.other.service.consul:5432, no member'],
+    ['host=proxy port=6432', 'unknown', 'proxy:6432, not a member'],
+    ['host=primary.other.service.consul', 'unknown', 'primary.other.service.consul:5432, not a member'],
   ])('%s: %s', (conninfo, goal, words) => {
     expect(routeOf(settings(conninfo), memberServers(keys), 'main', isSame)).toEqual({ goal, words });
   });

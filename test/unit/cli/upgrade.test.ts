@@ -75,7 +75,7 @@ test('what a killed command asked of Consul may come late: nothing is taken back
   const terminal = { err: () => undefined };
   const begin = (stage: 'broken_off' | 'changed_over') =>
     insteadOfAgent({ config: loaded.config, reading, note, stage }, [], terminal, () => Promise.resolve('worked'));
-  await expect(begin('broken_off')).rejects.toThrow('say the same again');
+  await expect(begin('broken_off')).rejects.toThrow('run the same command again');
   expect(await begin('changed_over')).toBe('worked');
 });
 
