@@ -1,7 +1,7 @@
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type DataDirectory, historyFileName, ownershipOf } from '../files/data-directory.ts';
-import { isMissing, syncDirectory, writeSynced } from '../files/durable-file.ts';
+import { isMissing, replaceFile } from '../files/durable-file.ts';
 
 // A promotion takes the first timeline number without a history file in pg_wal. A standby that was cut off from an
 // earlier leader lacks that leader's file, and would use the same number for different WAL. Servers on the one timeline
@@ -17,8 +17,8 @@ export async function takeTimelines(directory: DataDirectory, newest: number): P
     (name) => !there.has(name),
   );
   const owner = await ownershipOf(directory);
-  for (const name of missing) await writeSynced(join(directory.wal, name), placeholder, owner);
-  if (missing.length > 0) await syncDirectory(directory.wal);
+  // The running standby polls for these files, and exits if it finds one that it cannot read yet.
+  for (const name of missing) await replaceFile(join(directory.wal, name), placeholder, owner);
 }
 
 /**
@@ -37,7 +37,7 @@ export async function giveTimelinesBack(directory: DataDirectory): Promise<void>
 
 async function historyFiles(directory: DataDirectory): Promise<readonly string[]> {
   try {
-    return (await readdir(directory.wal)).filter((name) => name.endsWith('.history'));
+    return (await readdir(directory.wal)).filter((name) => /^[0-9A-F]{8}\.history$/.test(name));
   } catch (error) {
     if (isMissing(error)) return [];
     throw error;
