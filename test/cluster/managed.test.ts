@@ -91,6 +91,21 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
     return Number(row?.at);
   }
 
+  /** The next leader's lease must outlast the restart of its agent on a loaded host. The present one keeps its session. */
+  async function lengthenNextLease(): Promise<void> {
+    const leader = await untilWhole();
+    const before = await cluster().read();
+    await cluster().configure({ ...JSON.parse(before.configText ?? '{}'), ttl: 120 });
+    const standbys = [...before.members].filter(([name]) => name !== leader);
+    await eventually(
+      async () => {
+        const { members } = await cluster().read();
+        return standbys.every(([name, { session }]) => (members.get(name)?.session ?? session) !== session);
+      },
+      { what: 'the standbys to have new sessions', timeoutMs },
+    );
+  }
+
   test('the agents make a cluster: one bootstraps, the others copy it and stream', async () => {
     await cluster().startAgents();
     const leader = await untilWhole();
@@ -150,6 +165,7 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
   });
 
   test('switchover: another one leads after a small gap, nothing is lost, and the old primary follows as it is', async () => {
+    await lengthenNextLease();
     const old = await untilReplaceable();
     await untilSlotReady(...[...cluster().members.keys()].filter((name) => name !== old));
     const logged = (await cluster().member(old).agent.log()).length;
@@ -184,8 +200,6 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
   });
 
   test('upgrade: each agent makes way for the next one, and no server is restarted', async () => {
-    // The lease must outlast the restart of an agent on a loaded host.
-    await cluster().configure({ ...JSON.parse((await cluster().read()).configText ?? '{}'), ttl: 120 });
     const leader = await untilWhole();
     const standbys = [...cluster().members.keys()].filter((name) => name !== leader);
     const fromMs = performance.now();
