@@ -46,7 +46,7 @@ async function send(form: HTMLFormElement): Promise<void> {
   const order = orders[form.dataset['action'] ?? '']?.(fields);
   if (order === undefined || output === null || button === null) return;
   button.disabled = true;
-  output.textContent = 'The agent is at it…';
+  output.textContent = 'Waiting for the agent…';
   try {
     const response = await fetch(order.path, {
       method: order.method,
@@ -61,7 +61,7 @@ async function send(form: HTMLFormElement): Promise<void> {
     });
     output.textContent = sentenceIn(await response.text(), response.ok);
   } catch {
-    output.textContent = 'The agent did not answer. Look whether it was done before you try again.';
+    output.textContent = 'The agent did not answer. Check whether the action took effect before you retry.';
   } finally {
     button.disabled = false;
     const confirmation = form.elements.namedItem('confirmation');

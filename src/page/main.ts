@@ -50,9 +50,12 @@ function show(id: string, html: string): void {
 function sayStanding(): void {
   if (standing === null) return;
   const isSilent = Date.now() - heardAtMs > silentMs;
-  const text = `This agent does not answer: what you see is from ${new Date(heardAtMs).toLocaleTimeString()}.`;
+  const text = `This agent does not answer. The page was last updated at ${new Date(heardAtMs).toLocaleTimeString()}.`;
   standing.hidden = !isSilent;
-  if (isSilent && standing.textContent !== text) standing.textContent = text;
+  if (!isSilent) return;
+  if (standing.textContent !== text) standing.textContent = text;
+  // The title names the leader, which may have changed.
+  document.title = `${document.querySelector('h1')?.textContent ?? 'slotkeeper'}: no answer`;
 }
 
 /** A hidden tab is not updated, because a browser has only few connections to one agent. */

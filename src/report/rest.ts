@@ -3,7 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import type { CommandTools } from './rest/command.ts';
 import type { Turn } from '../plan/plan.ts';
 import type { AgentEvent } from './event.ts';
-import { sampleOf, seenOf } from './page/seen.ts';
+import { currentKeys, sampleOf, seenOf } from './page/seen.ts';
 import { redact } from './redact.ts';
 import type { AnswerContext } from './rest/answer.ts';
 import { isOpenToAll } from './rest/access.ts';
@@ -126,11 +126,12 @@ export async function openRest(options: RestOptions, startFront: StartFront = st
       following.shown();
       if (nowMs - sampledAtMs < sampleEveryMs) return;
       sampledAtMs = nowMs;
-      front.send({ kind: 'sample', sample: sampleOf(turn.view.consul.keys, clock.wallMs()) });
+      front.send({ kind: 'sample', sample: sampleOf(currentKeys(turn.view), clock.wallMs()) });
     },
     tell: (event, member) => {
       const { level, text } = wordsOf(event, member);
-      if (level !== 'debug') front.send({ kind: 'line', line: { atWallMs: clock.wallMs(), level, text } });
+      if (level !== 'debug')
+        front.send({ kind: 'line', line: { atWallMs: clock.wallMs(), level, text, code: event.kind } });
     },
     adopt: (wanted) => {
       policy = wanted;

@@ -27,7 +27,7 @@ export function actionsIn({ self, consul, access }: Seen): readonly Action[] {
 }
 
 function commands(self: string, keys: ClusterKeys, { may, why }: RestartAdvice): readonly Action[] {
-  const cost = why === null ? '' : ` Now: ${why}.`;
+  const cost = why === null ? '' : ` Warning: ${why}.`;
   const leader = leaderName(keys);
   const isPaused = isPausedIn(keys);
   const { standbys } = outlookOf(keys);
@@ -38,10 +38,10 @@ function commands(self: string, keys: ClusterKeys, { may, why }: RestartAdvice):
           {
             ...{
               name: 'switchover' as const,
-              label: 'Hand over…',
+              label: 'Switch over…',
               fields: candidateFields(leader, standbys, isPaused),
             },
-            about: `${leader} stops, and another member takes over once it has everything. Nobody can write for about two seconds.`,
+            about: `${leader} is stopped, and a standby is promoted once it has received all WAL. Writes are interrupted briefly.`,
           },
         ]),
     ...(may === 'no'
@@ -49,31 +49,36 @@ function commands(self: string, keys: ClusterKeys, { may, why }: RestartAdvice):
       : [
           {
             ...{ name: 'restart' as const, label: `Restart ${self}…`, fields: null },
-            about: `PostgreSQL on ${self} is restarted: its clients lose their connections.${cost}`,
+            about: `PostgreSQL on ${self} is restarted, which disconnects its clients.${cost}`,
           },
         ]),
     ...(leader === self || may === 'no'
       ? []
       : [
           {
-            ...{ name: 'reinitialize' as const, label: `Copy ${self} anew…`, fields: null },
-            about: `The data of ${self} is removed, and copied from another member. That takes as long as a base backup.${cost}`,
+            ...{ name: 'reinitialize' as const, label: `Reinitialize ${self}…`, fields: null },
+            about: `The data directory of ${self} is deleted and cloned from another member. This takes as long as a base backup.${cost}`,
           },
         ]),
     isPaused
-      ? { name: 'resume', label: 'Resume…', fields: null, about: 'slotkeeper leads the cluster again.' }
+      ? {
+          name: 'resume',
+          label: 'Resume…',
+          fields: null,
+          about: 'slotkeeper manages the cluster again, including automatic failover.',
+        }
       : {
           ...{ name: 'pause', label: 'Pause…', fields: null },
-          about: 'Until you resume, nobody takes over when the leader dies, and no server is started or stopped.',
+          about: 'Until you resume, there is no automatic failover, and no server is started or stopped.',
         },
   ];
 }
 
 function candidateFields(leader: string, standbys: readonly StandbyOutlook[], isPaused: boolean): Html {
-  const best = html`<label><input type="radio" name="candidate" value="" checked /> the best one</label>`;
+  const best = html`<label><input type="radio" name="candidate" value="" checked /> the best candidate</label>`;
   return html`<input type="hidden" name="leader" value="${leader}" />
     <fieldset>
-      <legend>To</legend>
+      <legend>New leader</legend>
       ${isPaused ? null : best}
       ${standbys.map(
         ({ member, unfit, slots }) =>
@@ -85,14 +90,16 @@ function candidateFields(leader: string, standbys: readonly StandbyOutlook[], is
     </fieldset>
     ${
       standbys.some(({ slots }) => !slots.every(isHarmless))
-        ? html`<label><input type="checkbox" name="force" value="true" /> also where a slot would be lost</label>`
+        ? html`<label
+            ><input type="checkbox" name="force" value="true" /> Switch over even if a slot would be lost</label
+          >`
         : null
     }`;
 }
 
 function costOf(slots: StandbyOutlook['slots']): string {
   const lost = slots.filter((slot) => !isHarmless(slot)).map(({ slot }) => slot);
-  return lost.length === 0 ? 'every slot goes on' : `would lose ${listed(lost, 'and', 5)}`;
+  return lost.length === 0 ? 'all slots survive' : `would lose ${listed(lost, 'and', 5)}`;
 }
 
 function slotActions({ config }: ClusterKeys): readonly Action[] {
@@ -100,7 +107,7 @@ function slotActions({ config }: ClusterKeys): readonly Action[] {
   const declare: Action = {
     ...{ name: 'declare', label: 'Declare a slot…' },
     about:
-      'The slot is made on the primary, and kept on every standby. Up to PostgreSQL 15 each standby restarts once for it.',
+      'The slot is created on the primary and copied to every standby. On PostgreSQL 15 and older, this restarts each standby once.',
     fields: html`<label
         >Name <input name="slot" required pattern="[a-z0-9_]{1,63}" title="a to z, 0 to 9 and _"
       /></label>
@@ -108,8 +115,9 @@ function slotActions({ config }: ClusterKeys): readonly Action[] {
       <label>Output plugin <input name="plugin" required value="pgoutput" /></label>`,
   };
   const forget: Action = {
-    ...{ name: 'forget', label: 'Take a slot out…' },
-    about: 'slotkeeper drops the slot everywhere, if it made it. Its consumer can not go on from where it was.',
+    ...{ name: 'forget', label: 'Remove a slot…' },
+    about:
+      'If slotkeeper created the slot, it is dropped on all members. Its consumer cannot resume from its last position.',
     fields: html`<label
       >Slot
       <select name="slot" required>
@@ -124,13 +132,14 @@ export function actionsSection(seen: Seen): Html {
   const { access, self } = seen;
   if (access === null)
     return html`<p class="quiet">
-      Nothing can be changed from this page: <code>restapi.authentication</code> is not set in the file of ${self.name}.
+      This page is read-only because <code>restapi.authentication</code> is not set in the configuration file of
+      ${self.name}.
     </p>`;
   const actions = actionsIn(seen);
   const { may, why } = restartAdviceNow(seen.consul, self.name);
   // Says why the button is missing.
-  const missing = access.hasCommands && may === 'no' ? `${self.name} is not to be restarted now: ${why ?? ''}.` : null;
-  if (actions.length === 0) return html`<p class="quiet">Nothing can be changed while Consul does not answer.</p>`;
+  const missing = access.hasCommands && may === 'no' ? `Do not restart ${self.name} now: ${why ?? ''}.` : null;
+  if (actions.length === 0) return html`<p class="quiet">No actions are available while Consul does not answer.</p>`;
   return html`<p class="actions">
       ${actions.map(({ name, label }) => html`<button type="button" data-opens="do-${name}">${label}</button>`)}
     </p>

@@ -43,13 +43,13 @@ const secret = /password|passwd|secret|token/i;
 export function configurationSection(keys: ClusterKeys | null): Html {
   const waiting = keys === null ? [] : waitingIn(keys);
   const settings = settingsOf(parseConfigDocument(keys?.configText ?? null) ?? {});
-  return html`${waiting.length === 0 ? html`<p class="quiet">Nothing waits for a restart.</p>` : waitingTable(waiting)}
+  return html`${waiting.length === 0 ? html`<p class="quiet">No restart is pending.</p>` : waitingTable(waiting)}
   ${
     settings.length === 0
-      ? html`<p class="quiet">Everything has its default.</p>`
+      ? html`<p class="quiet">All settings have their default values.</p>`
       : html`<table class="settings">
           <caption>
-            Set for the whole cluster
+            Cluster-wide settings
           </caption>
           ${settings.map(
             ([name, value]) =>
@@ -65,7 +65,7 @@ export function configurationSection(keys: ClusterKeys | null): Html {
 function waitingTable(waiting: readonly Waiting[]): Html {
   return html`<table class="settings poor">
     <caption>
-      Waits for a restart
+      Pending restart
     </caption>
     ${waiting.map(
       ({ setting, from, to, members }) =>

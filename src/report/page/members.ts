@@ -6,7 +6,7 @@ import { silentStandbysIn } from '../../cluster/silent-standbys.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
 import { versionText } from '../../domain/version.ts';
 import { restartAdviceNow, sayRestart, type RestartAdvice } from '../../plan/restart-advice.ts';
-import { chartOf } from './charts.ts';
+import { rateSince, rateText } from './charts.ts';
 import { time } from './figures.ts';
 import { html, idOf, type Html } from './html.ts';
 import { sampleOf, type Gone, type Sample, type Seen, type Shown } from './seen.ts';
@@ -111,22 +111,23 @@ function goneItem({ name, lastSeenWallMs }: Gone): Html {
   </li>`;
 }
 
-/** A chart of lag fills its height from this on: a segment of WAL. */
-const muchLag = 16 * 1_024 * 1_024;
-
 function memberCard(name: string, { keys, samples, lags, self, consul }: Picture): Html {
   const key = keys.members.get(name);
   const member = key?.value ?? null;
   const isLeader = name === leaderName(keys);
   const trouble = key === undefined ? null : troubleOf(keys, name, key);
   const state = trouble === null ? 'good' : trouble.isGrave ? 'bad' : 'poor';
-  return html`<article class="member ${isLeader ? 'leads' : 'follows'} ${state}" id="${idOf('member', name)}">
+  const isCurrent = consul.contact.kind === 'good';
+  return html`<article
+    class="member ${isLeader && isCurrent ? 'leads' : 'follows'} ${state}"
+    id="${idOf('member', name)}"
+  >
     <header>
       <h3>${name === self ? name : linkTo(name, member)}</h3>
-      <span class="role">${roleOf(keys, name)}</span>${siteOf(member)}
+      <span class="role">${isCurrent ? null : 'was '}${roleOf(keys, name)}</span>${siteOf(member)}
     </header>
     ${trouble === null ? null : html`<p class="trouble">${trouble.text}</p>`}
-    ${isLeader ? rateLine(samples) : member?.role === 'primary' ? null : lagLine(name, lags.get(name) ?? null, samples)}
+    ${isLeader ? rateLine(samples) : member?.role === 'primary' ? null : lagLine(lags.get(name) ?? null)}
     <p class="facts">${factsOf(member)}</p>
     ${key?.session == null ? null : restartLine(restartAdviceNow(consul, name))}
   </article>`;
@@ -168,25 +169,14 @@ function factsOf(member: Member | null): string {
     .join(' · ');
 }
 
-function lagLine(name: string, lag: number | null, samples: readonly Sample[]): Html {
-  const look = { what: `Lag of ${name}`, least: muchLag, say: sizeText };
-  const chart = chartOf(samples, look, ({ lags }) => lags.get(name) ?? null);
-  return html`<p class="figure"><span>lag</span> <b>${lag === null ? 'unknown' : sizeText(lag)}</b>${chart}</p>`;
+function lagLine(lag: number | null): Html {
+  return html`<p class="figure"><span>lag</span> <b>${lag === null ? 'unknown' : sizeText(lag)}</b></p>`;
 }
 
 function rateLine(samples: readonly Sample[]): Html {
-  const say = (value: number): string => `${sizeText(value)}/s`;
-  const chart = chartOf(samples, { what: 'WAL written', least: 1_024 * 1_024, say }, rateSince);
   const [newest, before] = [samples.at(-1), samples.at(-2)];
   const rate = newest === undefined ? null : rateSince(newest, before ?? null);
-  return html`<p class="figure"><span>writes</span> <b>${rate === null ? 'unknown' : say(rate)}</b>${chart}</p>`;
-}
-
-/** Bytes of WAL in a second. */
-function rateSince({ atWallMs, written }: Sample, before: Sample | null): number | null {
-  if (written === null || before?.written == null || written < before.written || atWallMs <= before.atWallMs)
-    return null;
-  return ((written - before.written) * 1_000) / (atWallMs - before.atWallMs);
+  return html`<p class="figure"><span>writes</span> <b>${rate === null ? 'unknown' : rateText(rate)}</b></p>`;
 }
 
 function restartLine(advice: RestartAdvice): Html {

@@ -2,10 +2,11 @@ import { listed } from '../../base/listed.ts';
 import { isPausedIn } from '../../cluster/config.ts';
 import { alarmOf } from '../../cluster/outlook.ts';
 import { splitIn } from '../../cluster/split.ts';
-import { leaderName } from '../../domain/cluster.ts';
+import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
 import { outlookFrom } from '../../plan/outlook.ts';
 import { actionsSection } from './actions.ts';
+import { chartsSection } from './charts.ts';
 import { configurationSection } from './configuration.ts';
 import { eventsSection } from './events.ts';
 import { failoversOf } from '../failovers.ts';
@@ -13,8 +14,9 @@ import { failoversSection } from './failovers.ts';
 import { time, timeOf } from './figures.ts';
 import { html, prose, type Html } from './html.ts';
 import { membersSection } from './members.ts';
+import { progressSection } from './progress.ts';
 import { entriesFor } from './runbook.ts';
-import type { Seen, Shown } from './seen.ts';
+import { currentKeys, type Seen, type Shown } from './seen.ts';
 import { slotsSection } from './slots.ts';
 import { tasksIn, todoSection } from './todo.ts';
 
@@ -25,13 +27,14 @@ export interface Section {
 }
 
 const headings = {
-  todo: 'Do first',
-  members: 'Who streams from whom',
-  slots: 'Slots on each member',
-  failovers: 'Last failovers',
-  events: 'Last events',
+  todo: 'Needs attention',
+  members: 'Members',
+  slots: 'Slots and consumers',
+  charts: 'Recent activity',
+  failovers: 'Recent failovers',
+  events: 'Recent events',
   configuration: 'Configuration',
-  actions: 'Change something',
+  actions: 'Actions',
 } as const;
 
 /** The whole page in its parts: who leads and what a failover would cost now, what to do, and all that this follows from. */
@@ -46,14 +49,18 @@ export function sectionsOf(shown: Shown): readonly Section[] {
     todo: html`${todoSection(tasks)} ${entriesFor(codes)}`,
     members: membersSection(shown),
     slots: slotsSection(shown),
+    charts: chartsSection(shown.samples),
     failovers: failoversSection(keys),
     events: eventsSection(lines, seen),
     configuration: configurationSection(keys),
     actions: actionsSection(seen),
   };
+  // The leader that was known last may have been replaced since.
+  const sentence = sayOutlook(currentKeys(seen) === null ? { ...outlook, leader: null } : outlook);
   return [
     { id: 'top', content: topOf(shown) },
-    { id: 'outlook', content: html`<p class="${look}">${prose(sayOutlook(outlook))}</p>` },
+    { id: 'outlook', content: html`<p class="${look}">${prose(sentence)}</p>` },
+    { id: 'progress', content: progressSection(seen) },
     ...Object.entries(parts).map(([id, content]) => ({ id, content })),
   ];
 }
@@ -61,25 +68,36 @@ export function sectionsOf(shown: Shown): readonly Section[] {
 const looks = { ok: 'good', warning: 'poor', critical: 'bad' };
 
 function topOf({ seen }: Shown): Html {
-  const { self, consul, unledSinceMs } = seen;
-  const leader = consul.keys === null ? null : leaderName(consul.keys);
-  const isPaused = isPausedIn(consul.keys);
-  const { contact } = consul;
-  const silentSince = contact.kind === 'broken' ? timeAt(seen, contact.sinceMs) : null;
-  const last = consul.keys === null ? null : failoversOf(consul.keys).find(({ isPromotion }) => isPromotion);
+  const keys = currentKeys(seen);
+  return html`<h1>${seen.self.scope}</h1>
+    ${keys === null ? withoutConsul(seen) : leadership(seen, keys)}
+    <p class="seen">reported by ${seen.self.name}</p>`;
+}
+
+/** Without Consul, the agent knows only the role of its own server. */
+function withoutConsul(seen: Seen): Html {
+  const { self, consul, role } = seen;
+  const since = consul.contact.kind === 'broken' ? html` since ${timeAt(seen, consul.contact.sinceMs)}` : null;
+  return html`<p class="leader bad">Leader unknown</p>
+    <p class="bad">
+      Consul has not answered${since ?? ' yet'}.${consul.keys === null ? null : ' The state below may be out of date.'}
+    </p>
+    <p>PostgreSQL on ${self.name} ${role === null ? 'does not answer' : `is running as a ${role}`}.</p>`;
+}
+
+function leadership(seen: Seen, keys: ClusterKeys): Html {
+  const { unledSinceMs } = seen;
+  const leader = leaderName(keys);
+  const last = failoversOf(keys).find(({ isPromotion }) => isPromotion);
   const since = last?.leader === leader ? timeOf(last.timestamp) : null;
-  const split = consul.keys === null || leader === null ? null : splitIn(consul.keys);
-  const others = (split?.primaries ?? []).filter((name) => name !== leader);
+  const others = leader === null ? [] : (splitIn(keys)?.primaries ?? []).filter((name) => name !== leader);
   const led =
     leader === null
-      ? html`nobody leads${unledSinceMs === null ? null : html` since ${timeAt(seen, unledSinceMs)}`}`
-      : html`<strong>${leader}</strong> leads${since === null ? null : html` since ${since}`}`;
-  return html`<h1>${self.scope}</h1>
-    <p class="leader ${leader === null ? 'bad' : ''}">${led}</p>
-    ${others.length === 0 ? null : html`<p class="bad">${listed(others)} ${others.length === 1 ? 'is a primary' : 'are primaries'}, too</p>`}
-    ${silentSince === null ? null : html`<p class="bad">all this is from ${silentSince}</p>`}
-    ${isPaused ? html`<p class="poor">paused: nobody takes over by itself</p>` : null}
-    <p class="seen">seen by ${self.name}</p>`;
+      ? html`No leader${unledSinceMs === null ? null : html` since ${timeAt(seen, unledSinceMs)}`}`
+      : html`Leader: <strong>${leader}</strong>${since === null ? null : html` since ${since}`}`;
+  return html`<p class="leader ${leader === null ? 'bad' : ''}">${led}</p>
+    ${others.length === 0 ? null : html`<p class="bad">${listed(others)} ${others.length === 1 ? 'is also a primary' : 'are also primaries'}</p>`}
+    ${isPausedIn(keys) ? html`<p class="poor">Paused: automatic failover is off</p>` : null}`;
 }
 
 /** A monotonic time as people read it; whole seconds, so that it stays the same text. */
@@ -111,15 +129,16 @@ export function documentOf(sections: readonly Section[], title: string, version:
         <script type="module" src="page/main.js"></script>
       </head>
       <body>
-        <a class="skip" href="#slots-heading">To the slots</a>
+        <a class="skip" href="#slots-heading">Skip to the slots</a>
         <header id="top">${of('top')}</header>
         <p id="standing" role="status" hidden></p>
         <main>
           <div id="outlook" role="status">${of('outlook')}</div>
+          <div id="progress">${of('progress')}</div>
           ${section('todo')}
-          <div class="pair">${section('members')} ${section('slots')}</div>
-          <div class="columns">${section('failovers')} ${section('events')} ${section('configuration')}</div>
-          ${section('actions')}
+          <div class="pair">${section('members')} ${section('failovers')}</div>
+          ${section('slots')} ${section('charts')} ${section('events')}
+          <div class="pair">${section('configuration')} ${section('actions')}</div>
         </main>
       </body>
     </html>`.text;
@@ -131,7 +150,7 @@ export const waitingDocument = documentOf(
     {
       id: 'outlook',
       content: html`<p class="poor">
-        The agent has just started, or does not answer. The page comes as soon as it does.
+        The agent has just started or does not answer. This page updates as soon as it answers.
       </p>`,
     },
   ],
@@ -139,6 +158,9 @@ export const waitingDocument = documentOf(
   '',
 );
 
-export function titleOf({ self, consul: { keys } }: Seen): string {
-  return `${self.scope}: ${(keys === null ? null : leaderName(keys)) ?? 'nobody'} leads`;
+export function titleOf(seen: Seen): string {
+  const keys = currentKeys(seen);
+  if (keys === null) return `${seen.self.scope}: leader unknown`;
+  const leader = leaderName(keys);
+  return `${seen.self.scope}: ${leader === null ? 'no leader' : `leader ${leader}`}`;
 }

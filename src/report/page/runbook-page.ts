@@ -10,14 +10,14 @@ export const runbookPage = html`<!doctype html>
       <meta charset="utf-8" />
       <meta name="viewport" content="width=device-width, initial-scale=1" />
       <meta name="color-scheme" content="light dark" />
-      <title>slotkeeper: what to do</title>
+      <title>slotkeeper runbook</title>
       <link rel="icon" href="page/icon.svg" />
       <link rel="stylesheet" href="page/style.css" />
     </head>
     <body>
       <main class="runbook">
-        <h1>When something is wrong</h1>
-        <p><a href=".">The cluster now</a></p>
+        <h1>Runbook</h1>
+        <p><a href=".">Cluster status</a></p>
         ${symptomIndex}
         ${runbookCodes.map(
           (code) =>

@@ -3,8 +3,10 @@ import type { Writing } from '../../cluster/outlook.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
+import type { Role } from '../../domain/server.ts';
 import type { SlotVerdict } from '../../domain/slot.ts';
 import { writingWithoutConsul } from '../../plan/writing.ts';
+import { freshLook } from '../../view/select.ts';
 import type { Contact, Self, View } from '../../view/view.ts';
 import type { AnswerContext } from '../rest/answer.ts';
 import type { Loudness } from '../loudness.ts';
@@ -18,6 +20,8 @@ export interface Seen {
   /** Whether clients can write while Consul is silent. */
   readonly writing: Writing | null;
   readonly postgresql: Contact;
+  /** The role of the local server; null = it does not answer. */
+  readonly role: Role | null;
   readonly verdicts: readonly SlotVerdict[];
   readonly problems: readonly Problem[];
   /** How operators authenticate before they change something; null = nobody can, so the page offers no changes. */
@@ -42,12 +46,18 @@ export function seenOf({ turn: { view, plan }, nowMs, nowWallMs }: AnswerContext
     unledSinceMs: view.memory.lead.vacant?.sinceMs ?? null,
     writing: writingWithoutConsul(view),
     postgresql: local.contact,
+    role: freshLook(local)?.role ?? null,
     verdicts,
     problems: plan.problems,
     access,
     nowMs,
     nowWallMs,
   };
+}
+
+/** The keys, but only while Consul answers: older ones do not prove who leads. */
+export function currentKeys({ consul }: Pick<Seen, 'consul'>): ClusterKeys | null {
+  return consul.contact.kind === 'good' ? consul.keys : null;
 }
 
 /** What the charts are made from, at one moment. All in bytes. */
@@ -63,7 +73,7 @@ export interface Sample {
   readonly kept: ReadonlyMap<string, number>;
 }
 
-/** More slots have no chart. */
+/** A sample has only the slots that retain the most. */
 const mostSlots = 200;
 
 export function sampleOf(keys: ClusterKeys | null, atWallMs: number): Sample {
@@ -76,10 +86,17 @@ export function sampleOf(keys: ClusterKeys | null, atWallMs: number): Sample {
     const replayed = value?.replayLsn ?? value?.xlogLocation ?? null;
     return name === leader || replayed === null ? [] : [[name, behind(replayed)] as const];
   });
-  const kept = [...(status.extras?.logical ?? [])]
-    .slice(0, mostSlots)
-    .flatMap(([slot, { restartLsn }]) => (restartLsn === null ? [] : [[slot, behind(restartLsn)] as const]));
+  const kept = [...retainedBySlot(keys)].sort(([, a], [, b]) => b - a).slice(0, mostSlots);
   return { atWallMs, members, written: Number(status.optime), lags: new Map(lags), kept: new Map(kept) };
+}
+
+/** The bytes of WAL that the leader retains for each logical slot. */
+export function retainedBySlot(keys: ClusterKeys): ReadonlyMap<string, number> {
+  const status = currentStatus(keys);
+  const retained = new Map<string, number>();
+  for (const [slot, { restartLsn }] of status?.extras?.logical ?? [])
+    if (status !== null && restartLsn !== null) retained.set(slot, Math.max(0, Number(status.optime - restartLsn)));
+  return retained;
 }
 
 /** A sentence of the log, for people. */
@@ -87,6 +104,8 @@ export interface Line {
   readonly atWallMs: number;
   readonly level: Loudness;
   readonly text: string;
+  /** The name of the event in the JSON log. */
+  readonly code: string;
 }
 
 /** A member whose key is gone: Consul drops it with the session of an agent that has died. */

@@ -5,12 +5,13 @@ import { verdictWords } from '../../domain/check.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { codeOf, sentenceOf, type Reason } from '../../domain/reason.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
+import { consumersIn, isNearInvalidation } from '../consumers.ts';
 import { describeGate, slotsUnknownBecause, slotSummaries, type SlotRow, type SlotSummary } from '../explain.ts';
-import { chartOf } from './charts.ts';
+import { consumerColumns } from './consumers.ts';
 import { html, idOf, type Html } from './html.ts';
 import { awayBecause } from './members.ts';
 import { entryOn, remedy } from './runbook.ts';
-import { sampleOf, type Sample, type Shown } from './seen.ts';
+import { retainedBySlot, type Shown } from './seen.ts';
 
 /** One slot on one member, as the matrix shows it. */
 interface Cell {
@@ -75,7 +76,7 @@ function cellOf(keys: ClusterKeys, member: string, { slot, members }: SlotSummar
     return { member, lagBytes: null, fix: null, kind: 'away', reason: { code: 'told', as: null, text: away } };
   const nothing = { member, lagBytes: null, fix: expected?.fix ?? null };
   if (key?.value?.role === 'primary' && member !== leaderName(keys)) {
-    const text = `${member} is a primary, too: what is written to the leader never gets there`;
+    const text = `${member} is also a primary and does not receive the leader's changes`;
     return { ...nothing, kind: 'away', reason: { code: 'told', as: null, text } };
   }
   if (lost !== null)
@@ -90,52 +91,54 @@ function cellOf(keys: ClusterKeys, member: string, { slot, members }: SlotSummar
 /** A copy shows its lag if it is further behind than this. */
 const muchBytes = 16 * 1_024 * 1_024;
 
-export function slotsSection(shown: Shown): Html {
-  const { keys, contact } = shown.seen.consul;
-  const unknown = contact.kind === 'good' ? slotsUnknownBecause(keys) : 'Consul does not answer';
-  const rows = matrixOf(shown.seen);
-  const notice = unknown === null ? null : html`<p class="trouble">As the members said last: ${unknown}.</p>`;
+export function slotsSection({ seen }: Shown): Html {
+  const { keys, contact } = seen.consul;
+  const isCurrent = contact.kind === 'good';
+  const unknown = isCurrent ? slotsUnknownBecause(keys) : 'Consul does not answer';
+  const rows = matrixOf(seen);
+  const notice = unknown === null ? null : html`<p class="trouble">This is the last reported state: ${unknown}.</p>`;
   if (keys === null || rows.length === 0)
     return html`${notice}
-      <p class="quiet">There is no logical slot.</p>`;
-  const leader = leaderName(keys);
-  const heads = columnsOf(keys).map(
-    (name) => html`<th scope="col">${name}${name === leader ? html` <small>leader</small>` : null}</th>`,
-  );
-  const kept = sampleOf(keys, 0).kept;
+      <p class="quiet">${unknown === null ? 'There are no logical slots.' : 'No logical slots are known.'}</p>`;
+  const leader = isCurrent ? leaderName(keys) : null;
+  const reported = isCurrent ? consumersIn(keys) : [];
+  const [columns, retained] = [consumerColumns(reported), retainedBySlot(keys)];
+  const consumers = new Map(reported.map((consumer) => [consumer.slot, consumer]));
+  const urgent = new Set(reported.filter(isNearInvalidation).map(({ slot }) => slot));
+  const sorted = rows.toSorted((a, b) => Number(urgent.has(b.summary.slot)) - Number(urgent.has(a.summary.slot)));
+  // On a phone each row is a card, in which a cell shows its `data-label`.
+  const rowOf = ({ summary: { slot, database, plugin }, cells }: Row): Html => {
+    const bytes = retained.get(slot);
+    return html`<tr id="${idOf('slot', slot)}">
+      <th scope="row">${slot} <small>${[database, plugin].filter((part) => part !== null).join(' · ')}</small></th>
+      ${cells.map((cell) => html`<td data-label="${cell.member}">${cellButton(slot, cell, isCurrent)}</td>`)}
+      ${columns.map(
+        ({ label, isWide, cell }) =>
+          html`<td data-label="${label}" class="${isWide ? 'wide' : 'narrow'}">${cell(consumers.get(slot))}</td>`,
+      )}
+      <td data-label="Retained WAL" class="narrow">${bytes === undefined ? 'unknown' : sizeText(bytes)}</td>
+    </tr>`;
+  };
   return html`${notice}
-    <div class="scroll" tabindex="0" role="region" aria-label="Slots on each member">
+    <div class="scroll" tabindex="0" role="region" aria-label="Slot table">
       <table class="matrix ${unknown === null ? 'now' : 'past'}">
         <thead>
           <tr>
-            <th scope="col">slot</th>
-            ${heads}
-            <th scope="col">WAL kept for it</th>
+            <th scope="col">Slot</th>
+            ${columnsOf(keys).map(
+              (name) => html`<th scope="col">${name}${name === leader ? html` <small>leader</small>` : null}</th>`,
+            )}
+            ${columns.map(({ label }) => html`<th scope="col">${label}</th>`)}
+            <th scope="col">Retained WAL</th>
           </tr>
         </thead>
         <tbody>
-          ${rows.map(({ summary, cells }) => slotRow(summary, cells, kept.get(summary.slot) ?? null, shown.samples))}
+          ${sorted.map(rowOf)}
         </tbody>
       </table>
     </div>
     ${rows.flatMap(({ summary, cells }) => cells.map((cell) => cellCard(summary.slot, cell)))}
-    ${currentStatus(keys)?.extras?.gate == null ? null : html`<p class="quiet">The gate: ${describeGate(keys)}.</p>`}`;
-}
-
-function slotRow(
-  { slot, database, plugin }: SlotSummary,
-  cells: readonly Cell[],
-  kept: number | null,
-  samples: readonly Sample[],
-): Html {
-  const look = { what: `WAL kept for ${slot}`, least: 1_024 ** 3, say: sizeText };
-  const chart = chartOf(samples, look, (sample) => sample.kept.get(slot) ?? null);
-  const about = [database, plugin].filter((part) => part !== null).join(' · ');
-  return html`<tr id="${idOf('slot', slot)}">
-    <th scope="row">${slot} <small>${about}</small></th>
-    ${cells.map((cell) => html`<td>${cellButton(slot, cell)}</td>`)}
-    <td class="figure"><b>${kept === null ? '' : sizeText(kept)}</b>${chart}</td>
-  </tr>`;
+    ${currentStatus(keys)?.extras?.gate == null ? null : html`<p class="quiet">Gate: ${describeGate(keys)}.</p>`}`;
 }
 
 const words: Readonly<Record<Cell['kind'], string>> = {
@@ -143,8 +146,8 @@ const words: Readonly<Record<Cell['kind'], string>> = {
   ahead: 'ahead',
   orphan: 'not followed',
   primary: 'primary',
-  unknown: 'not here',
-  away: 'not known',
+  unknown: 'missing',
+  away: 'unknown',
 };
 
 const looks: Readonly<Record<Cell['kind'], string>> = {
@@ -161,8 +164,9 @@ const looks: Readonly<Record<Cell['kind'], string>> = {
 };
 
 /** A verdict with details is a button that shows them in its card. */
-function cellButton(slot: string, cell: Cell): Html {
+function cellButton(slot: string, cell: Cell, isCurrent: boolean): Html {
   const { kind, reason, member, lagBytes } = cell;
+  if (kind === 'primary' && !isCurrent) return html`<span class="verdict home">was primary</span>`;
   const behind = lagBytes !== null && lagBytes > muchBytes ? html` <small>${sizeText(lagBytes)} behind</small>` : null;
   if (reason === null) return html`<span class="verdict ${looks[kind]}">${words[kind]}${behind}</span>`;
   return html`<button type="button" class="verdict ${looks[kind]}" popovertarget="${idOf('cell', slot, member)}">

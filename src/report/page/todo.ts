@@ -7,6 +7,7 @@ import type { ClusterKeys, Member } from '../../domain/cluster.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import { codeOf, sentenceOf } from '../../domain/reason.ts';
 import { isUnready } from '../../domain/slot.ts';
+import { consumersIn, invalidationText, isNearInvalidation } from '../consumers.ts';
 import { entryOf } from '../runbook.ts';
 import { html, prose, type Html } from './html.ts';
 import { troubleOf } from './members.ts';
@@ -38,6 +39,7 @@ export function tasksIn(seen: Seen, outlook: Outlook, gone: readonly Gone[] = []
     ...silent,
     ...ofAll,
     ...lostTasks(keys),
+    ...(silent.length === 0 ? invalidationTasks(keys) : []),
     ...(silent.length === 0 ? successionTasks(outlook) : []),
     ...memberTasks(keys),
     ...gone.map(goneTask),
@@ -50,17 +52,17 @@ export function tasksIn(seen: Seen, outlook: Outlook, gone: readonly Gone[] = []
 }
 
 function consulTask({ consul: { contact }, self }: Seen): Task {
-  const why = contact.kind === 'broken' ? contact.why : 'it has not answered yet';
-  const fix = `see whether Consul's agent runs on the host of ${inProse(self.name)}, and whether the servers have a leader: \`consul operator raft list-peers\``;
+  const why = contact.kind === 'broken' ? contact.why : 'no reply since the agent started';
+  const fix = `Check that the Consul agent is running on the host of ${inProse(self.name)} and that the Consul servers have a leader: \`consul operator raft list-peers\``;
   return { isUrgent: true, subject: 'Consul', what: `does not answer: ${why}`, fix, code: 'consul_silent' };
 }
 
 function leaderTasks({ leader, split, isWritable, successor, reason, failsafeLeader }: Outlook): readonly Task[] {
   const isUrgent = true;
   if (failsafeLeader !== undefined && split === null) {
-    const what = 'runs in failsafe mode, without the leader key';
+    const what = 'is running in failsafe mode without the leader key';
     return [
-      { isUrgent, subject: failsafeLeader, what, fix: 'restore its connection to Consul', code: 'failsafe_agreed' },
+      { isUrgent, subject: failsafeLeader, what, fix: 'Restore its connection to Consul.', code: 'failsafe_agreed' },
     ];
   }
   const several: Task = {
@@ -69,12 +71,16 @@ function leaderTasks({ leader, split, isWritable, successor, reason, failsafeLea
   };
   const because = successor === null && reason !== null ? `: ${sentenceOf(reason)}` : '';
   const nobody: Task = {
-    ...{ isUrgent, subject: 'Nobody', what: `leads${isWritable ? '' : ', and clients can not write'}${because}` },
+    ...{
+      isUrgent,
+      subject: 'The cluster',
+      what: `has no leader${isWritable ? '' : ', and clients cannot write'}${because}`,
+    },
     ...{
       fix:
         successor === null
           ? (entryOf('no_leader')?.toDo ?? null)
-          : `wait for some seconds: ${inProse(successor)} is about to take over`,
+          : `Wait a few seconds: ${inProse(successor)} is about to take over.`,
     },
     code: 'no_leader',
   };
@@ -88,33 +94,33 @@ function successionTasks({ leader, successor, reason, lacks, slotsUnknown }: Out
   if (reason?.code === 'paused')
     return [
       {
-        ...{ isUrgent, subject: 'The cluster', what: 'is paused: nobody takes over by itself' },
+        ...{ isUrgent, subject: 'The cluster', what: 'is paused: automatic failover is off' },
         ...{ fix: '`slotkeeper resume`', code: 'paused' },
       },
     ];
   if (successor !== null && lacks !== null) {
-    const what = `would take over without the last ${sizeText(lacks)} that were written`;
+    const what = `would lose the last ${sizeText(lacks)} of WAL if it took over`;
     return [
       {
         isUrgent,
         subject: successor,
         what,
-        fix: `see in PostgreSQL's log on ${inProse(successor)} why it is behind`,
+        fix: `Check the PostgreSQL log on ${inProse(successor)} for the cause of the lag.`,
         code: null,
       },
     ];
   }
   const [what, why] =
     successor === null
-      ? ['has nobody who could take over', reason]
-      : ['does not say what slots it has', slotsUnknown?.code === 'server_down' ? null : slotsUnknown];
+      ? ['has no standby that can take over', reason]
+      : ['does not report its slots', slotsUnknown?.code === 'server_down' ? null : slotsUnknown];
   if (why === null) return [];
   return [{ isUrgent, subject: leader, what: `${what}: ${sentenceOf(why)}`, fix: null, code: codeOf(why) }];
 }
 
 function lostTasks({ status }: ClusterKeys): readonly Task[] {
   return [...(status?.value?.extras?.lost ?? [])].map(([slot, { from, why }]) => ({
-    ...{ isUrgent: true, subject: slot, what: `has lost changes from ${formatLsn(from)} on: ${why}` },
+    ...{ isUrgent: true, subject: slot, what: `has lost the changes since ${formatLsn(from)}: ${why}` },
     ...{
       fix: entryOf('changes_lost')?.toDo?.replaceAll('<slot>', () => shellWord(slot)) ?? null,
       code: 'changes_lost',
@@ -122,19 +128,37 @@ function lostTasks({ status }: ClusterKeys): readonly Task[] {
   }));
 }
 
+/** One task for all slots that will soon exceed `max_slot_wal_keep_size`. */
+function invalidationTasks(keys: ClusterKeys): readonly Task[] {
+  const near = consumersIn(keys)
+    .filter(isNearInvalidation)
+    .sort((a, b) => (a.secondsLeft ?? 0) - (b.secondsLeft ?? 0));
+  const [first] = near;
+  if (first === undefined) return [];
+  const subject = listed(
+    near.map(({ slot }) => slot),
+    'and',
+    5,
+  );
+  const what = `will be invalidated by max_slot_wal_keep_size${near.length === 1 ? '' : ', the first'} ${invalidationText(first) ?? ''}`;
+  const fix = 'Start the consumer or find out why it is slow. To gain time, raise `max_slot_wal_keep_size`.';
+  return [{ isUrgent: true, subject, what, fix, code: 'consumer_behind' }];
+}
+
+const startAgent = 'On its host, run `systemctl start slotkeeper`';
+
 function memberTasks(keys: ClusterKeys): readonly Task[] {
   return [...keys.members].flatMap(([name, key]) => {
     const trouble = troubleOf(keys, name, key);
     if (trouble?.isGrave !== true || key.value?.role === 'primary') return [];
-    const fix =
-      key.session === null ? 'on its host: `systemctl start slotkeeper`' : `see PostgreSQL's log on ${inProse(name)}`;
+    const fix = key.session === null ? startAgent : `Check the PostgreSQL log on ${inProse(name)}.`;
     return [{ isUrgent: false, subject: name, what: trouble.text, fix, code: null }];
   });
 }
 
 function goneTask({ name }: Gone): Task {
-  const what = 'is gone: its agent has ended or lost Consul, and nobody knows of its server';
-  return { isUrgent: false, subject: name, what, fix: 'on its host: `systemctl start slotkeeper`', code: 'agent_down' };
+  const what = 'is missing: its agent has stopped or cannot reach Consul, so the state of its server is unknown';
+  return { isUrgent: false, subject: name, what, fix: startAgent, code: 'agent_down' };
 }
 
 function ownTasks({ problems, self }: Seen, outlook: Outlook): readonly Task[] {
@@ -156,8 +180,7 @@ function slotTasks({ slots }: Outlook): readonly Task[] {
     const [first] = group;
     if (first === undefined) return [];
     const { outcome, on, reason, fix } = first;
-    const fate =
-      outcome === 'gap' ? 'might miss changes' : `would lose ${group.length === 1 ? 'its place' : 'their places'}`;
+    const fate = outcome === 'gap' ? 'might miss changes' : 'would be lost';
     const why = reason === null ? '' : `: ${sentenceOf(reason)}`;
     const subject = listed(
       group.map(({ slot }) => slot),
@@ -215,7 +238,7 @@ function adviceOn(code: string | null): string | null {
 }
 
 export function todoSection(tasks: readonly Task[]): Html {
-  if (tasks.length === 0) return html`<p class="quiet">Nothing needs you now.</p>`;
+  if (tasks.length === 0) return html`<p class="quiet">No action is needed.</p>`;
   return html`<ol class="tasks">
     ${tasks.map(
       ({ isUrgent, subject, what, fix, code }) =>

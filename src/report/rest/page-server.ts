@@ -233,5 +233,5 @@ const notFound: Sent = { status: 404, type: 'text/plain; charset=utf-8', content
 const tooMany: Sent = {
   status: 503,
   type: 'text/plain; charset=utf-8',
-  content: `${mostReaders} others follow this page already; it can still be loaded again\n`,
+  content: `${mostReaders} clients already receive live updates; reload the page to update it\n`,
 };

@@ -46,14 +46,15 @@ describe('a cluster that slotkeeper leads', { timeout: 4 * timeoutMs }, () => {
     leader = await untilWhole(cluster());
     const standby = [...cluster().members.values()].find(({ name }) => name !== leader);
     shown = await openPage(browser, standby?.agent.restUrl ?? '');
-    await until('#top', `${leader} leads`);
+    await until('#top', `Leader: ${leader}`);
     await until('#outlook', 'its slot orders goes on');
-    await until('#todo', 'Nothing needs you now');
+    await until('#todo', 'No action is needed');
+    await until('#slot-orders', 'disconnected');
     await shown.picture('a real cluster');
   });
 
   test('changes nothing without the cluster’s name, or with a wrong password', async () => {
-    await shown.page.getByRole('button', { name: 'Hand over…' }).click();
+    await shown.page.getByRole('button', { name: 'Switch over…' }).click();
     const output = await confirm('switchover', { password: login.password, scope: 'tes' });
     expect(await output.innerText()).toBe('');
     await confirm('switchover', { password: 'wrong', scope: 'test' });
@@ -67,7 +68,7 @@ describe('a cluster that slotkeeper leads', { timeout: 4 * timeoutMs }, () => {
     const next = await untilWhole(cluster());
     expect(next).not.toBe(leader);
     await shown.page.keyboard.press('Escape');
-    await until('#top', `${next} leads since`);
+    await until('#top', `Leader: ${next} since`);
     await until('#failovers', `${next} took over`);
     await until('#failovers', 'orders went on');
     leader = next;
@@ -100,7 +101,7 @@ describe('a cluster that slotkeeper leads', { timeout: 4 * timeoutMs }, () => {
       cluster(),
       [...cluster().members.keys()].filter((name) => name !== leader),
     );
-    await until('#top', `${next} leads since`);
+    await until('#top', `Leader: ${next} since`);
     await until('#todo', leader);
     await shown.picture('after a failover');
     // The one refused password is the browser's only complaint.

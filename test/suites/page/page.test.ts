@@ -4,7 +4,7 @@ import { eventually } from '../../support/eventually.ts';
 import { nowWallMs } from '../../support/turns.ts';
 import { openBrowser, openPage, views, type WatchedPage } from './browser.ts';
 import { servePage, type ServedPage } from './serve.ts';
-import { states, type State } from './states.ts';
+import { consumerGone, states, type State } from './states.ts';
 
 let browser: Browser;
 beforeAll(async () => {
@@ -34,6 +34,8 @@ describe.each(Object.entries(states))('a cluster that is: %s', (name, state) => 
     await picture(name);
     const tooWide = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
     expect(await page.evaluate(tooWide)).toBe(0);
+    const hidden = "document.querySelector('.scroll').scrollWidth - document.querySelector('.scroll').clientWidth";
+    if (view === 'phone') expect(await page.evaluate(hidden)).toBe(0);
     expect(troubles).toEqual([]);
   });
 });
@@ -49,7 +51,7 @@ test('a cell says why, what to do, and what the runbook has on it; all by the ke
   const { page, troubles } = await look(states['at risk']);
   const focused = page.locator(':focus');
   await page.keyboard.press('Tab');
-  expect(await focused.innerText()).toBe('To the slots');
+  expect(await focused.innerText()).toBe('Skip to the slots');
   await page.keyboard.press('Enter');
   do await page.keyboard.press('Tab');
   while ((await focused.getAttribute('popovertarget')) !== 'cell-billing-node2');
@@ -83,8 +85,8 @@ test('follows the cluster, and leaves open what somebody reads', async () => {
   await expectText(page.locator('#todo'), 'fsync is off');
   expect(await entry.isVisible()).toBe(true);
   served.show(states['failing over']);
-  await expectText(page.locator('#top'), 'nobody leads');
-  await eventually(async () => (await page.title()) === 'shop: nobody leads', { what: 'the new title' });
+  await expectText(page.locator('#top'), 'No leader');
+  await eventually(async () => (await page.title()) === 'shop: no leader', { what: 'the new title' });
   expect(troubles).toEqual([]);
 });
 
@@ -116,6 +118,22 @@ test('says that it is old when the agent does not answer any more', async () => 
   await expectText(page.locator('#outlook'), /^If the/);
   await served.close();
   await expectText(page.locator('#standing'), 'This agent does not answer');
+  expect(await page.locator('#top').innerText()).not.toContain('Leader');
+  expect(await page.title()).toBe('shop: no answer');
+});
+
+test('an event is one line until it is opened, and stays open when the next one arrives', async () => {
+  const { page, served, picture } = await look(consumerGone);
+  await picture('a consumer is gone');
+  const event = page.locator('#events li', { hasText: 'no route to host' });
+  const closed = (await event.boundingBox())!;
+  expect(closed.height).toBeLessThan(30);
+  expect(closed.width).toBeGreaterThan(1_300);
+  await event.locator('summary').click();
+  expect((await event.locator('summary').boundingBox())!.height).toBeGreaterThan(40);
+  served.show({ ...consumerGone, events: [{ kind: 'member_joined', member: 'node9', isEcho: false }] });
+  await expectText(page.locator('#events'), 'node9');
+  expect(await event.innerText()).toContain('Event: consul_unreachable');
 });
 
 test('can be read without its script', async () => {
@@ -127,17 +145,17 @@ test('can be read without its script', async () => {
   });
   const page = await context.newPage();
   await page.goto(served.url);
-  expect(await page.locator('#top').innerText()).toContain('node1 leads since 2026-01-02 02:23:05 UTC');
+  expect(await page.locator('#top').innerText()).toContain('Leader: node1 since 2026-01-02 02:23:05 UTC');
   expect(await page.locator('#slots').innerText()).toContain('billing');
 });
 
 test('a screen reader finds its way: headings, regions, a name for each chart', async () => {
   const { page } = await look(states.healthy);
   const headings = await page.getByRole('heading').allInnerTexts();
-  expect(headings.slice(0, 3)).toEqual(['shop', 'Do first', 'Who streams from whom']);
-  for (const heading of ['Slots on each member', 'Last failovers', 'Last events', 'Configuration'])
+  expect(headings.slice(0, 3)).toEqual(['shop', 'Needs attention', 'Members']);
+  for (const heading of ['Slots and consumers', 'Recent failovers', 'Recent events', 'Configuration'])
     expect(await page.getByRole('region', { name: heading }).count()).toBeGreaterThan(0);
-  const chart = page.locator('#member-node3').getByRole('img');
-  expect(await chart.getAttribute('aria-label')).toMatch(/^Lag of node3 in the last hour: at most 669 MB, last/);
+  const chart = page.getByRole('img', { name: 'Standby lag' });
+  expect(await chart.getAttribute('aria-label')).toMatch(/in the last 60 minutes\. node2: .*; node3: peak 669 MB, now/);
   expect(await page.getByRole('status').first().innerText()).toContain('If the primary (node1) died now');
 });

@@ -1,7 +1,9 @@
 import type { ClusterKeys, HistoryEntry, Member, SlotHistoryEntry, StatusExtras } from '../../../src/domain/cluster.ts';
 import type { DynamicConfig } from '../../../src/domain/config.ts';
+import type { ConsumerReport } from '../../../src/domain/consumer.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
 import type { Problem } from '../../../src/domain/problem.ts';
+import type { Progress } from '../../../src/domain/progress.ts';
 import { sentenceOf, type Reason } from '../../../src/domain/reason.ts';
 import type { SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
 import type { Turn } from '../../../src/plan/plan.ts';
@@ -34,6 +36,7 @@ interface Standby {
   readonly site?: string;
   readonly problems?: readonly string[];
   readonly over?: Partial<Member>;
+  readonly progress?: Progress;
 }
 
 interface Cluster {
@@ -44,6 +47,8 @@ interface Cluster {
   readonly problems?: readonly string[];
   readonly standbys: Readonly<Record<string, Standby>>;
   readonly slots: readonly string[];
+  /** How consumers differ from one that is connected and keeps up. */
+  readonly consumers?: Readonly<Record<string, Partial<ConsumerReport>>>;
   readonly extras?: Partial<StatusExtras>;
   readonly config?: Partial<DynamicConfig>;
   readonly configText?: string;
@@ -63,6 +68,7 @@ function keysOf({
   problems = [],
   standbys,
   slots,
+  consumers = {},
   extras,
   config,
   configText,
@@ -83,16 +89,33 @@ function keysOf({
     );
   const usual = aMember('alpha');
   const allowed = config?.lead?.maximumLagOnFailoverBytes ?? defaultConfig.lead.maximumLagOnFailoverBytes;
-  const extrasOf = (upstream: string | null, { lagBytes = 0n, problems = [] }: Standby = {}): Member['extras'] => {
+  const extrasOf = (
+    upstream: string | null,
+    { lagBytes = 0n, problems = [], progress }: Standby = {},
+  ): Member['extras'] => {
     const lags: Reason = { code: 'lags', bytes: lagBytes, allowed };
     const candidacy = isObserved ? null : { unfit: lagBytes > allowed ? sentenceOf(lags) : null };
     const position = optime - lagBytes;
     const bid = { after: 30, position, isProvisional: false, timeline: 4, unreadySlots: 0, priority: 1, unfit: null };
     return {
       ...{ ...usual.extras!, upstream, problems, serverVersionNum: 160_009 },
+      ...(progress === undefined ? {} : { progress }),
       ...(leader === null ? { bid, candidacy: null } : { candidacy }),
     };
   };
+  const reports = slots.map((slot, at): readonly [string, ConsumerReport] => [
+    slot,
+    {
+      ...{ isConnected: true, sinceWallMs: nowWallMs - 41 * minutes + 3_000, isSinceExact: true },
+      ...{
+        clientAddress: `10.0.4.${at + 11}`,
+        applicationName: `${slot}-cdc`,
+        invalidAt: optime + 8n * gib,
+        growth: 0,
+      },
+      ...consumers[slot],
+    },
+  ]);
   const leading: Member = {
     ...usual,
     ...{
@@ -100,7 +123,7 @@ function keysOf({
       xlogLocation: optime,
       site: site ?? null,
       slots: verdictsFor({}),
-      extras: extrasOf(null, { problems }),
+      extras: { ...extrasOf(null, { problems })!, consumers: new Map(reports) },
     },
     connUrl: 'postgres://node1.test:5432/postgres',
   };
@@ -298,6 +321,38 @@ export const states = {
     ),
   },
 
+  cloning: {
+    turn: turnOf(
+      'node1',
+      keysOf({
+        ...healthy,
+        standbys: {
+          ...healthy.standbys,
+          node4: {
+            over: {
+              state: 'creating replica',
+              role: 'uninitialized',
+              slots: new Map(),
+              timeline: null,
+              xlogLocation: null,
+              receiveLsn: null,
+              replayLsn: null,
+              replicationState: null,
+            },
+            progress: {
+              operation: 'clone',
+              source: 'node1',
+              doneBytes: 12 * 2 ** 30,
+              totalBytes: 30 * 2 ** 30,
+              bytesPerSecond: 120 * 2 ** 20,
+            },
+          },
+        },
+      }),
+    ),
+    events: toldAtNight,
+  },
+
   paused: { turn: turnOf('node2', keysOf({ ...healthy, config: { pause: true } })), events: toldAtNight },
 
   'Consul gone': {
@@ -341,6 +396,25 @@ export const states = {
     events: [{ kind: 'member_joined', member: oddName, isEcho: false }],
   },
 } satisfies Readonly<Record<string, State>>;
+
+/** A cluster that is healthy but for one consumer, whose slot is about to exceed `max_slot_wal_keep_size`. */
+export const consumerGone: State = {
+  turn: turnOf(
+    'node1',
+    keysOf({
+      ...healthy,
+      consumers: {
+        search: {
+          isConnected: false,
+          sinceWallMs: nowWallMs - 9 * minutes,
+          invalidAt: written + 2n * gib,
+          growth: 2 ** 20,
+        },
+      },
+    }),
+  ),
+  events: [{ kind: 'consul_unreachable', why: 'no route to host; '.repeat(20), ageMs: 12_000, leadsForMs: null }],
+};
 
 function withoutSession({ members }: ClusterKeys, name: string): ClusterKeys['members'] {
   return new Map([...members].map(([one, key]) => [one, one === name ? { ...key, session: null } : key]));

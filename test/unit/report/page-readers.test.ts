@@ -19,7 +19,7 @@ test('only so many follow the page at once; the next is told so, and gets the pl
   const others = await Promise.all(Array.from({ length: 31 }, () => follow()));
   expect(others.every(({ status }) => status === 200)).toBe(true);
   const refused = await follow();
-  expect([refused.status, await refused.text()]).toEqual([503, expect.stringContaining('32 others follow this page')]);
+  expect([refused.status, await refused.text()]).toEqual([503, expect.stringContaining('32 clients already receive')]);
   leaving.abort();
   // The agent notices it when it says again that it is alive.
   const later = async (): Promise<boolean> => {
@@ -35,7 +35,7 @@ test('who takes nothing gets nothing more, and the whole page once he takes agai
     look: () => {
       looks += 1;
       // Something is new each time.
-      server.take({ kind: 'line', line: { atWallMs: nowWallMs, level: 'info', text: `look ${looks}` } });
+      server.take({ kind: 'line', line: { atWallMs: nowWallMs, level: 'info', code: 'held', text: `look ${looks}` } });
       const seen = seenOf({ turn: aTurn('alpha'), turnAtMs: nowMs, nowMs, nowWallMs }, null);
       server.take({ kind: 'seen', seen, extraHeaders: {} });
     },

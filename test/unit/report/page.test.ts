@@ -10,15 +10,15 @@ import { eventsSection } from '../../../src/report/page/events.ts';
 import { failoversOf } from '../../../src/report/failovers.ts';
 import { failoversSection } from '../../../src/report/page/failovers.ts';
 import { html, idOf } from '../../../src/report/page/html.ts';
+import { lineChart } from '../../../src/report/page/line-chart.ts';
 import { branches } from '../../../src/report/page/members.ts';
-import { sectionsOf } from '../../../src/report/page/page.ts';
+import { sectionsOf, titleOf } from '../../../src/report/page/page.ts';
 import { restartAdvice } from '../../../src/plan/restart-advice.ts';
 import { sampleOf, seenOf, type Seen } from '../../../src/report/page/seen.ts';
 import { matrixOf } from '../../../src/report/page/slots.ts';
-import { sparkline } from '../../../src/report/page/sparkline.ts';
 import { tasksIn } from '../../../src/report/page/todo.ts';
 import { outlookFrom } from '../../../src/plan/outlook.ts';
-import { earlier, states } from '../../suites/page/states.ts';
+import { consumerGone, earlier, states } from '../../suites/page/states.ts';
 import { aKey, nowMs, nowWallMs } from '../../support/turns.ts';
 
 type StateName = keyof typeof states;
@@ -65,13 +65,41 @@ describe('what comes from outside', () => {
 describe('the first glance', () => {
   test('says who leads, since when, and the same sentence as everywhere else', () => {
     const { top = '', outlook = '' } = pageOf('healthy');
-    expect(withoutTags(top)).toContain('shop node1 leads since 2026-01-02 02:23:05 UTC');
+    expect(withoutTags(top)).toContain('shop Leader: node1 since 2026-01-02 02:23:05 UTC');
     expect(withoutTags(outlook)).toContain('If the primary (node1) died now: node2, or node3 if that has more by then');
     expect(outlook).toContain('class="good"');
   });
 
   test('says since when nobody leads', () => {
-    expect(withoutTags(pageOf('failing over')['top'] ?? '')).toContain('nobody leads since 2026-01-02 03:04:01 UTC');
+    expect(withoutTags(pageOf('failing over')['top'] ?? '')).toContain('No leader since 2026-01-02 03:04:01 UTC');
+  });
+
+  test('does not say who leads while Consul does not answer', () => {
+    const { top = '', outlook = '', members = '', slots = '', events = '' } = pageOf('Consul gone');
+    expect(withoutTags(top)).toContain('Leader unknown Consul has not answered since 2026-01-02 03:02:30 UTC.');
+    expect(withoutTags(top)).toContain('PostgreSQL on node2 is running as a standby.');
+    expect(top + outlook + events).not.toContain('node1');
+    expect(withoutTags(members + slots)).not.toMatch(/(?<!was )(leader|primary)|connected/);
+    expect(titleOf(seenIn('Consul gone'))).toBe('shop: leader unknown');
+  });
+
+  test('has a bar for a running clone, which is no problem and is not to be restarted', () => {
+    const { progress = '', todo = '', members = '' } = pageOf('cloning');
+    expect(withoutTags(progress)).toContain(
+      'Cloning node4 from node1 12 GB of 30 GB (40%), 120 MB/s, about 3 min left',
+    );
+    expect(progress).toContain('value="40"');
+    expect(todo).toContain('No action is needed.');
+    expect(withoutTags(members.split('id="member-node4"')[1] ?? '')).toContain('its data is being copied');
+  });
+
+  test('has a slot that is about to be invalidated as an urgent task, and first in the table', () => {
+    const seen = seenOf({ turn: consumerGone.turn, turnAtMs: nowMs, nowMs, nowWallMs }, null);
+    expect(tasksIn(seen, outlookFrom(seen))).toMatchObject([{ isUrgent: true, subject: 'search' }]);
+    const slots = sectionsOf({ seen, samples: [], lines: [], gone: [] }).find(({ id }) => id === 'slots');
+    expect(withoutTags(slots?.content.text ?? '')).toMatch(
+      /Retained WAL search .*?disconnected since 2026-01-02 02:55:05 UTC last: search-cdc at 10.0.4.14 ?4 kB ?in about 34 min \(2 GB left\)/,
+    );
   });
 
   test.each([
@@ -115,7 +143,7 @@ describe('what to do first', () => {
     const [todo, members] = ['todo', 'members'].map((name) =>
       withoutTags(sections.find(({ id }) => id === name)?.content.text ?? ''),
     );
-    expect(todo).toContain('node4 is gone');
+    expect(todo).toContain('node4 is missing');
     expect(members).toContain('node4 gone, last seen 2026-01-02 03:04:05 UTC');
   });
 
@@ -256,9 +284,9 @@ describe('whether a server may be restarted now', () => {
 
 test('older events are there when somebody asks for them', () => {
   const lines = Array.from({ length: 40 }, (_, at) => ({
-    ...{ atWallMs: nowWallMs + at, level: 'info' as const, text: `event ${at}.` },
+    ...{ atWallMs: nowWallMs + at, level: 'info' as const, text: `event ${at}.`, code: 'held' },
   }));
-  const [shown = '', earlier = ''] = eventsSection(lines, seenIn('healthy')).text.split('<details');
+  const [shown = '', earlier = ''] = eventsSection(lines, seenIn('healthy')).text.split('id="earlier-events"');
   expect(shown.match(/event \d+\./g)?.at(0)).toBe('event 39.');
   expect(earlier.match(/event \d+\./g)?.at(-1)).toBe('event 0.');
   expect(withoutTags(earlier)).toContain('25 earlier');
@@ -302,7 +330,7 @@ describe('failovers', () => {
       }).map(({ id, content }) => [id, withoutTags(content.text)]),
     );
     expect(failovers).toContain('node1 lost changes timeline 4 orders lost all from its last position on: dropped');
-    expect(top).toContain('node1 leads since 2026-01-02 02:23:05 UTC');
+    expect(top).toContain('Leader: node1 since 2026-01-02 02:23:05 UTC');
   });
 });
 
@@ -343,7 +371,7 @@ describe('what can be done from the page', () => {
     expect(names(seenIn('failing over', access))).toEqual(['pause', 'declare']);
     const { text } = actionsSection(seenIn('at risk', access));
     expect(text).not.toContain('Restart node1');
-    expect(text).toContain('node1 is not to be restarted now: it leads; hand over first.');
+    expect(text).toContain('Do not restart node1 now: it leads; hand over first.');
     expect(names(seenIn('Consul gone', access))).toEqual([]);
     expect(actionsSection(seenIn('Consul gone', access)).text).toContain('while Consul does not answer');
   });
@@ -385,9 +413,18 @@ describe('charts', () => {
 
   test('say in words what they show, and leave out what is not known', () => {
     const points = [5, null, 1, 3].map((value, minute) => ({ atWallMs: minute * 60_000, value }));
-    const chart = sparkline(points, { what: 'Lag', least: 10, say: sizeText });
-    expect(chart?.text).toContain('aria-label="Lag in the last hour: at most 5 B, last 3 B"');
-    expect(chart?.text.match(/M\d+ 24/g)).toEqual(['M114 24', 'M118 24', 'M120 24']);
+    const { text } = lineChart({ title: 'Lag', series: [{ name: 'a', points }], least: 10, say: sizeText }, 180_000);
+    expect(text).toContain('aria-label="Lag in the last 10 minutes. a: peak 5 B, now 3 B"');
+    expect(text).toContain('d="M420.0 68.8M540.0 93.8L600.0 81.3"');
+    expect(text).toContain('<span>16 B</span><span>8 B</span><span>0 B</span>');
+  });
+
+  test('draw the highest of many series', () => {
+    const series = Array.from({ length: 9 }, (_, value) => ({
+      ...{ name: `s${value}`, points: [0, 1].map((atWallMs) => ({ atWallMs, value })) },
+    }));
+    const { text } = lineChart({ title: 'Lag', series, least: 1, say: sizeText }, 1);
+    expect(withoutTags(text).match(/s\d/g)).toEqual(['s3', 's4', 's5', 's6', 's7', 's8']);
   });
 
   test.each([

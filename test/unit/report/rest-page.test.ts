@@ -12,7 +12,7 @@ describe('the page', () => {
     const page = await rest.get('/', asBrowser);
     expect(page.status).toBe(200);
     expect(page.headers.get('content-type')).toBe('text/html; charset=utf-8');
-    expect(page.text).toContain('<strong>alpha</strong> leads');
+    expect(page.text).toContain('Leader: <strong>alpha</strong>');
     for (const headers of [{}, { Accept: '*/*' }, { Accept: 'application/json' }]) {
       const check = await rest.get('/', { headers });
       expect(check.status).toBe(503);
@@ -82,7 +82,19 @@ test('who listens gets every part of the page, and then only what has changed', 
   const first = new Set<string>();
   while (!first.has('actions')) first.add((await parts.next()).value ?? 'nothing more');
   expect([...first]).toEqual([
-    ...['top', 'outlook', 'todo', 'members', 'slots', 'failovers', 'events', 'configuration', 'actions'],
+    ...[
+      'top',
+      'outlook',
+      'progress',
+      'todo',
+      'members',
+      'slots',
+      'charts',
+      'failovers',
+      'events',
+      'configuration',
+      'actions',
+    ],
   ]);
   rest.server.tell({ kind: 'member_joined', member: 'gamma', isEcho: false }, 'alpha');
   expect((await parts.next()).value).toBe('events');
