@@ -21,7 +21,7 @@ export async function npmInstall(source: string, folder: string, place: 'global'
   const options = place === 'global' ? ['--global', '--prefix', folder] : [];
   await run('npm', ['install', '--prefer-offline', '--no-audit', ...options, source], {
     cwd: folder,
-    timeoutMs: 500_000,
+    timeoutMs: 800_000,
   });
   return join(folder, place === 'global' ? 'bin' : 'node_modules/.bin', 'slotkeeper');
 }
