@@ -132,17 +132,21 @@ const common = {
     ...name,
     allowed: '1 to 128 characters',
   }),
-  namespace: setting('the keys are below `<namespace>/<scope>/`', optional(namespace, 'service'), {
-    allowed: 'names separated by slashes',
-  }),
-  name: setting("this member's name in it", segment('the name of this member'), name),
+  namespace: setting(
+    'the key prefix in Consul: keys are stored under `<namespace>/<scope>/`',
+    optional(namespace, 'service'),
+    {
+      allowed: 'names separated by slashes',
+    },
+  ),
+  name: setting('the name of this member', segment('the name of this member'), name),
   site: setting(
-    "where this host is, e.g. a data center: the leader's site is preferred for the next leader, the own one to copy from",
+    "the location of this host, e.g. a datacenter; elections prefer the leader's site, and clones prefer a source at the same site",
     optional(segment('the name of a site'), null),
     { allowed: '1 to 128 characters, without slashes', fallback: null },
   ),
   ha: setting(
-    '`manage`: slotkeeper elects, promotes and follows; `observe`: something else does; `beside`: a Patroni does, under this scope',
+    '`manage`: slotkeeper elects and promotes the leader, and configures standbys; `observe`: another tool does; `beside`: Patroni does, in the same scope',
     anything,
     { allowed: 'one of observe, manage, beside', fallback: '`observe`, or `beside` where a Patroni leads' },
   ),
@@ -177,7 +181,7 @@ export const fileSettings: About = { shape: { ...observed.about?.shape, ctl: ctl
 export const managedFileSettings: About = {
   shape: {
     bootstrap: setting(
-      'how a cluster is made where there is none; without this section the agent makes none',
+      'how to create a new cluster; without this section, the agent never creates one',
       bootstrapSection,
       { allowed: 'an object', fallback: null },
     ),

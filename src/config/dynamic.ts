@@ -195,18 +195,18 @@ const ignoreSlots = list(
 
 /** Each slot of `slots` is read by `readSlot`. */
 const declaredSlots = described<null>(() => null, {
-  says: 'the slots that must survive a failover; `failover: true` marks one for the synchronisation of 17 and later',
+  says: 'the slots that must survive a failover; `failover: true` marks one for the native synchronization of PostgreSQL 17 and later',
   allowed: '{type: physical} or {type: logical, database, plugin}, also with failover: true',
   fallback: null,
 });
 
 const pauseSetting = setting(
-  'nothing is restarted and nothing dropped; settings are still kept',
+  'pause management: nothing is restarted or dropped, but settings are still applied',
   optional(bool, defaultConfig.pause),
 );
 
 const ignoreSlotsSetting = setting(
-  "slots that are none of slotkeeper's business, unless declared",
+  'slots that slotkeeper ignores, unless they are declared',
   optional(ignoreSlots, []),
   { allowed: 'a list of {name, type, database, plugin}; what is absent matches all' },
 );

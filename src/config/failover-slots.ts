@@ -95,16 +95,16 @@ const standbySlotNames: Field<FailoverSlotsConfig['standbySlotNames']> = (value,
 const fields = object(
   {
     // Read together with the key `slots`.
-    slots: setting('further declared slots: a Patroni beside slotkeeper leaves these alone', anything, {
+    slots: setting('additional declared slots, which Patroni does not see when slotkeeper runs beside it', anything, {
       allowed: 'an object: slot name → {database, plugin}',
       fallback: null,
     }),
     method: setting(
-      'how slots get onto standbys; `auto` takes the best way for each slot, `native` also marks slots that are not marked yet',
+      'how slots are copied to standbys; `auto` chooses the best method for each slot, `native` also sets `failover` on slots that lack it',
       optional(choice('auto', 'file_copy', 'template', 'native'), defaults.method),
     ),
     restart: setting(
-      'whether a standby may be restarted to get a slot',
+      'whether a standby may be restarted to copy a slot',
       optional(choice('allow', 'never'), defaults.restart),
       {
         fallback:
@@ -112,21 +112,21 @@ const fields = object(
       },
     ),
     template_databases: setting(
-      'databases in which slots are going to be made: each standby gets its template before the first of them',
+      'databases in which slots will be created later; each standby creates its template slot in advance',
       optional(templateDatabases, defaults.templateDatabases),
       { allowed: 'a list of databases' },
     ),
     synchronize_slot_names: setting(
-      'also follow slots that nobody declared; empty = none',
+      'also protect undeclared slots that match; empty = none',
       optional(slotFilter, defaults.synchronizeSlotNames),
       { allowed: slotFilterGrammar, fallback: '`name_like:%` on 16 and later, empty below' },
     ),
     drop_extra_slots: setting(
-      'drop copies on standbys that nobody follows any more',
+      'drop copies on standbys that are no longer protected',
       optional(bool, defaults.dropExtraSlots),
     ),
     standby_slot_names: setting(
-      'standbys that must have a change before consumers get it; none = consumers do not wait',
+      'standbys that must have a change before consumers receive it; none = consumers do not wait',
       optional(standbySlotNames, defaults.standbySlotNames),
       { allowed: standbyNames },
     ),
@@ -135,15 +135,15 @@ const fields = object(
       optional(integer(-1, 100), defaults.standbySlotsMinConfirmed),
     ),
     standby_slots_max_lag: setting(
-      'bytes; a standby further behind than this is not in service',
+      'the lag in bytes above which a standby is considered out of service',
       optional(integer(0, Number.MAX_SAFE_INTEGER), defaults.standbySlotsMaxLagBytes),
     ),
     standby_slots_grace: setting(
-      'seconds until consumers no longer wait for a standby that is dead or behind; -1 = they always do',
+      'seconds after which consumers stop waiting for a failed or lagging standby; -1 = never',
       optional(integer(-1, 86_400), defaults.standbySlotsGraceSeconds),
     ),
     move_idle_slots: setting(
-      'move slots whose consumers are away past WAL that holds nothing for them, so that standbys can take them over',
+      'advance the slots of disconnected consumers past WAL that has no changes for them, so that they can be copied to standbys',
       optional(bool, defaults.moveIdleSlots),
     ),
     removal_grace: setting(
@@ -151,7 +151,7 @@ const fields = object(
       optional(integer(0, 365 * 86_400), defaults.removalGraceSeconds),
     ),
     recreate_lost: setting(
-      'make a lost slot anew, with its record in `slot_history`',
+      'recreate a lost slot automatically, and record the loss in `slot_history`',
       optional(bool, defaults.recreateLost),
     ),
   },

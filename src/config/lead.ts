@@ -68,21 +68,21 @@ const ofLeader = (name: string): Field<null> =>
 const standbyFields = object(
   {
     host: setting(
-      'the primary that this cluster only follows',
+      'the remote primary that this standby cluster follows',
       unlessEmpty(text('the host of the primary that is followed')),
     ),
-    port: setting('its port', unlessEmpty(integer(1, 65_535))),
+    port: setting('the port of the remote primary', unlessEmpty(integer(1, 65_535))),
     primary_slot_name: setting(
-      'the physical slot there',
+      'the physical slot on the remote primary',
       unlessEmpty(text('the name of a physical slot', (it) => slotNamePattern.test(it))),
     ),
     follow_slots: setting(
-      'copies of the logical slots there are kept; needs `primary_slot_name`',
+      "keep copies of the remote primary's logical slots; requires `primary_slot_name`",
       optional(bool, false),
       { allowed: 'true or false' },
     ),
     create_replica_methods: setting(
-      "how this cluster's leader is copied from there",
+      "how this cluster's leader is cloned from the remote primary",
       unlessEmpty(list(text('the name of a replica method'), 'a list of replica methods')),
     ),
     ...Object.fromEntries(recoveryNames.map((name) => [name, ofLeader(name)])),
@@ -129,7 +129,7 @@ const inEachFile = [
 const clusterPostgresFields = object(
   {
     parameters: setting(
-      "PostgreSQL's settings on all members; what is too small is raised, with a warning",
+      'PostgreSQL settings for all members; values below the required minimum are raised, with a warning',
       clusterParameters,
       {
         allowed: 'an object: name → value',
@@ -143,14 +143,14 @@ const clusterPostgresFields = object(
       allowed: 'an object: name → value',
       fallback: null,
     }),
-    use_slots: setting('members stream through slots', flag(defaults.postgresql.useSlots)),
-    use_pg_rewind: setting('diverged data is rewound', flag(defaults.postgresql.usePgRewind)),
+    use_slots: setting('members stream through physical slots', flag(defaults.postgresql.useSlots)),
+    use_pg_rewind: setting('rewind diverged data with `pg_rewind`', flag(defaults.postgresql.usePgRewind)),
     remove_data_directory_on_rewind_failure: setting(
-      'data on which `pg_rewind` failed is taken away for a fresh copy',
+      'delete the data and clone it again if `pg_rewind` fails',
       flag(defaults.postgresql.removeDataOnRewindFailure),
     ),
     remove_data_directory_on_diverged_timelines: setting(
-      'diverged data that cannot be rewound is taken away for a fresh copy',
+      'delete diverged data that cannot be rewound, and clone it again',
       flag(defaults.postgresql.removeDataOnDivergedTimelines),
     ),
     ...Object.fromEntries(inEachFile.map((name) => [name, anything])),
@@ -186,17 +186,17 @@ const time = optional(seconds, null);
 const leadFields = object(
   {
     maximum_lag_on_failover: setting(
-      'bytes that a standby may be behind to become the leader; does not count for a synchronous one',
+      'the maximum lag in bytes at which a standby may be promoted; does not apply to a synchronous standby',
       optional(bytes(0), defaults.maximumLagOnFailoverBytes),
     ),
-    check_timeline: setting('only a standby on the newest timeline may become it', flag(defaults.checkTimeline)),
+    check_timeline: setting('promote only a standby that is on the newest timeline', flag(defaults.checkTimeline)),
     promotion_guard: setting(
-      'a standby with slots that are not ready is promoted only if nobody better is found soon; `require`: never; `off`: slots do not matter',
+      'a standby whose slots are not ready is promoted only if no better candidate appears soon; `require`: it is never promoted; `off`: slots are ignored',
       optional(promotionGuard, defaults.promotionGuard),
       { allowed: 'one of prefer, require, off' },
     ),
     primary_start_timeout: setting(
-      'seconds that a crashed or hung primary may take to come back before another takes over; a recovery that makes progress may take longer',
+      'seconds that a crashed or hung primary has to recover before a failover; a recovery that makes progress may take longer',
       time,
       {
         fallback: defaults.primaryStartTimeout,
@@ -204,7 +204,7 @@ const leadFields = object(
     ),
     master_start_timeout: setting('the older name of `primary_start_timeout`', time, { fallback: null }),
     primary_stop_timeout: setting(
-      'seconds that a primary may take to stop in synchronous mode; 0 = while its lease allows',
+      'seconds that a primary may take to stop in synchronous mode; 0 = as long as its lease allows',
       time,
       { fallback: defaults.primaryStopTimeout },
     ),
@@ -214,7 +214,7 @@ const leadFields = object(
       optional(integer(5, 3_600), null),
     ),
     failsafe_mode: setting(
-      'without Consul the leader goes on as long as every other member agrees',
+      'keep the leader running without Consul for as long as every other member agrees',
       flag(defaults.failsafeMode),
     ),
     synchronous_mode: setting(
@@ -231,11 +231,11 @@ const leadFields = object(
       optional(integer(1, 1_000), defaults.synchronousNodeCount),
     ),
     maximum_lag_on_syncnode: setting(
-      'bytes that a synchronous standby may be behind; -1 = any number',
+      'the maximum lag in bytes of a synchronous standby; -1 = no limit',
       optional(bytes(-1), defaults.maximumLagOnSyncnodeBytes),
     ),
     member_slots_ttl: setting(
-      'how long the slot of a member that is gone is kept',
+      'how long the slot of an absent member is kept',
       optional(duration, defaults.memberSlotsTtl),
     ),
     // They may hold secrets (archive commands, options in pg_hba): no value of theirs is ever shown.

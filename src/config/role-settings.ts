@@ -12,7 +12,7 @@ export const roleKeys: Readonly<Record<string, Field<null>>> = Object.fromEntrie
       setting(`${says} on ${subjects[role]}`, anything, { allowed, fallback: null, isSecret: true }),
     ];
     return [
-      declared('parameters', 'overrides single `parameters`', 'an object: name → value'),
+      declared('parameters', 'overrides individual `parameters`', 'an object: name → value'),
       declared('pg_hba', 'replaces `pg_hba`', 'a list of lines'),
       declared('pg_ident', 'replaces `pg_ident`', 'a list of lines'),
     ];

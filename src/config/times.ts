@@ -30,7 +30,7 @@ function time(least: number, fallback: number): Field<number> {
 
 export const timeSettings = {
   ttl: setting(
-    "how long a leader counts that is not heard of; the session's TTL is half of it (a third with `ha: manage`), clamped to what Consul allows",
+    "how long an unresponsive leader keeps the leader key; the session's TTL is half of it (a third with `ha: manage`), clamped to what Consul allows",
     time(20, defaultConfig.ttl),
   ),
   loop_wait: setting(

@@ -82,19 +82,19 @@ const initdb = toolOptions('initdb', reservedOptions.initdb);
 const custom = script(['no_params', 'keep_existing_recovery_conf'], ['recovery_conf', 'scope', 'datadir'], null);
 
 const shape = {
-  dcs: setting('the first cluster configuration', dcs, { allowed: 'an object', fallback: null }),
+  dcs: setting('the initial cluster configuration', dcs, { allowed: 'an object', fallback: null }),
   method: setting(
-    'how the data is made: a section of this name has `command`, `no_params`, `keep_existing_recovery_conf`, `recovery_conf`, and anything else as `--name=value`',
+    'how the data directory is created; a section of this name has `command`, `no_params`, `keep_existing_recovery_conf` and `recovery_conf`, and other keys are passed as `--name=value`',
     optional(text('initdb, or the name of a section of bootstrap that has a command'), 'initdb'),
   ),
   initdb: setting('options of `initdb`, without their dashes', initdb, { allowed: 'a list', fallback: null }),
-  users: setting('the first roles', users, { allowed: 'an object: role → {password, options}', fallback: null }),
-  pg_hba: setting('the first lines of `pg_hba.conf`', secret(configLines), {
+  users: setting('the initial roles', users, { allowed: 'an object: role → {password, options}', fallback: null }),
+  pg_hba: setting('the initial lines of `pg_hba.conf`', secret(configLines), {
     allowed: 'a list of lines',
     fallback: null,
   }),
   post_bootstrap: setting(
-    'runs once the cluster is made, with its connection URL as argument',
+    'a command to run after the bootstrap, with the connection URL as its argument',
     optional(commandLine, null),
   ),
   post_init: optional(commandLine, null),

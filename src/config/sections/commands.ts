@@ -15,10 +15,14 @@ const command: Field<CommandLine> = (value, place) => {
 // `restart` is not used: a file copy writes files between the stop and the start.
 const declaration = object(
   {
-    start: setting('starts the server instead of `pg_ctl`, as a systemd unit does', optional(command, null), {
-      allowed,
-    }),
-    stop: setting('stops it; start and stop are given together', optional(command, null), { allowed }),
+    start: setting(
+      'a command that starts the server instead of `pg_ctl`, e.g. through systemd',
+      optional(command, null),
+      {
+        allowed,
+      },
+    ),
+    stop: setting('a command that stops the server; set both `start` and `stop`', optional(command, null), { allowed }),
     restart: unused,
   },
   'refuse',

@@ -25,21 +25,23 @@ const keyPassword = text('one line without trailing spaces', (it) => !/[\n\0]|\s
 
 const declaration = object(
   {
-    username: setting('the role', optional(text('the name of a database role'), null), { fallback: 'postgres' }),
-    password: setting('its password', optional(secret(text('a text')), null)),
+    username: setting('the user name', optional(text('the name of a database role'), null), { fallback: 'postgres' }),
+    password: setting('the password', optional(secret(text('a text')), null)),
     sslmode: setting("PostgreSQL's `sslmode`", optional(choice(...sslModes), null), { fallback: 'prefer' }),
     sslcert: setting('the client certificate', file, { fallback: '`postgresql.crt` in `~/.postgresql`' }),
-    sslkey: setting('its key', file, { fallback: '`postgresql.key` in `~/.postgresql`' }),
+    sslkey: setting('the private key of the client certificate', file, {
+      fallback: '`postgresql.key` in `~/.postgresql`',
+    }),
     sslpassword: setting('the password of that key', optional(secret(keyPassword), null)),
-    sslrootcert: setting("the authorities that sign the server's certificate, or `system`", file, {
+    sslrootcert: setting("the CA certificates for verifying the server's certificate, or `system`", file, {
       fallback: '`root.crt` in `~/.postgresql`',
     }),
     sslcrl: setting('certificate revocation lists', file, { fallback: '`root.crl` in `~/.postgresql`' }),
-    sslcrldir: setting('a directory of such lists', file, { allowed: 'a directory name' }),
+    sslcrldir: setting('a directory of certificate revocation lists', file, { allowed: 'a directory name' }),
     channel_binding: setting('SCRAM channel binding', optional(choice('disable', 'prefer', 'require'), null), {
       fallback: 'prefer',
     }),
-    sslnegotiation: setting('how TLS is started', optional(choice('postgres', 'direct'), null), {
+    sslnegotiation: setting('how TLS is negotiated', optional(choice('postgres', 'direct'), null), {
       fallback: 'postgres',
     }),
     gssencmode: setting(

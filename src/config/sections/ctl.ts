@@ -41,14 +41,14 @@ const asRest = "as `restapi`'s";
 export const ctlSection = section(
   object(
     {
-      authentication: setting("who asks the members' REST interfaces", credentials, {
+      authentication: setting("the credentials for requests to the members' REST interfaces", credentials, {
         allowed: 'an object with username and password',
         fallback: asRest,
       }),
-      insecure: setting("the members' certificates are not verified", optional(bool, false)),
-      cacert: setting("the authorities that vouch for the members' certificates", file, { fallback: asRest }),
-      certfile: setting('the certificate of whoever asks', file),
-      keyfile: setting('its key', file),
+      insecure: setting("do not verify the members' certificates", optional(bool, false)),
+      cacert: setting("the CA certificates for verifying the members' certificates", file, { fallback: asRest }),
+      certfile: setting('the client certificate for those requests', file),
+      keyfile: setting('the private key of the client certificate', file),
       keyfile_password: setting("the key's password", optional(secret(text('a text')), null)),
     },
     'tell',

@@ -109,12 +109,12 @@ function unlessEmpty<T>(field: Field<T>): Field<T | null> {
 
 const declaration = object(
   {
-    level: setting('what is logged: this, and what is worse', optional(level, 'info' as const), { fallback: 'INFO' }),
-    format: setting("the layout of a line: a value of `log.type`, or a format of Patroni's", unlessEmpty(format), {
+    level: setting('the lowest severity that is logged', optional(level, 'info' as const), { fallback: 'INFO' }),
+    format: setting('the layout of a line: a value of `log.type`, or a Patroni format string', unlessEmpty(format), {
       allowed: 'plain, json, a pattern, or a list of JSON fields',
       fallback: 'plain',
     }),
-    type: setting('text for people, or JSON', optional(choice('plain', 'json'), null)),
+    type: setting('plain text or JSON', optional(choice('plain', 'json'), null)),
     dateformat: setting('the format of `%(asctime)s`', unlessEmpty(dateFormat)),
     static_fields: setting('constant fields for each line of JSON', unlessEmpty(staticFields), {
       allowed: 'an object',

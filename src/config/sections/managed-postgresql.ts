@@ -72,11 +72,11 @@ const binNames = object(
 
 const callbacks = object(
   {
-    on_start: setting('runs when the server has started', script),
-    on_stop: setting('when it has stopped', script),
-    on_restart: setting('when it was restarted', script),
-    on_reload: setting('when its configuration was read again', script),
-    on_role_change: setting('when it has become a primary or a standby', script),
+    on_start: setting('a command to run after the server has started', script),
+    on_stop: setting('a command to run after the server has stopped', script),
+    on_restart: setting('a command to run after a restart', script),
+    on_reload: setting('a command to run after a reload', script),
+    on_role_change: setting('a command to run after the server has become a primary or a standby', script),
   },
   'tell',
 );
@@ -103,27 +103,29 @@ const foundOut = 'found out';
 export const managedSettings = object(
   {
     parameters: setting(
-      "PostgreSQL's settings here, over the cluster's; what members must agree on counts only there",
+      "PostgreSQL settings for this member; they override the cluster's, except those that must be equal on all members",
       secret(localParameters),
       { allowed: 'an object: name → value', fallback: null },
     ),
-    pg_hba: setting('the lines of `pg_hba.conf` here', secret(configLines), lines),
-    pg_ident: setting('the lines of `pg_ident.conf` here', secret(configLines), lines),
+    pg_hba: setting('the lines of `pg_hba.conf` on this member', secret(configLines), lines),
+    pg_ident: setting('the lines of `pg_ident.conf` on this member', secret(configLines), lines),
     ...roleKeys,
-    use_slots: says('members stream from this one through slots'),
-    use_pg_rewind: says('diverged data is rewound here'),
-    remove_data_directory_on_rewind_failure: says('data on which `pg_rewind` failed is taken away for a fresh copy'),
-    remove_data_directory_on_diverged_timelines: says('diverged data that cannot be rewound is taken away, too'),
-    config_dir: setting("the folder of the server's configuration files", path, { fallback: foundOut }),
+    use_slots: says('members stream from this one through physical slots'),
+    use_pg_rewind: says("rewind this member's diverged data with `pg_rewind`"),
+    remove_data_directory_on_rewind_failure: says('delete the data and clone it again if `pg_rewind` fails'),
+    remove_data_directory_on_diverged_timelines: says(
+      'delete diverged data that cannot be rewound, and clone it again',
+    ),
+    config_dir: setting("the directory of the server's configuration files", path, { fallback: foundOut }),
     config_base_name: optional(
       parsed('postgresql', (raw) => (raw === 'postgresql' ? raw : undefined)),
       null,
     ),
-    bin_name: setting("other names of PostgreSQL's programs", optional(binNames, null), {
+    bin_name: setting("alternative names of PostgreSQL's programs", optional(binNames, null), {
       allowed: 'an object: program → name',
     }),
     user: setting(
-      'the system user who runs the server, where the agent is root',
+      'the operating system user that runs the server, if the agent runs as root',
       optional(text('the name of a user of the system'), null),
       { fallback: foundOut },
     ),
@@ -131,23 +133,23 @@ export const managedSettings = object(
       'a configuration file of your own, included instead of `postgresql.base.conf`',
       optional(text('a file name'), null),
     ),
-    recovery_conf: setting('settings of a standby here, such as `restore_command`', secret(recoveryParameters), {
+    recovery_conf: setting('standby settings for this member, such as `restore_command`', secret(recoveryParameters), {
       allowed: 'an object: name → value',
       fallback: null,
     }),
-    pgpass: setting('where passwords are written for the server and its programs', path, {
+    pgpass: setting('the password file that the agent writes for the server and its programs', path, {
       fallback: 'beside the data',
     }),
     authentication: described(rewindCredentials, {
       shape: {
-        rewind: setting('the role that `pg_rewind` comes as', optional(credentials, null), {
+        rewind: setting('the role that `pg_rewind` connects as', optional(credentials, null), {
           ...roleInShort,
           fallback: 'as `superuser`',
         }),
       },
     }),
-    pre_promote: setting('runs before a promotion, which does not take place when it fails', script),
-    before_stop: setting('runs before the server is stopped', script),
+    pre_promote: setting('a command to run before a promotion; if it fails, the promotion is canceled', script),
+    before_stop: setting('a command to run before the server is stopped', script),
     callbacks: optional(callbacks, noCallbacks),
   },
   'leave',

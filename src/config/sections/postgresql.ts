@@ -75,28 +75,34 @@ const managedNames = [
 ];
 
 const shape = {
-  listen: setting('where the server listens', optional(listen, { hosts: ['localhost'], port: defaultPort }), {
+  listen: setting("the server's listen address", optional(listen, { hosts: ['localhost'], port: defaultPort }), {
     fallback: `localhost:${defaultPort}`,
   }),
-  connect_address: setting('where others reach it', optional(address, null), { fallback: 'as `postgresql.listen`' }),
+  connect_address: setting('its address for other hosts', optional(address, null), {
+    fallback: 'as `postgresql.listen`',
+  }),
   data_dir: setting("the server's data directory", filePath, { fallback: required }),
   bin_dir: setting(
-    "the folder of PostgreSQL's programs",
+    "the directory of PostgreSQL's programs",
     optional(
       text('an absolute path, or empty: on the PATH', (raw) => raw === '' || raw.startsWith('/')),
       '',
     ),
     { fallback: 'on the `PATH`' },
   ),
-  database: setting('where the agent connects', optional(text('the name of a database'), 'postgres')),
+  database: setting('the database that the agent connects to', optional(text('the name of a database'), 'postgres')),
   authentication: optional(
     object(
       {
         superuser: optional(credentials, null),
-        replication: setting('the role that standbys stream as, with the same settings', optional(credentials, null), {
-          ...roleInShort,
-          fallback: 'as `superuser`',
-        }),
+        replication: setting(
+          'the role that standbys use for streaming; takes the same settings',
+          optional(credentials, null),
+          {
+            ...roleInShort,
+            fallback: 'as `superuser`',
+          },
+        ),
         rewind: anything,
       },
       'tell',
@@ -106,11 +112,11 @@ const shape = {
   use_unix_socket: setting("the agent connects over the server's socket", optional(bool, false)),
   use_unix_socket_repl: unused,
   proxy_address: unused,
-  pgpass: setting("a password file, as PostgreSQL's `.pgpass`", optional(text('a file name'), null)),
+  pgpass: setting('a password file in the format of `.pgpass`', optional(text('a file name'), null)),
   passfile: optional(text('a file name'), null),
-  pg_ctl_timeout: setting('seconds that a stop or a start of the server may take', optional(integer(1, 86_400), 60)),
+  pg_ctl_timeout: setting('seconds to wait for the server to start or stop', optional(integer(1, 86_400), 60)),
   connection_limit: setting(
-    'the most connections that the agent opens to this server',
+    'the maximum number of connections that the agent opens to this server',
     optional(integer(leastConnectionLimit, 1_000), defaultConnectionLimit),
   ),
   commands: commandsSection,

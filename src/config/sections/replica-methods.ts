@@ -24,7 +24,7 @@ const given = ['scope', 'role', 'datadir', 'connstring'];
 
 /** The description of `create_replica_methods`, for people who write it. */
 export const replicaMethodSetting = setting(
-  'how a standby is copied, tried one after the other; a section of each name may have options of `pg_basebackup`, or `command`, `keep_data`, `no_params`, `no_leader` and anything else as `--name=value`',
+  'methods for cloning a standby, tried in order; a section of each name may have options of `pg_basebackup`, or `command`, `keep_data`, `no_params`, `no_leader` and other keys that are passed as `--name=value`',
   names,
   { fallback: '[basebackup]' },
 );

@@ -82,31 +82,33 @@ const aboutHeaders = { allowed: 'an object: header → value', fallback: null };
 
 const declaration = object(
   {
-    listen: setting('where REST answers', optional(listen, { host: '127.0.0.1', port: defaultPort }), {
+    listen: setting('the listen address for REST', optional(listen, { host: '127.0.0.1', port: defaultPort }), {
       fallback: `127.0.0.1:${defaultPort}`,
     }),
-    connect_address: setting('where others reach it', optional(address, null), { fallback: 'as `restapi.listen`' }),
+    connect_address: setting('its address for other hosts', optional(address, null), {
+      fallback: 'as `restapi.listen`',
+    }),
     authentication: setting(
-      'basic authentication for what changes something',
+      'basic authentication for requests that make changes',
       optional(object({ username: text('a user name'), password: secret(text('a password')) }, 'tell'), null),
       { allowed: 'an object with username and password' },
     ),
-    certfile: setting('the certificate; with it REST speaks HTTPS', file),
-    keyfile: setting('its key, where that file does not hold it', file),
+    certfile: setting('the server certificate; enables HTTPS', file),
+    keyfile: setting('the private key, if `certfile` does not contain it', file),
     keyfile_password: setting("the key's password", optional(secret(text('a text')), null)),
-    cafile: setting('the authorities that vouch for the certificates of clients', file),
-    ciphers: setting('the ciphers of HTTPS', optional(text("OpenSSL's list of ciphers"), null)),
+    cafile: setting('the CA certificates for verifying client certificates', file),
+    ciphers: setting('the allowed TLS ciphers', optional(text("OpenSSL's list of ciphers"), null)),
     verify_client: setting(
-      'whether clients need a certificate: `required` for everything, `optional` for what changes something',
+      'whether clients need a certificate: `required` for all requests, `optional` for those that make changes',
       optional(choice('none', 'optional', 'required'), 'none' as const),
     ),
     allowlist: setting(
-      'who may change something; none = everybody',
+      'the hosts that may make changes; none = all',
       optional(list(sources, 'a list of addresses, networks and host names'), []),
     ),
-    allowlist_include_members: setting('the members may, too', optional(bool, false)),
-    http_extra_headers: setting('further headers of every answer', headers, aboutHeaders),
-    https_extra_headers: setting('further headers of every answer over HTTPS', headers, aboutHeaders),
+    allowlist_include_members: setting('allow changes from cluster members', optional(bool, false)),
+    http_extra_headers: setting('additional headers for every response', headers, aboutHeaders),
+    https_extra_headers: setting('additional headers for every HTTPS response', headers, aboutHeaders),
     request_queue_size: unused,
     server_tokens: unused,
   },

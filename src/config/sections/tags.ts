@@ -34,12 +34,12 @@ const priorityWords = 'a whole number; 0 or less: never';
 
 const tagSettings = {
   nofailover: about('never becomes the leader', flagWords),
-  nostream: about('streams from nobody: no logical slots here and below', flagWords),
+  nostream: about('does not stream; no logical slots on this member or those that stream from it', flagWords),
   replicatefrom: about('the member that this one streams from', 'the name of a member'),
-  failover_priority: about('the standby with the highest one becomes the leader', priorityWords, true),
-  nosync: about('never synchronous', flagWords, true),
-  sync_priority: about('the standby with the highest one becomes synchronous', priorityWords, true),
-  clonefrom: about('fresh members are copied from here, where possible', flagWords, true),
+  failover_priority: about('the standby with the highest value is preferred as the leader', priorityWords, true),
+  nosync: about('never becomes a synchronous standby', flagWords, true),
+  sync_priority: about('the standby with the highest value is preferred as a synchronous standby', priorityWords, true),
+  clonefrom: about('new members are cloned from this one, if possible', flagWords, true),
   noloadbalance: about('`GET /replica` answers 503', flagWords),
 };
 
@@ -61,7 +61,7 @@ export const tagsSection: Field<Tags> = described(
     }
     return flawed ? wrong : tagsFrom(Object.fromEntries(raw));
   },
-  { shape: { ...tagSettings, '<any other>': about('published in the member key as it is', 'anything') } },
+  { shape: { ...tagSettings, '<any other>': about('published unchanged in the member key', 'anything') } },
 );
 
 function readTag(tag: string, value: unknown, place: Place): unknown {

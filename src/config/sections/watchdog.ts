@@ -28,12 +28,12 @@ const mode: Field<WatchdogConfig['mode']> = (value, place) => {
 const declaration = object(
   {
     mode: setting(
-      'the watchdog that resets the machine when nobody is left to stop the server; `required`: to lead',
+      'whether a watchdog resets the machine when nothing else can stop the server; `required`: no promotion without one',
       optional(mode, 'automatic'),
       { allowed: 'one of off, automatic, required' },
     ),
     device: setting(
-      'its device',
+      'the watchdog device',
       optional(
         text('an absolute path', (raw) => raw.startsWith('/')),
         '/dev/watchdog',

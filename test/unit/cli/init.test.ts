@@ -155,18 +155,18 @@ describe('the file that init writes', () => {
     expect(text).toBe(`# Written by slotkeeper init. To list all settings, run: slotkeeper settings
 
 scope: shop                             # the name of the cluster
-name: db1                               # this member's name in it
+name: db1                               # the name of this member
 consul:
   host: 127.0.0.1:8500                  # the Consul client agent on this host
 restapi:
-  listen: 0.0.0.0:8008                  # where REST answers
-  connect_address: 10.0.0.1:8008        # where others reach it
-  allowlist_include_members: true       # the members may, too
+  listen: 0.0.0.0:8008                  # the listen address for REST
+  connect_address: 10.0.0.1:8008        # its address for other hosts
+  allowlist_include_members: true       # allow changes from cluster members
 postgresql:
-  listen: "*:5432"                      # where the server listens
-  connect_address: 10.0.0.1:5432        # where others reach it
+  listen: "*:5432"                      # the server's listen address
+  connect_address: 10.0.0.1:5432        # its address for other hosts
   data_dir: /var/lib/postgresql/16/main # the server's data directory
-  bin_dir: /usr/lib/postgresql/16/bin   # the folder of PostgreSQL's programs
+  bin_dir: /usr/lib/postgresql/16/bin   # the directory of PostgreSQL's programs
   # the agent connects over the server's socket
   use_unix_socket: true
 `);
