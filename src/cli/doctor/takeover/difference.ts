@@ -2,7 +2,7 @@ import { printable } from '../../../base/printable.ts';
 
 /** One thing that would change if slotkeeper took this member over from Patroni. It contains no secret. */
 export interface Difference {
-  readonly kind: 'setting' | 'authentication' | 'script' | 'service' | 'node' | 'ignored';
+  readonly kind: 'setting' | 'authentication' | 'script' | 'service' | 'node' | 'configuration';
   /** A setting, a file, a service ID or a node. */
   readonly name: string;
   /** The part of it that changes, such as a service's tags; null = all of it. */
@@ -29,7 +29,7 @@ const labels: Readonly<Record<Difference['kind'], string>> = {
   script: 'script',
   service: 'Consul service',
   node: 'Consul node',
-  ignored: 'configuration',
+  configuration: 'configuration',
 };
 
 /** The preview for people. `differences` null = there is no preview. */

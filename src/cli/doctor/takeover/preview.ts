@@ -1,7 +1,11 @@
 import { describeError } from '../../../base/errors.ts';
 import { loadAgentConfig, type AgentConfig } from '../../../config/agent.ts';
+import { valueAt } from '../../../config/field.ts';
 import { createConsulClient } from '../../../consul/client.ts';
+import { parseConfigDocument } from '../../../domain/config-document.ts';
+import type { DynamicConfig } from '../../../domain/config.ts';
 import type { Problem } from '../../../domain/problem.ts';
+import { clusterPostgresOf } from '../../../plan/lead/cluster-postgres.ts';
 import { wantedServerPlan } from '../../../plan/lead/server-plan.ts';
 import type { Turn } from '../../../plan/plan.ts';
 import { previewConf } from '../../../postgres/managed/conf-preview.ts';
@@ -10,6 +14,7 @@ import { redact } from '../../../report/redact.ts';
 import { configOf, freshLook } from '../../../view/select.ts';
 import { excludedBecause } from '../../../view/slots/exclusion.ts';
 import { needsFeedback } from '../../../view/slots/feedback.ts';
+import type { View } from '../../../view/view.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { programVersion } from '../../version.ts';
 import { patroniKeys } from '../beside-patroni.ts';
@@ -79,7 +84,8 @@ async function previewWith(config: AgentConfig, isDiagnosed: boolean, signal: Ab
       ...(agent.sessionNode == null
         ? []
         : [difference('node', agent.sessionNode.name, null, 'registered for sessions')]),
-      ...config.unused.map((name) => difference('ignored', name, 'set', 'ignored')),
+      ...switchDifferences(turn.view, cluster),
+      ...config.unused.map((name) => difference('configuration', name, 'set', 'ignored')),
     ],
     findings: [...findings, ...refused],
   };
@@ -95,6 +101,17 @@ function alteredIn({ view, plan }: Turn): ReadonlyMap<string, string> {
   const isDeclared = [...(configOf(view)?.slots.values() ?? [])].some(({ type }) => type === 'logical');
   const willFollow = isDeclared && freshLook(view.local)?.role === 'standby' && excludedBecause(view) === null;
   return needsFeedback(view) || willFollow ? altered.set('hot_standby_feedback', 'on') : altered;
+}
+
+/** Patroni does not rewind by default, and reads `use_slots` only from the cluster configuration. */
+function switchDifferences(view: View, cluster: DynamicConfig): readonly Difference[] {
+  const { usePgRewind, useSlots } = clusterPostgresOf(view, cluster);
+  const inCluster = valueAt(parseConfigDocument(view.configText), ['postgresql', 'use_pg_rewind']);
+  const rewinds = view.self.managed?.usePgRewind ?? Boolean(inCluster);
+  return [
+    difference('configuration', 'postgresql.use_pg_rewind', String(rewinds), String(usePgRewind)),
+    difference('configuration', 'postgresql.use_slots', String(cluster.lead.postgresql.useSlots), String(useSlots)),
+  ].filter(({ from, to }) => from !== to);
 }
 
 /** The commands and their arguments stay the same. */
