@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
+import type { Difference } from '../../src/cli/doctor/takeover/difference.ts';
 import { Consumer } from '../demo/consumer.ts';
+import type { SandboxMember } from '../sandbox/cluster.ts';
 import { Sandbox } from '../sandbox/processes.ts';
 import { run } from '../sandbox/run.ts';
 import { StageBook } from '../support/adoption/stage-book.ts';
@@ -9,6 +11,7 @@ import { primaryByRest } from '../support/managed-cluster.ts';
 import { editFile } from '../support/member-file.ts';
 import { gitUrlOfWorkingCopy, npmInstall } from '../support/npm-install.ts';
 import { readyMembers } from '../support/patroni/beside.ts';
+import { memberState, previewedState, type MemberState } from '../support/patroni/member-state.ts';
 import { MixedCluster } from '../support/patroni/mixed.ts';
 import { passingInstances } from '../support/services.ts';
 import { refereeOf } from '../support/verdict/referee.ts';
@@ -37,7 +40,8 @@ beforeAll(async () => {
     synchronous_mode: true,
     postgresql: {
       use_pg_rewind: true,
-      parameters: { wal_level: 'logical', archive_mode: 'on', archive_command: archiveCommand },
+      parameters: { wal_level: 'logical', archive_mode: 'on', archive_command: archiveCommand, work_mem: '8MB' },
+      recovery_conf: { recovery_min_apply_delay: '1ms' },
     },
   });
   return () => mixed.close();
@@ -83,10 +87,41 @@ async function expectInService(leader: string): Promise<void> {
     await expect.poll(() => passingInstances(consul, 'test', tag), waiting).toEqual([`test/${leader}`]);
 }
 
+/** Runs plain `doctor` under Patroni, and resolves to the member's state according to its preview. */
+async function preview(member: SandboxMember): Promise<MemberState> {
+  await expect
+    .poll(async () => (await memberState(member)).values, waiting)
+    .toHaveProperty([`service test/${member.name} tags`]);
+  const before = await memberState(member);
+  const output = await run(installed.global, ['doctor', '--json', member.agent.configFile]);
+  expect(output).not.toMatch(/nobody holds|no leader/);
+  const { findings, takeover } = JSON.parse(output) as { findings: unknown[]; takeover: Difference[] };
+  expect(findings).toContainEqual(
+    expect.objectContaining({ subject: 'leader', state: 'ok', found: 'alpha (Patroni)' }),
+  );
+  expect(findings).not.toContainEqual(expect.objectContaining({ subject: 'takeover' }));
+  // Only the test session leaves something behind.
+  const node = takeover.filter(({ kind }) => kind === 'node');
+  expect(await memberState(member)).toEqual(previewedState(before, node));
+  return previewedState(before, takeover);
+}
+
+/** Two changes that have no effect under Patroni: its command line overrides the one, and it has not reloaded the other. */
+async function addLatentChanges(member: SandboxMember): Promise<void> {
+  await member.server.query('alter system set track_commit_timestamp = on');
+  await editFile(member, ({ postgresql }) => (postgresql['pg_hba'] as string[]).push('local template1 guest reject'));
+}
+
 test('slotkeeper, installed from a git URL, takes over from Patroni and keeps the slots through a failover', async () => {
   const members = [...mixed.cluster.members.values()];
   const alpha = mixed.cluster.member('alpha');
-  for (const member of members) await editFile(member, (file) => delete file.ha);
+  const beta = mixed.cluster.member('beta');
+  for (const member of members) {
+    await editFile(member, (file) => {
+      delete file.ha;
+      Object.assign(file.consul, { register_service: true, service_tags: ['shop'] });
+    });
+  }
   await mixed.startAll(['patroni', 'patroni', 'patroni']);
   await mixed.beginTraffic();
   await createSlotsUnderPatroni();
@@ -100,6 +135,11 @@ test('slotkeeper, installed from a git URL, takes over from Patroni and keeps th
     lastBeforeSlot,
   });
   onTestFinished(() => book.close());
+
+  await addLatentChanges(beta);
+  const previewed = { alpha: await preview(alpha), beta: await preview(beta) };
+  expect(previewed.beta.values).toMatchObject({ 'setting track_commit_timestamp': 'on' });
+  expect(previewed.beta.rules).toContain('local template1 guest reject');
 
   const takeover = await book.stage('takeover', async () => {
     await slotkeeper('pause', '--wait');
@@ -115,6 +155,18 @@ test('slotkeeper, installed from a git URL, takes over from Patroni and keeps th
   });
   expect(takeover).toMatchObject({ failures: [], restarts: { alpha: 0 } });
   expect(await alpha.server.logTail(10_000)).not.toMatch(/parameter "archive_command"/);
+
+  const restart = await book.stage('restart', async () => {
+    for (const name of ['beta', 'alpha']) {
+      await slotkeeper('restart', 'test', name, '--force');
+      expect(await mixed.untilWhole()).toBe('alpha');
+    }
+    for (const slot of slots) await expect.poll(() => readyMembers(alpha, slot), waiting).toEqual(['beta', 'gamma']);
+  });
+  expect(restart).toMatchObject({ failures: [], restarts: { alpha: 1 } });
+  expect(restart.restarts['beta']).toBeGreaterThan(0);
+  await expect.poll(() => memberState(alpha), waiting).toEqual(previewed.alpha);
+  await expect.poll(() => memberState(beta), waiting).toEqual(previewed.beta);
 
   const failover = await book.stage('failover', async () => {
     await mixed.untilSynchronous();
