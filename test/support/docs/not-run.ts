@@ -18,6 +18,7 @@ export const played = [
 export const notPlayed: Readonly<Record<string, string>> = {
   'docs/beside-patroni.md': 'there is no Patroni: test/suites/patroni/beside.test.ts',
   'docs/from-patroni.md': 'there is no Patroni: test/suites/adoption/patroni.test.ts',
+  'docs/patroni-differences.md': 'there is no Patroni: test/suites/patroni/configuration.test.ts',
   'docs/backups.md': 'there is neither an archive nor a backup: test/unit/cli/backup-info.test.ts',
   'docs/upgrade.md': 'nothing leads, and there is no newer PostgreSQL: test/suites/majors/upgrade.test.ts',
   'docs/leading.md': 'nothing leads: test/integration/cli/operator.test.ts',
