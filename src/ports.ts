@@ -1,6 +1,7 @@
 import { asyncScheduler, NEVER } from 'rxjs';
 import type { AgentPorts, AgentSettings } from './agent.ts';
 import type { Clock } from './base/clock.ts';
+import { effectiveCommands } from './cluster/commands.ts';
 import type { AgentConfig } from './config/agent.ts';
 import { decodeDynamicConfig, decodeEstablishedConfig } from './config/dynamic.ts';
 import { roleOf, settingsPrefix, type RoleName } from './config/roles.ts';
@@ -10,19 +11,21 @@ import { memberKey, scopeKeys } from './consul/keys.ts';
 import { releasedRecord } from './consul/lease-writes.ts';
 import type { ConsulSecrets } from './consul/request.ts';
 import { combined, type Credential } from './credentials/credential.ts';
+import type { LeadConfig } from './domain/config.ts';
 import { formerServiceName } from './domain/former-names.ts';
 import { serviceName } from './domain/service.ts';
 import { holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts';
 import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
 import { machineMs, type NoticeFacts } from './lifeline/message.ts';
 import { localAddress } from './postgres/connection/local-address.ts';
+import { serverUserOf, type ServerUser } from './postgres/control/server-user.ts';
 import { createLocalServer } from './postgres/local-server.ts';
 import { keepLogin } from './postgres/connection/login.ts';
 import { createManagedServer } from './postgres/managed/managed-server.ts';
 import { refuseOtherServer } from './postgres/managed/own-server.ts';
 import { createPeers } from './peer/client.ts';
 import type { ManagedServer } from './postgres/managed-port.ts';
-import { needsNoLeader, type ManagedServerSettings } from './postgres/managed/settings.ts';
+import type { ManagedServerSettings } from './postgres/managed/settings.ts';
 import {
   defaultTimeouts,
   type Credentials,
@@ -55,12 +58,13 @@ export interface RealPorts extends AgentPorts {
 /**
  * The real Consul and the real server of the configuration. Connections open at first use. `latest`: the present configuration,
  * read at each use because a reload can change parts of it (`config/reload.ts`). `slotNotes`: see LocalServerSettings; only the
- * running agent passes it.
+ * running agent passes it. `cluster`: the last known cluster configuration, for its commands.
  */
 export function openPorts(
   config: AgentConfig,
   latest: () => AgentConfig = () => config,
   slotNotes: LocalServerSettings['slotNotes'] = null,
+  cluster: () => LeadConfig | null = () => null,
 ): RealPorts {
   const { postgresql } = config;
   const managedSettings = managedServerSettings(config);
@@ -106,7 +110,9 @@ export function openPorts(
         ? null
         : onOwnData(
             postgresql.dataDir,
-            createManagedServer(managedSettings, () => withLogins(managedServerSettings(latest()) ?? managedSettings)),
+            createManagedServer(managedSettings, () =>
+              withLogins(managedServerSettings(latest(), cluster()) ?? managedSettings),
+            ),
           ),
     lifeline: null,
     peers,
@@ -139,6 +145,15 @@ export async function expectOwnServer(config: AgentConfig): Promise<void> {
   if (settings !== null) await refuseOtherServer(settings);
 }
 
+/**
+ * Who runs callbacks; null = the agent's own user. Those of the cluster configuration run as the server's user, so that write access
+ * to Consul does not become root access to the host.
+ */
+export async function callbackUser({ managed, postgresql }: AgentConfig): Promise<ServerUser> {
+  if (managed === null || managed.postgresql.commands.callbacks !== undefined) return null;
+  return serverUserOf(postgresql.dataDir, managed.postgresql.user);
+}
+
 function timeoutsOf({ postgresql }: AgentConfig): ServerTimeouts {
   const controlMs = postgresql.pgCtlTimeoutSeconds * 1_000;
   return { ...defaultTimeouts, stopMs: controlMs, startMs: controlMs };
@@ -166,13 +181,20 @@ export function openLifeline(
   });
 }
 
-/** The settings for managing the server; null = slotkeeper does not manage it. */
-export function managedServerSettings(config: AgentConfig): ManagedServerSettings | null {
+/**
+ * The settings for managing the server; null = slotkeeper does not manage it. Without `cluster` they have only the file's commands,
+ * which is not enough for a promotion or a copy. The plan starts neither while the cluster configuration is unknown.
+ */
+export function managedServerSettings(
+  config: AgentConfig,
+  cluster: LeadConfig | null = null,
+): ManagedServerSettings | null {
   if (config.managed === null) return null;
   const { scope, name, postgresql, managed } = config;
   const { dataDir, control, credentials, replicationCredentials } = postgresql;
   const { configDir, binNames, user, pgpass, rewind, customConf, recoveryConf } = managed.postgresql;
-  const { replicaMethods, remoteMethods, prePromote, beforeStop } = managed.postgresql;
+  const { replicaMethods, remoteMethods, prePromote, beforeStop } =
+    cluster === null ? managed.postgresql : effectiveCommands(managed.postgresql.commands, cluster);
   return {
     scope,
     member: name,
@@ -217,7 +239,7 @@ export function managedSelf({ namespace, scope, postgresql, managed }: AgentConf
     removeDataOnRewindFailure,
     removeDataOnDivergedTimelines,
     canBootstrap: managed.bootstrap !== null,
-    canRestore: managed.postgresql.replicaMethods.some(needsNoLeader),
+    commands: managed.postgresql.commands,
     bootstrapDcs: managed.bootstrap?.dcs ?? null,
     bootstrapConfig:
       managed.bootstrap?.dcs == null ? null : decodeEstablishedConfig(managed.bootstrap.dcs, 'manage').config,

@@ -6,19 +6,17 @@ import {
   distinctUntilChanged,
   EMPTY,
   finalize,
-  from,
   lastValueFrom,
   map,
   merge,
   Observable,
   of,
-  pairwise,
   ReplaySubject,
   share,
   Subject,
   tap,
 } from 'rxjs';
-import { callbacksBetween, runCallbacks, type CallbackCommands } from './act/callbacks.ts';
+import { dueCallbacks, runCallbacks } from './act/callbacks.ts';
 import { refuseTakenName } from './act/taken-name.ts';
 import { agentCredentials } from './agent-credentials.ts';
 import { agent, type LearntTurn, type Reloaded } from './agent.ts';
@@ -27,9 +25,11 @@ import type { AgentConfig } from './config/agent.ts';
 import { waitAtMost } from './credentials/coalesced.ts';
 import { rotating } from './credentials/rotating.ts';
 import { watchCredentials } from './credentials/watch.ts';
+import type { LeadConfig } from './domain/config.ts';
 import type { Leaving } from './domain/lead.ts';
 import type { AgentRequest } from './domain/request.ts';
-import { agentSettings, expectOwnServer, holdManagedData, openLifeline, openPorts } from './ports.ts';
+import { noCallbacks } from './domain/server-commands.ts';
+import { agentSettings, callbackUser, expectOwnServer, holdManagedData, openLifeline, openPorts } from './ports.ts';
 import { readAgain, type AgentFile } from './reload.ts';
 import type { AgentEvent } from './report/event.ts';
 import { logEvent, logEvents, logSettings, openLog } from './report/log.ts';
@@ -43,7 +43,9 @@ import { serviceManager } from './report/service-manager.ts';
 import { statusOf } from './report/service-status.ts';
 import { tellTurns } from './report/telling.ts';
 import { withTimeout } from './base/with-timeout.ts';
+import { callbacksOf } from './view/lead/commands.ts';
 import { partsOf } from './view/observation.ts';
+import { configOf } from './view/select.ts';
 
 export interface RunOptions {
   readonly agentVersion: string;
@@ -102,7 +104,13 @@ export async function runAgent(
 
   const slotNotes = (why: string): void =>
     logger.warn({ why }, `A restored backup would lack slots, since they cannot all be written down: ${why}`);
-  const outside = openPorts(config, () => latest, slotNotes);
+  let cluster: LeadConfig | null = null;
+  const outside = openPorts(
+    config,
+    () => latest,
+    slotNotes,
+    () => cluster,
+  );
   const settings = agentSettings(config, agentVersion);
   const free = refuseTakenName(settings.self, settings.keys, outside);
   const own = async (): Promise<void> => {
@@ -183,6 +191,8 @@ export async function runAgent(
     tap((turn) => {
       const { keys } = turn.view.consul;
       isPaused = turn.plan.member.pause;
+      // In time for this turn's actions, which read their settings only after an await.
+      cluster = configOf(turn.view)?.lead ?? cluster;
       if (config.ha === 'observe' && keys !== null && hasPatroni(keys) && !patroni.signal.aborted) {
         said$.next({ kind: 'patroni_found' });
         patroni.abort();
@@ -236,12 +246,9 @@ function requestPolicy({ restapi }: AgentConfig): RequestPolicy {
 function callbackEvents(latest: () => AgentConfig, turns$: Observable<LearntTurn>): Observable<AgentEvent> {
   const { managed, scope } = latest();
   if (managed === null) return EMPTY;
-  const commandsNow = (): CallbackCommands => (latest().managed ?? managed).postgresql.callbacks;
-  const due$ = turns$.pipe(
-    pairwise(),
-    concatMap(([before, turn]) => from(callbacksBetween(before.view, turn))),
-  );
-  return runCallbacks(due$, { commandsNow, scope }).pipe(
+  let commands = noCallbacks;
+  const due$ = dueCallbacks(turns$.pipe(tap(({ view }) => (commands = callbacksOf(view) ?? commands))));
+  return runCallbacks(due$, { commandsNow: () => commands, userNow: () => callbackUser(latest()), scope }).pipe(
     map(({ callback, trouble, output }) => ({
       kind: 'callback_ended',
       callback: callback.kind,

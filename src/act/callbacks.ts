@@ -1,14 +1,17 @@
 import { spawn, type ChildProcess } from 'node:child_process';
-import { groupBy, mergeMap, Observable, switchMap } from 'rxjs';
+import { catchError, concatMap, defer, groupBy, mergeMap, Observable, of, pairwise, switchMap } from 'rxjs';
 import { describeError } from '../base/errors.ts';
 import type { Left } from '../domain/lead.ts';
-import type { CommandLine } from '../postgres/settings.ts';
+import type { CallbackCommands, CallbackKind, CommandLine } from '../domain/server-commands.ts';
+import { asAccount, loginOf } from '../postgres/control/server-program.ts';
+import type { ServerUser } from '../postgres/control/server-user.ts';
+import { callbacksOf } from '../view/lead/commands.ts';
 import { holdsLeader } from '../view/select.ts';
 import type { Observation } from '../view/observation.ts';
 import type { View } from '../view/view.ts';
 import { ownRole, type ServingRole } from '../view/role.ts';
 
-export type CallbackKind = 'on_start' | 'on_stop' | 'on_restart' | 'on_reload' | 'on_role_change';
+export type { CallbackCommands, CallbackKind };
 
 /** A role as Patroni names it to callbacks. */
 export type CallbackRole = ServingRole | 'demoted';
@@ -73,8 +76,31 @@ function kindOf(action: DoneAction, role: CallbackRole): CallbackKind | null {
   }
 }
 
-/** Null = no command is configured. */
-export type CallbackCommands = Readonly<Record<CallbackKind, CommandLine | null>>;
+/**
+ * The callbacks of a run of the agent. It often sees its server before it knows the cluster configuration, which may define the
+ * commands. The latest callback then waits for that.
+ */
+export function dueCallbacks(turn$: Observable<CallbackTurn>): Observable<Callback> {
+  return defer(() => {
+    let waiting: readonly Callback[] = [];
+    return turn$.pipe(
+      pairwise(),
+      concatMap(([before, turn]) => {
+        const due = [...waiting, ...callbacksBetween(before.view, turn)];
+        const isKnown = due.length === 0 || callbacksOf(turn.view) !== null;
+        waiting = isKnown ? [] : due.filter(({ kind }) => kind !== 'on_reload').slice(-1);
+        return isKnown ? due : [];
+      }),
+    );
+  });
+}
+
+export interface CallbackSettings {
+  readonly commandsNow: () => CallbackCommands;
+  /** Who runs the command; absent or null = the agent's own user. */
+  readonly userNow?: () => Promise<ServerUser>;
+  readonly scope: string;
+}
 
 /** How a callback's command ended. */
 export interface CallbackEnd {
@@ -96,7 +122,7 @@ const lastOutputMs = 200;
  */
 export function runCallbacks(
   callback$: Observable<Callback>,
-  { commandsNow, scope }: { readonly commandsNow: () => CallbackCommands; readonly scope: string },
+  { commandsNow, userNow, scope }: CallbackSettings,
 ): Observable<CallbackEnd> {
   return callback$.pipe(
     groupBy(({ kind }) => kind === 'on_reload'),
@@ -104,21 +130,37 @@ export function runCallbacks(
       alike$.pipe(
         switchMap((callback) => {
           const command = commandsNow()[callback.kind];
-          return command === null ? [] : runCallback(callback, command, scope);
+          if (command === null) return [];
+          return defer(() => userNow?.() ?? of(null)).pipe(
+            switchMap((user) => runCallback(callback, command, scope, user)),
+            catchError((error: unknown) =>
+              of({ callback, trouble: `cannot be run: ${describeError(error)}`, output: '' }),
+            ),
+          );
         }),
       ),
     ),
   );
 }
 
-function runCallback(callback: Callback, [file, ...args]: CommandLine, scope: string): Observable<CallbackEnd> {
+function runCallback(
+  callback: Callback,
+  command: CommandLine,
+  scope: string,
+  user: ServerUser,
+): Observable<CallbackEnd> {
   return new Observable((subscriber) => {
     let output = '';
-    const child = spawn(file, [...args, callback.kind, callback.role, scope], {
+    const line = asAccount(user, [...command, callback.kind, callback.role, scope]);
+    const [file = command[0], ...args] = line.command;
+    const child = spawn(file, args, {
       // In the agent's own directory, as with Patroni, because the command's path may be relative. In a process group of its own,
       // so that it can be killed with its child processes.
       detached: true,
-      env: withoutSecrets(process.env),
+      env: { ...withoutSecrets(process.env), ...(user === null ? {} : loginOf(user)) },
+      // Another user may not be able to enter that directory.
+      ...(user === null ? {} : { cwd: '/' }),
+      ...line.ids,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     const end = (trouble: string | null): void => {

@@ -16,6 +16,7 @@ import {
   setting,
   unsupported,
   unused,
+  valueAt,
   wrong,
   type About,
   type Field,
@@ -29,7 +30,7 @@ import { ctlSection, peerAccess, type RestAccess } from './sections/ctl.ts';
 import { logSection, type LogConfig } from './sections/log.ts';
 import { managedPostgres, managedSettings, type ManagedPostgresConfig } from './sections/managed-postgresql.ts';
 import { managedPostgresSection, postgresSection, type PostgresConfig } from './sections/postgresql.ts';
-import { remoteMethodNames, replicaMethodNames, replicaMethodSetting } from './sections/replica-methods.ts';
+import { clusterMethodNames, replicaMethodNames, replicaMethodSetting } from './sections/replica-methods.ts';
 import { restSection, type RestConfig } from './sections/restapi.ts';
 import { tagsSection } from './sections/tags.ts';
 import { watchdogSection, type WatchdogConfig } from './sections/watchdog.ts';
@@ -228,7 +229,7 @@ const managed = (remote: readonly string[]) =>
 
 /** The file of an agent that manages its server. */
 const managedFile: Field<AgentFile> = (file, place) => {
-  const read = managed(isMap(file) ? remoteMethodNames(file) : [])(file, place);
+  const read = managed(clusterMethodNames(valueAt(file, ['bootstrap', 'dcs'])))(file, place);
   if (read === wrong) return wrong;
   const { scope, namespace, name, site, consul, restapi, postgresql, tags, log, bootstrap, watchdog } = read;
   const ctl = isMap(file) ? ownValue(file, 'ctl') : null;

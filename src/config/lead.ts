@@ -1,7 +1,8 @@
 import { truthOf } from '../base/truth.ts';
-import type { ClusterPostgresConfig, LeadConfig, StandbyClusterConfig } from '../domain/config.ts';
+import type { LeadConfig, StandbyClusterConfig } from '../domain/config.ts';
 import { defaultConfig } from '../domain/default-config.ts';
 import { slotNamePattern } from '../domain/slot.ts';
+import { clusterPostgres } from './cluster-postgresql.ts';
 import {
   anything,
   bool,
@@ -20,11 +21,12 @@ import {
   secret,
   setting,
   text,
+  valueAt,
   wrong,
   type Field,
 } from './field.ts';
-import { roleKeys, settingsByRole } from './role-settings.ts';
-import { clusterParameters, configLines, recoveryParameters } from './server-parameters.ts';
+import { clusterMethodNames } from './sections/replica-methods.ts';
+import { recoveryParameters } from './server-parameters.ts';
 
 const defaults = defaultConfig.lead;
 const bytes = (least: number): Field<number> => integer(least, Number.MAX_SAFE_INTEGER);
@@ -119,68 +121,6 @@ const standbyCluster: Field<StandbyClusterConfig | null> = described((value, pla
   };
 }, standbyFields.about ?? {});
 
-/** Patroni also takes these from the cluster's configuration; here they belong into each agent's file. */
-const inEachFile = [
-  ...['pg_ctl_timeout', 'callbacks', 'create_replica_methods', 'create_replica_method', 'basebackup', 'pgpass'],
-  ...['pre_promote', 'before_stop', 'custom_conf', 'config_dir', 'data_dir', 'bin_dir', 'bin_name', 'listen'],
-  ...['connect_address', 'proxy_address', 'authentication', 'use_unix_socket', 'use_unix_socket_repl', 'krbsrvname'],
-] as const;
-
-const clusterPostgresFields = object(
-  {
-    parameters: setting(
-      'PostgreSQL settings for all members; values below the required minimum are raised, with a warning',
-      clusterParameters,
-      {
-        allowed: 'an object: name → value',
-        fallback: null,
-      },
-    ),
-    pg_hba: setting('the lines of `pg_hba.conf`', configLines, { allowed: 'a list of lines', fallback: null }),
-    pg_ident: setting('the lines of `pg_ident.conf`', configLines, { allowed: 'a list of lines', fallback: null }),
-    ...roleKeys,
-    recovery_conf: setting('settings of standbys, such as `restore_command`', recoveryParameters, {
-      allowed: 'an object: name → value',
-      fallback: null,
-    }),
-    use_slots: setting('members stream through physical slots', flag(defaults.postgresql.useSlots)),
-    use_pg_rewind: setting('rewind diverged data with `pg_rewind`', flag(defaults.postgresql.usePgRewind)),
-    remove_data_directory_on_rewind_failure: setting(
-      'delete the data and clone it again if `pg_rewind` fails',
-      flag(defaults.postgresql.removeDataOnRewindFailure),
-    ),
-    remove_data_directory_on_diverged_timelines: setting(
-      'delete diverged data that cannot be rewound, and clone it again',
-      flag(defaults.postgresql.removeDataOnDivergedTimelines),
-    ),
-    ...Object.fromEntries(inEachFile.map((name) => [name, anything])),
-  },
-  'tell',
-);
-
-const clusterPostgres: Field<ClusterPostgresConfig> = described((value, place) => {
-  if (isAbsent(value)) return defaults.postgresql;
-  const read = clusterPostgresFields(value, place);
-  const roles = settingsByRole(value, place);
-  if (read === wrong || roles === wrong) return wrong;
-  for (const name of inEachFile) {
-    if (!isMap(value) || isAbsent(ownValue(value, name))) continue;
-    const allowed = `postgresql.${name} in each agent's file`;
-    place.report({ kind: 'unused', path: child(place, name).path, found: null, allowed });
-  }
-  return {
-    // From PostgreSQL 12 on they are ordinary settings.
-    parameters: { ...read.recovery_conf, ...read.parameters },
-    hba: read.pg_hba,
-    ident: read.pg_ident,
-    ...roles,
-    useSlots: read.use_slots,
-    usePgRewind: read.use_pg_rewind,
-    removeDataOnRewindFailure: read.remove_data_directory_on_rewind_failure,
-    removeDataOnDivergedTimelines: read.remove_data_directory_on_diverged_timelines,
-  };
-}, clusterPostgresFields.about ?? {});
-
 const time = optional(seconds, null);
 
 const leadFields = object(
@@ -239,7 +179,7 @@ const leadFields = object(
       optional(duration, defaults.memberSlotsTtl),
     ),
     // They may hold secrets (archive commands, options in pg_hba): no value of theirs is ever shown.
-    postgresql: secret(clusterPostgres),
+    postgresql: described(anything, secret(clusterPostgres([])).about ?? {}),
     standby_cluster: secret(standbyCluster),
   },
   'leave',
@@ -248,7 +188,9 @@ const leadFields = object(
 /** The part of the cluster configuration that counts only where slotkeeper leads. */
 export const leadSettings: Field<LeadConfig> = described((document, place) => {
   const read = leadFields(document, place);
-  if (read === wrong) return wrong;
+  const section = secret(clusterPostgres(clusterMethodNames(document)));
+  const postgresql = section(valueAt(document, ['postgresql']), child(place, 'postgresql'));
+  if (read === wrong || postgresql === wrong) return wrong;
   return {
     maximumLagOnFailoverBytes: read.maximum_lag_on_failover,
     primaryStartTimeout: read.primary_start_timeout ?? read.master_start_timeout ?? defaults.primaryStartTimeout,
@@ -264,7 +206,7 @@ export const leadSettings: Field<LeadConfig> = described((document, place) => {
     maximumLagOnSyncnodeBytes: read.maximum_lag_on_syncnode,
     memberSlotsTtl: read.member_slots_ttl,
     promotionGuard: read.promotion_guard,
-    postgresql: read.postgresql,
+    postgresql,
     standbyCluster: read.standby_cluster,
   };
 }, leadFields.about ?? {});

@@ -9,6 +9,9 @@ export interface MisplacedKey {
   readonly meant: Path;
 }
 
+/** `standby_cluster` has its own key of this name. */
+const alsoProper: readonly Path[] = [['standby_cluster', 'create_replica_methods']];
+
 /** `known`: the paths of the settings. `opaque`: the keys below which users choose the names. */
 export function misplacedKeys(
   document: ConfigDocument,
@@ -16,7 +19,7 @@ export function misplacedKeys(
   opaque: readonly string[],
 ): readonly MisplacedKey[] {
   const missing = known.filter((path) => isAbsent(valueAt(document, path)));
-  const proper = new Set(known.map((path) => JSON.stringify(path)));
+  const proper = new Set([...known, ...alsoProper].map((path) => JSON.stringify(path)));
   const search = (section: unknown, at: Path): readonly MisplacedKey[] =>
     Object.entries(isMap(section) ? section : {}).flatMap(([key, value]) => {
       const found = [...at, key];

@@ -22,6 +22,28 @@ export function toolOptions(tool: string, taken: readonly string[]): Field<reado
   };
 }
 
+/**
+ * The options without those in `taken`, which are reported. Patroni skips them too. In the cluster configuration an error would
+ * invalidate a value that is already in use.
+ */
+export function withoutReservedOptions(value: unknown, taken: readonly string[], place: Place): unknown {
+  const isFree = ({ name, at }: Given): boolean => {
+    if (name === null || !taken.includes(name)) return true;
+    place.report({ kind: 'unused', path: at.path, found: null, allowed: `nothing, slotkeeper sets --${name} itself` });
+    return false;
+  };
+  if (Array.isArray(value)) {
+    const kept = listed(value, place).map(isFree);
+    return value.filter((_option, index) => kept[index]);
+  }
+  if (!isMap(value)) return value;
+  return Object.fromEntries(
+    named(value, place)
+      .filter(isFree)
+      .map(({ name, given }) => [String(name), given]),
+  );
+}
+
 interface Given {
   /** Null = this is no option. */
   readonly name: string | null;

@@ -1,5 +1,6 @@
 import type { Problem } from './problem.ts';
 import type { SettingsByRole } from './role-settings.ts';
+import type { GivenCommands } from './server-commands.ts';
 import type { DeclaredSlot } from './slot.ts';
 
 /** What promotes and demotes: slotkeeper, something else, or a Patroni that owns the scope's keys. */
@@ -66,6 +67,7 @@ export interface ClusterPostgresConfig {
   readonly hba: readonly string[] | null;
   readonly ident: readonly string[] | null;
   readonly byRole?: SettingsByRole;
+  readonly commands?: GivenCommands;
   readonly useSlots: boolean;
   readonly usePgRewind: boolean;
   /** Whether data that can't be rewound may be removed for a fresh copy. */

@@ -1,6 +1,7 @@
 import type { DynamicConfig } from './config.ts';
 import type { Upstream } from './lead.ts';
 import type { SettingsByRole } from './role-settings.ts';
+import type { GivenCommands } from './server-commands.ts';
 
 /** Settings of the agent's file that overrule the cluster's configuration; null = the cluster's value counts. */
 export interface LocalServerRules {
@@ -25,8 +26,8 @@ export interface ManagedSelf extends LocalServerRules {
   readonly parameters: Readonly<Record<string, string>>;
   /** Whether this agent may bootstrap a new cluster. */
   readonly canBootstrap: boolean;
-  /** Whether one of its replica methods works without a running server, for example from a backup. */
-  readonly canRestore: boolean;
+  /** Callbacks, hooks and replica methods; absent = the file has none. */
+  readonly commands?: GivenCommands;
   /** `bootstrap.dcs` as the text of the key `config`; null = the file has none. */
   readonly bootstrapDcs: string | null;
   /** The same, decoded. It counts until the cluster has a configuration; null = none, or invalid. */

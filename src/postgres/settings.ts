@@ -1,5 +1,6 @@
 import type { SecureVersion } from 'node:tls';
 import type { Clock } from '../base/clock.ts';
+import type { CommandLine } from '../domain/server-commands.ts';
 import type { TlsMaterial } from '../credentials/tls.ts';
 
 /** libpq's `sslmode`. */
@@ -81,8 +82,7 @@ export type ControlSettings =
     }
   | { readonly kind: 'commands'; readonly start: CommandLine; readonly stop: CommandLine };
 
-/** A program with its arguments; it returns when the server is up, or down. */
-export type CommandLine = readonly [string, ...string[]];
+export type { CommandLine };
 
 /** All times in milliseconds. */
 export interface ServerTimeouts {

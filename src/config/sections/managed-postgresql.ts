@@ -1,7 +1,7 @@
 import type { LocalServerRules } from '../../domain/managed.ts';
+import type { CallbackCommands, GivenCommands } from '../../domain/server-commands.ts';
 import type { Program, ReplicaMethod } from '../../postgres/managed/settings.ts';
 import type { CommandLine, Credentials } from '../../postgres/settings.ts';
-import { commandLine } from '../command-line.ts';
 import {
   bool,
   child,
@@ -17,16 +17,12 @@ import {
   wrong,
   type Field,
 } from '../field.ts';
+import { givenCommands, hookKeys } from '../given-commands.ts';
 import { filePath } from '../names.ts';
 import { roleKeys, settingsByRole } from '../role-settings.ts';
 import { configLines, localParameters, recoveryParameters, type ServerParameters } from '../server-parameters.ts';
 import { credentials, roleInShort } from './credentials.ts';
 import { methodsNamed, replicaMethods, type ReplicaMethods } from './replica-methods.ts';
-
-export const callbackNames = ['on_start', 'on_stop', 'on_restart', 'on_reload', 'on_role_change'] as const;
-
-/** Commands that run when something has happened to the server; null = none. */
-export type CallbackCommands = Readonly<Record<(typeof callbackNames)[number], CommandLine | null>>;
 
 /** The settings of the section `postgresql` for a server that slotkeeper manages, besides those for every server. */
 export interface ManagedPostgresConfig extends LocalServerRules {
@@ -42,8 +38,11 @@ export interface ManagedPostgresConfig extends LocalServerRules {
   readonly pgpass: string | null;
   /** The role that pg_rewind connects as, without the password file, which all roles share; null = the agent's own. */
   readonly rewind: Omit<Credentials, 'passfile'> | null;
+  /** What the file sets. `effectiveCommands` combines it with the cluster configuration. */
+  readonly commands: GivenCommands;
+  /** This and the following: the file's commands alone, with defaults. */
   readonly replicaMethods: ReplicaMethods;
-  /** Those that only the copy of another cluster's primary uses. */
+  /** Those that `bootstrap.dcs` lists. */
   readonly remoteMethods: readonly ReplicaMethod[];
   readonly prePromote: CommandLine | null;
   readonly beforeStop: CommandLine | null;
@@ -51,7 +50,6 @@ export interface ManagedPostgresConfig extends LocalServerRules {
 }
 
 const path = optional(filePath, null);
-const script = optional(commandLine, null);
 const programName = optional(
   text('the name of a program, without a folder', (raw) => /^[^/\0]+$/.test(raw)),
   null,
@@ -69,24 +67,6 @@ const binNames = object(
   },
   'tell',
 );
-
-const callbacks = object(
-  {
-    on_start: setting('a command to run after the server has started', script),
-    on_stop: setting('a command to run after the server has stopped', script),
-    on_restart: setting('a command to run after a restart', script),
-    on_reload: setting('a command to run after a reload', script),
-    on_role_change: setting('a command to run after the server has become a primary or a standby', script),
-  },
-  'tell',
-);
-const noCallbacks: CallbackCommands = {
-  on_start: null,
-  on_stop: null,
-  on_restart: null,
-  on_reload: null,
-  on_role_change: null,
-};
 
 /** The rest of `authentication` is read with the settings for every server. */
 const rewindCredentials: Field<ManagedPostgresConfig['rewind']> = (value, place) =>
@@ -148,9 +128,7 @@ export const managedSettings = object(
         }),
       },
     }),
-    pre_promote: setting('a command to run before a promotion; if it fails, the promotion is canceled', script),
-    before_stop: setting('a command to run before the server is stopped', script),
-    callbacks: optional(callbacks, noCallbacks),
+    ...hookKeys,
   },
   'leave',
 );
@@ -164,13 +142,19 @@ export function managedPostgres(remote: readonly string[]): Field<ManagedPostgre
     const roles = settingsByRole(value, place);
     return read === wrong || methods === wrong || remoteMethods === wrong || roles === wrong
       ? wrong
-      : { ...configOf(read), ...roles, replicaMethods: methods, remoteMethods };
+      : {
+          ...configOf(read),
+          ...roles,
+          commands: givenCommands(value, read, place),
+          replicaMethods: methods,
+          remoteMethods,
+        };
   };
 }
 
 function configOf(
   read: Exclude<ReturnType<typeof managedSettings>, typeof wrong>,
-): Omit<ManagedPostgresConfig, 'replicaMethods' | 'remoteMethods'> {
+): Omit<ManagedPostgresConfig, 'commands' | 'replicaMethods' | 'remoteMethods'> {
   return {
     parameters: read.parameters,
     hba: read.pg_hba,

@@ -8,6 +8,7 @@ import {
   refuseSection,
   setting,
   text,
+  valueAt,
   wrong,
   type Field,
   type Place,
@@ -31,14 +32,14 @@ export const replicaMethodSetting = setting(
 
 /** The names in `create_replica_methods` (once `create_replica_method`) of the section `postgresql`, if they are names. */
 export function replicaMethodNames(section: Readonly<Record<string, unknown>>): readonly string[] {
-  const found = ownValue(section, keyOf(section));
+  const found = ownValue(section, listKey(section));
   return Array.isArray(found) ? found.filter((name) => typeof name === 'string') : [];
 }
 
 /** How a standby gets its data: the methods in `create_replica_methods`, each with its section of `postgresql`. */
 export const replicaMethods: Field<ReplicaMethods> = (section, place) => {
   if (!isMap(section)) return refuseSection(place, section, 'an object');
-  const key = keyOf(section);
+  const key = listKey(section);
   const listed = ownValue(section, key);
   // Patroni's default is an empty text.
   const chosen = isAbsent(listed) || listed === '' ? [] : names(listed, child(place, key));
@@ -54,11 +55,10 @@ export const replicaMethods: Field<ReplicaMethods> = (section, place) => {
   return flawed || first === undefined ? wrong : [first, ...rest];
 };
 
-/** The names that `bootstrap.dcs.standby_cluster` of an agent's file gives to the copy of the remote primary. */
-export function remoteMethodNames(file: Readonly<Record<string, unknown>>): readonly string[] {
-  let found: unknown = file;
-  for (const name of ['bootstrap', 'dcs', 'standby_cluster']) found = isMap(found) ? ownValue(found, name) : null;
-  return isMap(found) ? replicaMethodNames(found) : [];
+/** The methods that a cluster configuration lists, for members and for the copy of a remote primary. */
+export function clusterMethodNames(config: unknown): readonly string[] {
+  const sections = ['standby_cluster', 'postgresql'].map((key) => valueAt(config, [key]));
+  return sections.filter(isMap).flatMap(replicaMethodNames);
 }
 
 /** The methods of these names, each with its section of `postgresql`. */
@@ -72,8 +72,24 @@ export function methodsNamed(wanted: readonly string[]): Field<readonly ReplicaM
   };
 }
 
-function keyOf(section: Readonly<Record<string, unknown>>): string {
-  return isAbsent(ownValue(section, 'create_replica_methods')) ? 'create_replica_method' : 'create_replica_methods';
+/** Keys of a section `postgresql` that are objects, but no replica methods. */
+const otherSections = /^(parameters(_.*)?|recovery_conf|callbacks|authentication|bin_name|commands)$/;
+
+/** Every section that defines a method, also one that only the cluster configuration or an agent's file lists. */
+export function methodSections(
+  section: Readonly<Record<string, unknown>>,
+  place: Place,
+): readonly (ReplicaMethod | typeof wrong)[] {
+  return Object.entries(section)
+    .filter(([name, value]) => (name === 'basebackup' ? !isAbsent(value) : isMap(value) && !otherSections.test(name)))
+    .map(([name, value]) => methodOf(name, value, child(place, name)));
+}
+
+/** The key that lists the methods. */
+export function listKey(section: Readonly<Record<string, unknown>>): string {
+  const isOlder =
+    isAbsent(ownValue(section, 'create_replica_methods')) && Object.hasOwn(section, 'create_replica_method');
+  return isOlder ? 'create_replica_method' : 'create_replica_methods';
 }
 
 function methodOf(name: string, value: unknown, place: Place): ReplicaMethod | typeof wrong {

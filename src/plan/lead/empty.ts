@@ -1,6 +1,8 @@
 import { mayBeReliedOn } from '../../cluster/sync.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { Reason } from '../../domain/reason.ts';
+import { needsNoLeader } from '../../domain/server-commands.ts';
+import { commandsOf } from '../../view/lead/commands.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { holdsLeader, sessionId } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
@@ -72,7 +74,7 @@ function dataElsewhere(view: View): Reason | null {
 
 /** Why the data is not restored from a backup while there is nobody to copy; null = it is. */
 function cannotRestore(view: View): Reason | null {
-  if (view.self.managed?.canRestore !== true) return { code: 'no_leader_to_copy' };
+  if (commandsOf(view)?.replicaMethods.some(needsNoLeader) !== true) return { code: 'no_leader_to_copy' };
   // The key `sync` says that this member has every acknowledged commit, which no backup has (L9).
   return mayBeReliedOn(view.consul.keys, view.self.name) ? { code: 'no_leader_to_copy_synchronous' } : null;
 }

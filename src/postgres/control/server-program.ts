@@ -66,7 +66,7 @@ interface Line {
   readonly ids: { readonly uid?: number; readonly gid?: number };
 }
 
-function asAccount(user: ServerUser, command: readonly string[]): Line {
+export function asAccount(user: ServerUser, command: readonly string[]): Line {
   if (user === null) return { command, ids: {} };
   const { uid, gid, name } = user;
   const setpriv = setprivFile();
@@ -122,7 +122,7 @@ function withoutClosed(given: NodeJS.ProcessEnv, user: ServerUser): NodeJS.Proce
   return Object.fromEntries(Object.entries(given).filter(([name, value]) => !isClosed(name, value)));
 }
 
-function loginOf({ name, home }: Account): Readonly<Record<string, string>> {
+export function loginOf({ name, home }: Account): Readonly<Record<string, string>> {
   return { HOME: home ?? '/', ...(name === null ? {} : { USER: name, LOGNAME: name }) };
 }
 

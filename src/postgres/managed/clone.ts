@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { describeError } from '../../base/errors.ts';
 import type { Upstream } from '../../domain/lead.ts';
+import { methodName, needsNoLeader, type ReplicaMethod } from '../../domain/server-commands.ts';
 import { removeTree } from '../files/durable-file.ts';
 import { ServerError } from '../port.ts';
 import { unpinSettings } from '../restart/pinned-settings.ts';
@@ -17,7 +18,6 @@ import { ownPrefix } from './place.ts';
 import { inEnglish, longOptions, programFile, runProgram } from './program.ts';
 import { signalStandby } from './recovery-signal.ts';
 import { savedConfigName } from './saved-config.ts';
-import { needsNoLeader, type ReplicaMethod } from './settings.ts';
 import { syncData } from './sync-data.ts';
 import { asUnfinished, endLeftProgram } from './unfinished.ts';
 import { conninfoOf, replicationRole } from './upstream-conf.ts';
@@ -83,7 +83,7 @@ async function copyByFirst(
         await signalStandby(place.directory, await majorOf(work));
         return;
       } catch (error) {
-        failures.push(`${nameOf(method)}: ${describeError(error)}`);
+        failures.push(`${methodName(method)}: ${describeError(error)}`);
       }
     }
     throw new ServerError(`${what}: ${failures.join('; ')}`, 'other', null);
@@ -211,14 +211,10 @@ function methodsNamed(
 ): readonly ReplicaMethod[] {
   if (names.length === 0) return replicaMethods;
   return names.map((name) => {
-    const method = [...remoteMethods, ...replicaMethods].find((one) => nameOf(one) === name);
+    const method = [...remoteMethods, ...replicaMethods].find((one) => methodName(one) === name);
     if (method !== undefined) return method;
     const plain: ReplicaMethod = { kind: 'basebackup', options: [] };
     if (name === 'basebackup') return plain;
     throw new ServerError(`copy the data: the file of this agent has no replica method ${name}`, 'other', null);
   });
-}
-
-function nameOf(method: ReplicaMethod): string {
-  return method.kind === 'basebackup' ? 'basebackup' : method.name;
 }

@@ -1,14 +1,11 @@
 import type { Clock } from '../../base/clock.ts';
+import type { ProgramOption, ReplicaMethod } from '../../domain/server-commands.ts';
 import type { Address, CommandLine, Credentials, ServerTimeouts } from '../settings.ts';
+
+export type { ProgramOption, ReplicaMethod };
 
 /** The programs of PostgreSQL that are used, by the names that PostgreSQL gives them. */
 export type Program = 'initdb' | 'pg_ctl' | 'postgres' | 'pg_controldata' | 'pg_basebackup' | 'pg_rewind';
-
-/** A long option of a program: `--name=value`, or `--name` alone where the value is null. */
-export interface ProgramOption {
-  readonly name: string;
-  readonly value: string | null;
-}
 
 /** A role of `bootstrap.users`, made once after the bootstrap. */
 export interface BootstrapUser {
@@ -42,27 +39,6 @@ export interface BootstrapSettings {
   readonly users: readonly BootstrapUser[];
   /** `post_bootstrap` or `post_init`: gets the connection URL of the new server as its last argument. */
   readonly postBootstrap: CommandLine | null;
-}
-
-/** One of `create_replica_methods`. */
-export type ReplicaMethod =
-  | { readonly kind: 'basebackup'; readonly options: readonly ProgramOption[] }
-  | {
-      readonly kind: 'command';
-      /** Its name in the list, for messages. */
-      readonly name: string;
-      readonly command: CommandLine;
-      readonly options: readonly ProgramOption[];
-      /** `--scope`, `--role`, `--datadir` and `--connstring` are not added. */
-      readonly noParams: boolean;
-      /** The data directory is not emptied for the command, neither before it runs nor when it fails. */
-      readonly keepData: boolean;
-      /** It takes the data from a backup, so it can run without a leader. */
-      readonly noLeader: boolean;
-    };
-
-export function needsNoLeader(method: ReplicaMethod): boolean {
-  return method.kind === 'command' && method.noLeader;
 }
 
 /** The properties of a server that slotkeeper manages, and how it is made. Paths are absolute. */
@@ -100,7 +76,7 @@ export interface ManagedServerSettings {
   readonly bootstrap: BootstrapSettings;
   /** Tried one after the other. */
   readonly replicaMethods: readonly [ReplicaMethod, ...ReplicaMethod[]];
-  /** The replica methods that `bootstrap.dcs.standby_cluster` names: for the copy of the remote primary. */
+  /** The replica methods that `standby_cluster` names: for the copy of the remote primary. */
   readonly remoteMethods: readonly ReplicaMethod[];
   /** Runs before a promotion, which does not take place when it fails. */
   readonly prePromote: CommandLine | null;

@@ -85,7 +85,6 @@ const managedSelf: ManagedSelf = {
   removeDataOnRewindFailure: null,
   removeDataOnDivergedTimelines: null,
   canBootstrap: true,
-  canRestore: false,
   bootstrapDcs: null,
   bootstrapConfig: null,
 };

@@ -192,7 +192,7 @@ describe('what counts where slotkeeper leads', () => {
 
   it('raises what is too small, and leaves out what slotkeeper says itself, with a warning', () => {
     const config = {
-      postgresql: { parameters: { max_wal_senders: 1, port: 1, hot_standby: 'off' }, callbacks: { on_start: 'a' } },
+      postgresql: { parameters: { max_wal_senders: 1, port: 1, hot_standby: 'off' }, bin_dir: '/opt/bin' },
     };
     const { config: read, problems } = decode(config);
     expect(read?.lead.postgresql.parameters).toEqual({ max_wal_senders: '3' });
@@ -201,7 +201,7 @@ describe('what counts where slotkeeper leads', () => {
       "postgresql.parameters.port is not used; allowed: postgresql.listen in each agent's file",
       'postgresql.parameters.hot_standby is not used; allowed: nothing, it is always on',
       'postgresql.parameters.max_wal_senders is *** (at least 3); used instead: 3',
-      "postgresql.callbacks is not used; allowed: postgresql.callbacks in each agent's file",
+      "postgresql.bin_dir is not used; allowed: postgresql.bin_dir in each agent's file",
     ]);
   });
 

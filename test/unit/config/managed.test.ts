@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { methodName } from '../../../src/domain/server-commands.ts';
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import type { Environment } from '../../../src/config/environment.ts';
 
@@ -161,7 +162,10 @@ describe('a file for ha: manage', () => {
       replicationCredentials: { user: 'replicator', password: 'b', passfile: null },
     });
     expect(managed.watchdog).toEqual({ mode: 'required', device: '/dev/watchdog1', safetyMargin: 5 });
-    expect(managed.postgresql).toEqual({
+    const { commands, ...others } = managed.postgresql;
+    const { callbacks, prePromote, replicaMethods } = others;
+    expect(commands).toMatchObject({ callbacks, prePromote, methodNames: replicaMethods.map(methodName) });
+    expect(others).toEqual({
       parameters: { unix_socket_directories: '/tmp', work_mem: '8MB', jit: 'off', fsync: 'off' },
       hba: ['host replication replicator 127.0.0.1/32 md5'],
       ident: null,

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { plainMethod } from '../../../../src/domain/server-commands.ts';
 import type { ClusterKeys, Member } from '../../../../src/domain/cluster.ts';
 import type { ControlData, DiskState } from '../../../../src/domain/disk.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
@@ -45,6 +46,11 @@ const serverOf = (view: View): readonly string[] => {
 function empty(keys: ClusterKeys, over: Pieces = {}): View {
   return managed('gamma', { keys, local: { ...down({ kind: 'empty' }), look: null }, ...over });
 }
+
+const fromBackup = {
+  methodNames: ['backup'],
+  methodSections: [{ ...plainMethod('backup'), noLeader: true }],
+};
 
 describe('where there is no data', () => {
   const none = managedKeys({ initialize: null, leader: null, members: new Map(), terms: null, config: null });
@@ -161,7 +167,7 @@ describe('where there is no data', () => {
   });
 
   test('while nobody can be copied, it comes out of a backup where a method can do that', () => {
-    const self = { managed: aManagedSelf({ canRestore: true }) };
+    const self = { managed: aManagedSelf({ commands: fromBackup }) };
     const vacant = managedKeys({ leader: null });
     expect(serverOf(empty(vacant, { self }))).toEqual(['restore_data']);
     expect(serverOf(empty(managedKeys(), { self }))).toEqual(['clone']);
@@ -170,7 +176,7 @@ describe('where there is no data', () => {
   });
 
   test('L9: no backup takes the place of data that the key sync counts on', () => {
-    const self = { managed: aManagedSelf({ canRestore: true }) };
+    const self = { managed: aManagedSelf({ commands: fromBackup }) };
     const listing = (...standbys: readonly string[]): View =>
       empty(managedKeys({ leader: null, sync: aKey({ leader: 'alpha', standbys }) }), { self });
     expect(serverOf(listing('beta', 'gamma'))).toEqual([]);
