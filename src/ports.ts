@@ -92,6 +92,7 @@ export function openPorts(
     server: createLocalServer({
       member: config.name,
       address: localAddress(postgresql),
+      replicationAddress: localAddress({ ...postgresql, address: postgresql.replicationAddress ?? postgresql.address }),
       get credentials() {
         return superuser();
       },
@@ -257,6 +258,7 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
       scope: config.scope,
       name: config.name,
       connUrl: postgresql.connUrl,
+      ...(postgresql.proxyUrl === undefined ? {} : { proxyUrl: postgresql.proxyUrl }),
       apiUrl: restapi.apiUrl,
       site: config.site,
       tags: config.tags,

@@ -49,6 +49,7 @@ const fixed: Readonly<Record<string, Part>> = {
   'restapi.certfile': ({ restapi }) => restapi.tls === null,
   'restapi.verify_client': ({ restapi }) => restapi.tls?.verifyClient ?? null,
   'postgresql.listen': ({ postgresql: { listen, address } }) => [listen, address.host, address.port],
+  'postgresql.use_unix_socket_repl': ({ postgresql }) => postgresql.replicationAddress?.host,
   'postgresql.connect_address': ({ postgresql }) => postgresql.connectAddress,
   'postgresql.database': ({ postgresql }) => postgresql.address.database,
   'postgresql.data_dir': ({ postgresql }) => postgresql.dataDir,
@@ -112,8 +113,8 @@ function adoptRest(running: RestConfig, read: RestConfig): RestConfig {
 }
 
 function adoptPostgres(running: PostgresConfig, read: PostgresConfig): PostgresConfig {
-  const { credentials, replicationCredentials } = read;
-  return { ...running, credentials, replicationCredentials };
+  const { credentials, replicationCredentials, proxyUrl } = read;
+  return { ...running, credentials, replicationCredentials, proxyUrl };
 }
 
 function adoptManaged(running: ManagedConfig | null, read: ManagedConfig | null): ManagedConfig | null {

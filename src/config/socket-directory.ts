@@ -1,3 +1,4 @@
+import type { Address } from '../postgres/settings.ts';
 import { isAbsent, valueAt } from './field.ts';
 import { localHost, type PostgresConfig } from './sections/postgresql.ts';
 
@@ -5,8 +6,13 @@ const setting = ['postgresql', 'parameters', 'unix_socket_directories'];
 
 /** If the file sets the socket directory only for the whole cluster, the agent looks for the socket there. */
 export function withBootstrapSocket(postgresql: PostgresConfig, file: unknown): PostgresConfig {
-  const { address, listen } = postgresql;
-  if (!address.host.startsWith('/') || !isAbsent(valueAt(file, setting))) return postgresql;
+  const { address, replicationAddress, listen } = postgresql;
+  if (!isAbsent(valueAt(file, setting))) return postgresql;
   const host = localHost(valueAt(file, ['bootstrap', 'dcs', 'postgresql']), { use_unix_socket: true, listen });
-  return { ...postgresql, address: { ...address, host } };
+  const moved = (at: Address): Address => (at.host.startsWith('/') ? { ...at, host } : at);
+  return {
+    ...postgresql,
+    address: moved(address),
+    ...(replicationAddress === undefined ? {} : { replicationAddress: moved(replicationAddress) }),
+  };
 }

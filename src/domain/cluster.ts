@@ -200,6 +200,8 @@ export type MemberRole = 'primary' | 'replica' | 'standby_leader' | 'uninitializ
 /** The key `members/<name>`. */
 export interface Member {
   readonly connUrl: string | null;
+  /** A connection pooler in front of its server, for service discovery by other programs. */
+  readonly proxyUrl?: string;
   readonly apiUrl: string | null;
   /** Patroni's words: `running`, `starting`, `stopped`, `crashed`, … */
   readonly state: string;

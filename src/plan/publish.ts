@@ -54,6 +54,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const progress = ownProgress(view);
   return {
     connUrl: self.connUrl,
+    ...(self.proxyUrl === undefined ? {} : { proxyUrl: self.proxyUrl }),
     apiUrl: self.apiUrl,
     state: self.ha === 'manage' ? managedState(view) : stateOf(view),
     role,

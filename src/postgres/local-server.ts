@@ -46,7 +46,7 @@ const connectionsOutsidePool = 3;
  * file copy, and the ledger is lost when the agent ends. A slot's `identity` and the state of its files are then null.
  */
 export function createLocalServer(settings: LocalServerSettings): LocalServer {
-  const { address, timeouts, clock, member } = settings;
+  const { address, replicationAddress = address, timeouts, clock, member } = settings;
   const directory = settings.dataDir === null ? null : dataDirectory(settings.dataDir);
   const open = (
     options: Partial<ConnectOptions>,
@@ -54,7 +54,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     database = address.database,
   ): Promise<Connection> =>
     connect(
-      { ...address, database },
+      { ...(options.replication === true ? replicationAddress : address), database },
       options.replication === true ? (settings.replicationCredentials ?? settings.credentials) : settings.credentials,
       { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs, mayOverrun: true, ...options },
       signal,
@@ -78,7 +78,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     open({ replication: true }, signal, database);
   const withEitherRole = (signal: AbortSignal): Promise<Connection> =>
     replicationConnection(signal).catch((error: unknown) => {
-      if (settings.replicationCredentials === null) throw error;
+      if (settings.replicationCredentials === null && replicationAddress.host === address.host) throw error;
       const options = {
         connectTimeoutMs: timeouts.connectMs,
         statementTimeoutMs: timeouts.lookMs,

@@ -113,6 +113,8 @@ export const leastConnectionLimit = 6;
 export interface LocalServerSettings {
   readonly member: string;
   readonly address: Address;
+  /** For replication connections; absent = `address`. */
+  readonly replicationAddress?: Address;
   /**
    * For all connections, here and on the primary. Read at each use, like `replicationCredentials`, because they may
    * change while the agent runs.

@@ -29,11 +29,12 @@ import type { Replies } from './lead/sync-memory.ts';
 import type { QuorumMemory } from './lead/sync-memory.ts';
 import type { Ballot } from './lead/sync-memory.ts';
 
-/** This member, as the agent's configuration file describes it. A reload changes only the tags, the site and `managed`. */
+/** This member, as the agent's configuration file describes it. A reload changes only the tags, the site, `proxyUrl` and `managed`. */
 export interface Self {
   readonly scope: string;
   readonly name: string;
   readonly connUrl: string;
+  readonly proxyUrl?: string;
   readonly apiUrl: string;
   /** Where the host is, for example a data center; null = not configured. */
   readonly site: string | null;

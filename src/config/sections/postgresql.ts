@@ -36,12 +36,16 @@ import { credentials, roleInShort } from './credentials.ts';
 export interface PostgresConfig {
   /** How the agent itself reaches the server. */
   readonly address: Address;
+  /** The same for replication connections; absent = `address`. */
+  readonly replicationAddress?: Address;
   /** Where the server listens. */
   readonly listen: ListenAddress;
   /** How the other members reach it. */
   readonly connectAddress: HostPort;
   /** Goes into the member key, as Patroni writes it. */
   readonly connUrl: string;
+  /** `proxy_address` in the same form. */
+  readonly proxyUrl?: string | undefined;
   readonly dataDir: string;
   readonly control: ControlSettings;
   /** How long the server may take to stop or to start. */
@@ -110,9 +114,14 @@ const shape = {
     { superuser: null, replication: null },
   ),
   use_unix_socket: setting("the agent connects over the server's socket", optional(bool, false)),
-  use_unix_socket_repl: unused,
-  proxy_address: unused,
-  pgpass: setting('a password file in the format of `.pgpass`', optional(text('a file name'), null)),
+  use_unix_socket_repl: setting('the same for its replication connections to this server', optional(bool, null), {
+    fallback: 'as `postgresql.use_unix_socket`',
+  }),
+  proxy_address: setting(
+    'where a connection pooler for this server listens; published as `proxy_url` in the member key',
+    optional(address, null),
+  ),
+  pgpass: setting("a password file, as PostgreSQL's `.pgpass`", optional(text('a file name'), null)),
   passfile: optional(text('a file name'), null),
   pg_ctl_timeout: setting('seconds to wait for the server to start or stop', optional(integer(1, 86_400), 60)),
   connection_limit: setting(
@@ -165,6 +174,8 @@ interface ReadSection {
   readonly database: string;
   readonly authentication: Readonly<Record<'superuser' | 'replication', Omit<Credentials, 'passfile'> | null>>;
   readonly use_unix_socket: boolean;
+  readonly use_unix_socket_repl: boolean | null;
+  readonly proxy_address: HostPort | null;
   readonly passfile: string | null;
   readonly pg_ctl_timeout: number;
   readonly connection_limit: number;
@@ -180,11 +191,20 @@ function postgresConfig(section: unknown, read: ReadSection, place: Place): Post
   const { superuser, replication } = read.authentication;
   const { passfile } = read;
   const connectAddress = read.connect_address ?? { host: connectHost, port: read.listen.port };
+  const { database } = read;
+  const local = (isSocket: boolean): Address => ({
+    host: localHost(section, { listen: read.listen, use_unix_socket: isSocket }),
+    port: read.listen.port,
+    database,
+  });
+  const urlOf = (at: HostPort): string => `postgres://${formatAddress(at)}/${encodeURIComponent(database)}`;
   return {
-    address: { host: localHost(section, read), port: read.listen.port, database: read.database },
+    address: local(read.use_unix_socket),
+    ...(read.use_unix_socket_repl === null ? {} : { replicationAddress: local(read.use_unix_socket_repl) }),
     listen: read.listen,
     connectAddress,
-    connUrl: `postgres://${formatAddress(connectAddress)}/${encodeURIComponent(read.database)}`,
+    connUrl: urlOf(connectAddress),
+    ...(read.proxy_address === null ? {} : { proxyUrl: urlOf(read.proxy_address) }),
     dataDir: read.data_dir,
     control: read.commands ?? { kind: 'pg_ctl', binDir: read.bin_dir === '' ? null : read.bin_dir, logFile: null },
     pgCtlTimeoutSeconds: read.pg_ctl_timeout,

@@ -61,8 +61,10 @@ export function decodeMember(raw: string, complain: Complain): Member | null {
   }
   const slots = objectField(value, 'slots', complain);
   const extras = objectField(value, 'slotkeeper', complain);
+  const proxyUrl = withoutCredentials(textField(value, 'proxy_url', complain) ?? '');
   return {
     connUrl: readConnUrl(textField(value, 'conn_url', complain), complain),
+    ...(proxyUrl === null ? {} : { proxyUrl }),
     apiUrl: textField(value, 'api_url', complain),
     state: textField(value, 'state', complain) ?? 'unknown',
     role: readRole(fieldOf(value, 'role'), complain),
@@ -99,6 +101,7 @@ export function encodeMember(member: Member): string {
   const document = {
     ...withoutNulls({
       conn_url: member.connUrl,
+      proxy_url: member.proxyUrl ?? null,
       api_url: member.apiUrl,
       state: member.state,
       role: member.isPromoting === true ? 'promoted' : member.role,
