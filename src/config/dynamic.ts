@@ -120,7 +120,7 @@ export function decodeEstablishedConfig(raw: string, reader: Reader): DecodedCon
 
 const olderSlotKeys: readonly string[] = ['permanent_replication_slots', 'permanent_slots'];
 /** Settings of Patroni that slotkeeper does not implement. */
-const patroniKeys: readonly string[] = ['max_timelines_history', 'primary_race_backoff'];
+const patroniKeys: readonly string[] = ['primary_race_backoff'];
 const slotKeys: readonly string[] = ['type', 'database', 'plugin', 'failover', 'cluster_type'];
 
 /** The settings that this reader uses, at the top level and in its sections. */

@@ -178,6 +178,10 @@ const leadFields = object(
       'how long the slot of an absent member is kept',
       optional(duration, defaults.memberSlotsTtl),
     ),
+    max_timelines_history: setting(
+      'how many timeline switches the key `history` keeps; 0 = all',
+      optional(integer(0, Number.MAX_SAFE_INTEGER), 0),
+    ),
     // They may hold secrets (archive commands, options in pg_hba): no value of theirs is ever shown.
     postgresql: described(anything, secret(clusterPostgres([])).about ?? {}),
     standby_cluster: secret(standbyCluster),
@@ -205,6 +209,7 @@ export const leadSettings: Field<LeadConfig> = described((document, place) => {
     synchronousNodeCount: read.synchronous_node_count,
     maximumLagOnSyncnodeBytes: read.maximum_lag_on_syncnode,
     memberSlotsTtl: read.member_slots_ttl,
+    ...(read.max_timelines_history === 0 ? {} : { maxTimelinesHistory: read.max_timelines_history }),
     promotionGuard: read.promotion_guard,
     postgresql,
     standbyCluster: read.standby_cluster,

@@ -112,6 +112,8 @@ export interface LeadConfig {
   readonly maximumLagOnSyncnodeBytes: number;
   /** How many seconds the slot of a missing member is kept; 0 = not at all. */
   readonly memberSlotsTtl: number;
+  /** How many entries the key `history` keeps; absent = all. */
+  readonly maxTimelinesHistory?: number;
   /** slotkeeper's own (L4). */
   readonly promotionGuard: 'prefer' | 'require' | 'off';
   readonly postgresql: ClusterPostgresConfig;

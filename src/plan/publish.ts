@@ -13,7 +13,7 @@ import { ownConsent } from '../view/lead/seen-lease.ts';
 import { statusTokens } from '../view/memory.ts';
 import { ownProgress } from '../view/progress.ts';
 import { isOutdated } from '../view/restored.ts';
-import { freshLook, holdsLeader, isPaused, ownUpstream, sessionId, timesOf } from '../view/select.ts';
+import { configOf, freshLook, holdsLeader, isPaused, ownUpstream, sessionId, timesOf } from '../view/select.ts';
 import { needsFeedback } from '../view/slots/feedback.ts';
 import { nativeWantsSnapshot } from '../view/slots/native.ts';
 import { closedBecause } from '../view/slots/positions.ts';
@@ -290,10 +290,11 @@ function wantedHistory(view: View): readonly HistoryEntry[] | null {
   const look = freshLook(view.local);
   if (history === null || look === null || history.timeline !== look.timeline) return null;
   const recorded = view.consul.keys?.history?.value ?? [];
-  const wanted = history.switches.map((end, index): HistoryEntry => {
+  const switches = history.switches.slice(-(configOf(view)?.lead.maxTimelinesHistory ?? Infinity));
+  const wanted = switches.map((end, index): HistoryEntry => {
     const known = recorded.find((entry) => entry.timeline === end.timeline && entry.lsn === end.lsn);
     if (known !== undefined) return known;
-    const isLast = index === history.switches.length - 1;
+    const isLast = index === switches.length - 1;
     const promotedAt = view.memory.promotion?.atWallMs ?? (view.memory.asStandby === null ? null : view.nowWallMs);
     return {
       timeline: end.timeline,

@@ -11,6 +11,7 @@ import { newerBecause } from '../newer-formats.ts';
 import type { LeaderTimelines } from './leader-timelines.ts';
 import { areKnownTimelines, leaderTimelines, newestTimeline } from './leader-timelines.ts';
 import { awaitsRemoteLine, remoteLine, takenTwice } from './remote-line.ts';
+import { isHistoryUnavailable, leaderTimelinesSince } from './trimmed-history.ts';
 
 /** How a server's WAL relates to the leader's timeline history. `unknown` waits: the missing information will arrive. */
 export type HistoryRelation =
@@ -39,9 +40,12 @@ export function relationOnDisk(view: View, disk: Cluster): HistoryRelation {
   const own = listedTerm(view, disk.term, disk.control.systemIdentifier);
   const conflict = own === null ? null : supersededBecause(view.self, own, listedTerms(view.consul));
   if (conflict !== null) return { kind: 'diverged', why: conflict, isAmbiguous: true };
-  const line = leaderTimelines(view.consul);
+  const timeline = timelineOf(view.consul, disk);
+  const line = leaderTimelinesSince(view, timeline);
   const doubt = doubtOfLeader(view, disk);
   if (doubt !== null) return unknown(doubt);
+  // A standby's data does not stay down for lack of an answer. If it has diverged, PostgreSQL refuses to stream.
+  if (disk.isStandby && isHistoryUnavailable(view, timeline)) return relationByWal(view, disk);
   const relation = areKnownTimelines(line) ? relationTo(line, view, disk) : unknown(line);
   return relation.kind === 'on_it' ? relationByWal(view, disk) : relation;
 }
@@ -125,7 +129,7 @@ const remoteUnknown: Reason = { code: 'remote_timeline_unknown' };
 export function relationOfStandby(view: View, timeline: number, position: Lsn): HistoryRelation {
   if (view.local.look?.timelineMayBeStale === true) return unknown({ code: 'own_timeline_unknown' });
   const remote = remoteLine(view);
-  const line = standbyClusterOf(view) === null ? leaderTimelines(view.consul) : (remote ?? remoteUnknown);
+  const line = standbyClusterOf(view) === null ? leaderTimelinesSince(view, timeline) : (remote ?? remoteUnknown);
   if (remote?.timeline === timeline && remote.beganHere !== null && remote.beganHere !== remote.from)
     return { ...elsewhere(timeline, remote), isAmbiguous: true };
   if (!areKnownTimelines(line)) return unknown(line);

@@ -13,6 +13,7 @@ import { planRequests } from './requests.ts';
 import { wantedServerPlan } from './server-plan.ts';
 import { serverStep } from './server-table.ts';
 import { leadershipOf, serverStateOf } from './states.ts';
+import { planLeaderHistory } from './trimmed-history.ts';
 import { planPendingWal } from './pending-wal.ts';
 
 /**
@@ -41,6 +42,7 @@ export function planServer(view: View): readonly Intent[] {
     ...asked,
     ...step.plan(view, plan),
     ...planRemoteLine(view),
+    ...planLeaderHistory(view),
     ...planRemoteSlots(view),
     ...planComparison(view),
     ...planPendingWal(view),
