@@ -2,6 +2,7 @@ import { truthOf } from '../base/truth.ts';
 import type { LeadConfig, StandbyClusterConfig } from '../domain/config.ts';
 import { defaultConfig } from '../domain/default-config.ts';
 import { slotNamePattern } from '../domain/slot.ts';
+import { serversInLists } from '../domain/url.ts';
 import { clusterPostgres } from './cluster-postgresql.ts';
 import {
   anything,
@@ -67,13 +68,22 @@ const ofLeader = (name: string): Field<null> =>
     fallback: null,
   });
 
+const port = integer(1, 65_535);
+
+/** As a comma-separated list, which `standbyCluster` checks together with the hosts. */
+const ports: Field<string> = described<string>((value, place) => {
+  if (typeof value === 'string' && value.includes(',')) return value;
+  const read = port(value, place);
+  return read === wrong ? wrong : String(read);
+}, port.about ?? {});
+
 const standbyFields = object(
   {
     host: setting(
-      'the remote primary that this standby cluster follows',
+      'the primary that this cluster only follows, or a comma-separated list of the servers that may be it',
       unlessEmpty(text('the host of the primary that is followed')),
     ),
-    port: setting('the port of the remote primary', unlessEmpty(integer(1, 65_535))),
+    port: setting('its port, or a comma-separated list with one for each host', unlessEmpty(ports)),
     primary_slot_name: setting(
       'the physical slot on the remote primary',
       unlessEmpty(text('the name of a physical slot', (it) => slotNamePattern.test(it))),
@@ -92,7 +102,7 @@ const standbyFields = object(
   'tell',
 );
 
-const severalHosts = 'slotkeeper takes one host, which has to lead to whichever server is the primary there';
+const serverList = 'hosts separated by commas, with one port for all or one for each';
 
 /** Null = this is no standby cluster: by Patroni's rule it takes one of `host`, `port` and `restore_command`. */
 const standbyCluster: Field<StandbyClusterConfig | null> = described((value, place) => {
@@ -109,11 +119,13 @@ const standbyCluster: Field<StandbyClusterConfig | null> = described((value, pla
     if (read[lacking] === null)
       return refuse(child(place, lacking), 'missing', null, `${allowed} (follow_slots is on)`);
   }
-  // The value is still returned: without it, a running standby cluster would be promoted.
-  if (read.host?.includes(',') === true) refuse(child(place, 'host'), 'unsupported', read.host, severalHosts);
+  const servers = serversInLists(read.host ?? 'localhost', read.port ?? '5432');
+  if (servers === undefined) return refuse(child(place, 'host'), 'value', read.host, serverList);
+  const [first, ...alternatives] = servers;
   return {
-    host: read.host,
-    port: read.port,
+    host: read.host === null ? null : first.host,
+    port: read.port === null ? null : first.port,
+    ...(alternatives.length === 0 ? {} : { alternatives }),
     primarySlotName: read.primary_slot_name,
     followSlots: read.follow_slots,
     recovery,

@@ -2,6 +2,7 @@ import type { Problem } from './problem.ts';
 import type { SettingsByRole } from './role-settings.ts';
 import type { GivenCommands } from './server-commands.ts';
 import type { DeclaredSlot } from './slot.ts';
+import type { UrlAddress } from './url.ts';
 
 /** What promotes and demotes: slotkeeper, something else, or a Patroni that owns the scope's keys. */
 export type Ha = 'manage' | 'observe' | 'beside';
@@ -79,6 +80,8 @@ export interface ClusterPostgresConfig {
 export interface StandbyClusterConfig {
   readonly host: string | null;
   readonly port: number | null;
+  /** The further servers, if `host` is a list. `host` and `port` are then those of the first. */
+  readonly alternatives?: readonly UrlAddress[];
   readonly primarySlotName: string | null;
   /** slotkeeper's own: whether this cluster keeps copies of the logical slots there, so that it can replace that cluster. */
   readonly followSlots: boolean;

@@ -1,5 +1,6 @@
 import type { TimelineSwitch } from './local.ts';
 import type { Lsn } from './lsn.ts';
+import type { UrlAddress } from './url.ts';
 
 /**
  * One leadership (L7). Its number is the `ModifyIndex` with which the leader key was acquired, so later terms have higher
@@ -111,6 +112,8 @@ export interface Upstream {
   readonly member: string;
   readonly host: string;
   readonly port: number;
+  /** Further servers of a standby cluster's source. Any of them may be the primary instead of `host`. */
+  readonly alternatives?: readonly UrlAddress[];
   /** Null = streams without a slot. */
   readonly slot: string | null;
 }

@@ -40,7 +40,7 @@ export function parseUrl(url: string): (UrlAddress & { readonly database: string
   if (server === undefined) return undefined;
   const settings = new URLSearchParams(query);
   const host = firstOf(settings.get('host') ?? decoded(server.host));
-  const port = portOf(settings.get('port') ?? (server.port === '' ? '5432' : server.port));
+  const port = portOf(firstOf(settings.get('port') ?? (server.port === '' ? '5432' : server.port)));
   const database = decoded(path);
   // The host is written to configuration files, where a line break would begin another setting.
   if (host === null || /\p{Cc}/u.test(host) || port === null || database === undefined) return undefined;
@@ -79,4 +79,29 @@ export function portOf(text: string | null): number | null {
 export function firstOf(list: string | undefined): string | null {
   const value = list?.split(',')[0]?.trim() ?? '';
   return value === '' ? null : value;
+}
+
+/** Pairs comma-separated hosts with one port for all, or one for each, as libpq does. Undefined = they do not fit together. */
+export function serversInLists(hosts: string, ports: string): readonly [UrlAddress, ...UrlAddress[]] | undefined {
+  const [names = [], numbers = []] = [hosts, ports].map((list) => list.split(',').map((part) => part.trim()));
+  if (numbers.length !== 1 && numbers.length !== names.length) return undefined;
+  const servers = names.flatMap((host, index) => {
+    const port = portOf(numbers[index] ?? numbers[0] ?? null);
+    return host === '' || /\p{Cc}/u.test(host) || port === null ? [] : [{ host, port }];
+  });
+  const [first, ...others] = servers;
+  return first === undefined || servers.length < names.length ? undefined : [first, ...others];
+}
+
+/** An address that may have alternatives. */
+export type Servers = UrlAddress & { readonly alternatives?: readonly UrlAddress[] };
+
+export function eachServer({ host, port, alternatives = [] }: Servers): readonly [UrlAddress, ...UrlAddress[]] {
+  return [{ host, port }, ...alternatives];
+}
+
+/** libpq's settings `host` and `port`. */
+export function serverLists(servers: Servers): { readonly host: string; readonly port: string } {
+  const all = eachServer(servers);
+  return { host: all.map(({ host }) => host).join(','), port: all.map(({ port }) => port).join(',') };
 }

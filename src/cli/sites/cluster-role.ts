@@ -159,7 +159,9 @@ export async function demoteCluster(
 function memberAt({ members }: ClusterKeys, host: string, port: number): string | null {
   const isThere = (key: Key<Member>): boolean => {
     const address = addressOf(key);
-    return address !== null && isSameHost(address.host, host) && address.port === port;
+    return (
+      address !== null && host.split(',').some((one) => isSameHost(address.host, one.trim())) && address.port === port
+    );
   };
   return [...members].find(([, key]) => isThere(key))?.[0] ?? null;
 }

@@ -1,5 +1,7 @@
 import { type AccessOptions, accessFile } from '../../config/cluster-access.ts';
-import { connect } from '../../postgres/connection/client.ts';
+import { serversInLists, type UrlAddress } from '../../domain/url.ts';
+import { chooseServer } from '../../postgres/connection/choose-server.ts';
+import { connect, type Connection } from '../../postgres/connection/client.ts';
 import type { Credentials } from '../../postgres/settings.ts';
 import { type SourceState, sourceState } from '../../postgres/sql/source-state.ts';
 import { agentConfig } from '../agent.ts';
@@ -11,6 +13,7 @@ const timeouts = { connectTimeoutMs: 5_000, statementTimeoutMs: 10_000 };
 
 /** The server that a cluster is to follow. */
 export interface OtherServer {
+  /** Several are separated by commas. */
   readonly host: string;
   readonly port: number;
   /** The physical slot there; null = none. */
@@ -49,12 +52,16 @@ export async function askOtherServer(
 
 /** `systemIdentifier`: null = not known. */
 export async function stateToFollow(
-  { host, port, slot }: OtherServer,
+  other: OtherServer,
   { database, credentials }: Asker,
   systemIdentifier: string | null,
   signal: AbortSignal,
 ): Promise<OtherState> {
-  const connection = await connect({ host, port, database }, credentials, timeouts, signal);
+  const { slot } = other;
+  const open = (server: UrlAddress): Promise<Connection> =>
+    connect({ ...server, database }, credentials, timeouts, signal);
+  const { host, port } = await chooseServer(serversInLists(other.host, String(other.port)) ?? [other], open, signal);
+  const connection = await open({ host, port });
   try {
     const state = await connection.run(sourceState(slot), signal);
     const place = `${host}:${port}`;

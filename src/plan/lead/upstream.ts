@@ -29,6 +29,7 @@ export function remoteUpstream(view: View): Upstream | null {
     member: remoteName,
     host: remote.host ?? 'localhost',
     port: remote.port ?? 5432,
+    ...(remote.alternatives === undefined ? {} : { alternatives: remote.alternatives }),
     slot: remote.primarySlotName,
   };
 }

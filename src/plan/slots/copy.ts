@@ -5,6 +5,7 @@ import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Method } from '../../domain/slot.ts';
 import { majorOf, versionText } from '../../domain/version.ts';
+import { serverLists } from '../../domain/url.ts';
 import { followsRemoteSlots } from '../../view/lead/standby-cluster.ts';
 import type { FollowedSlot } from '../../view/select.ts';
 import { configOf, ownUpstream, sessionId } from '../../view/select.ts';
@@ -181,7 +182,7 @@ export function primaryUrl(view: View): string | null {
   const remote = followsRemoteSlots(view) ? remoteUpstream(view) : null;
   if (remote === null) return keys?.members.get(leaderName(keys) ?? '')?.value?.connUrl ?? null;
   // In the query part, the host can also be the directory of a socket.
-  return `postgres:///?${new URLSearchParams({ host: remote.host, port: String(remote.port) }).toString()}`;
+  return `postgres:///?${new URLSearchParams({ ...serverLists(remote) }).toString()}`;
 }
 
 type RestartTurn =

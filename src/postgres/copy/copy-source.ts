@@ -20,7 +20,8 @@ import { copySource } from '../sql/copy-source.ts';
 import { readBinaryFile } from '../sql/read-binary-file.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
-import { parseUrl } from '../../domain/url.ts';
+import { parseUrl, serversInLists, urlParts, type UrlAddress } from '../../domain/url.ts';
+import { chooseServer } from '../connection/choose-server.ts';
 
 export type WantedSlot = CopyRequest['slots'][number];
 
@@ -51,7 +52,12 @@ export async function connectToPrimary(
   if (address === undefined)
     throw new ServerError("copy slots: the primary's connection URL is not one", 'other', null);
   const limits = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs };
-  return connect(address, credentials, limits, signal);
+  const open = (server: UrlAddress): Promise<Connection> =>
+    connect({ ...address, ...server }, credentials, limits, signal);
+  // The source of a standby cluster can be a list of servers.
+  const query = new URLSearchParams(urlParts(url)?.query);
+  const servers = serversInLists(query.get('host') ?? '', query.get('port') ?? '') ?? [address];
+  return open(await chooseServer(servers, open, signal));
 }
 
 /** Slot files of another major version cannot be read, and those of another database cluster do harm. */

@@ -15,6 +15,7 @@ import { inspect } from './inspect.ts';
 import { type ManagedContext, oneAtATime } from './managed-context.ts';
 import { layoutOf } from './layout.ts';
 import { checkpointForHandover } from './password-check.ts';
+import { oneSource } from './one-source.ts';
 import { placeOf } from './place.ts';
 import { readLine } from './read-line.ts';
 import { remoteReader } from './read-remote-slots.ts';
@@ -102,7 +103,9 @@ export function createManagedServer(
     bootstrap: (plan, mayOpen, signal) =>
       fenced('bootstrap', signal, (work, limited) => bootstrapServer(work, plan, mayOpen, limited)),
     clone: (source, url, signal, methods = []) =>
-      copying('copy the data', signal, (work, limited) => cloneData(work, source, url, methods, limited)),
+      copying('copy the data', signal, async (work, limited) =>
+        cloneData(work, await oneSource(work, source, limited), url, methods, limited),
+      ),
     restore: (signal) => copying('restore the data', signal, restoreData),
     bringSlots: (request, signal) =>
       doing('copy slots before the first start', async (work) => {
@@ -112,7 +115,8 @@ export function createManagedServer(
       }),
     endCopy: () => copy?.abort(),
     measureCopy: () => meter.read(),
-    copyObstacle: (source, signal) => doing('check the copy', (work) => copyObstacle(work, source, signal)),
+    copyObstacle: (source, signal) =>
+      doing('check the copy', async (work) => copyObstacle(work, await oneSource(work, source, signal), signal)),
     archiveWal: (signal) => doing('archive WAL', (work) => archiver.run(work, signal)),
     removeData: (signal, options) =>
       doing('remove the data', async (work) => {
@@ -148,12 +152,14 @@ export function createManagedServer(
     recordScope: (scope) => doing('write the scope down', () => writeScope(place.directory, scope)),
     follow: (plan, signal) => fenced('follow', signal, (work, limited) => followUpstream(work, plan, limited)),
     readLine: (source, identifier, signal) =>
-      doing('read the timelines', (work) => readLine(work, source, identifier, signal)),
+      doing('read the timelines', async (work) =>
+        readLine(work, await oneSource(work, source, signal), identifier, signal),
+      ),
     readRemoteSlots: (question, signal) => doing('read the slots', (work) => readRemoteSlots(work, question, signal)),
     compareWal: (source, url, signal) => doing('compare the WAL', (work) => compareWal(work, source, url, signal)),
     rewind: (source, url, signal, options) =>
       copying('rewind', signal, (work, limited) =>
-        archiver.without(() => rewindData(work, source, url, limited, options)),
+        archiver.without(async () => rewindData(work, await oneSource(work, source, limited), url, limited, options)),
       ),
     configure: (plan, signal, mode) =>
       doing('configure the server', (work) => (mode === 'check' ? checkServer : configureServer)(work, plan, signal)),

@@ -1,7 +1,9 @@
 import type { Subscription } from 'rxjs';
 import { withTimeout } from '../../base/with-timeout.ts';
 import type { Upstream } from '../../domain/lead.ts';
+import { maxLsn } from '../../domain/lsn.ts';
 import type { RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from '../../domain/remote-slots.ts';
+import { eachServer } from '../../domain/url.ts';
 import { type Connection, connect } from '../connection/client.ts';
 import { ServerError } from '../port.ts';
 import { logStandbySnapshot } from '../sql/log-standby-snapshot.ts';
@@ -13,15 +15,43 @@ import { replicationRole } from './upstream-conf.ts';
 /** Longer than the time between two questions. When an agent stops asking, its connection is closed after this time. */
 const idleMs = 5_000;
 
+type Answer = RemoteSlots | RemoteStandbyEnd;
+type Reader = (work: ManagedContext, question: RemoteQuestion, signal: AbortSignal) => Promise<Answer>;
+
 /**
- * Asks a remote primary for its slots, as the role that streams from there. All questions use one connection: each new
- * one would cost that server a process, and a line in its log.
+ * Asks a remote primary for its slots, as the role that streams from there. Of several servers, the last known primary is asked
+ * first. The answer is that of a standby only if all of them are standbys, because a silent one may be the primary.
  */
-export function remoteReader(): (
-  work: ManagedContext,
-  question: RemoteQuestion,
-  signal: AbortSignal,
-) => Promise<RemoteSlots | RemoteStandbyEnd> {
+export function remoteReader(): Reader {
+  const readers: Reader[] = [];
+  let primary = 0;
+  return async (work, question, signal) => {
+    const { member, slot } = question.source;
+    const asks = eachServer(question.source).map((server, index) => () => {
+      const read = (readers[index] ??= serverReader());
+      return read(work, { ...question, source: { member, slot, ...server } }, signal);
+    });
+    const usual = asks[primary]?.();
+    const answer = await usual?.catch(() => undefined);
+    if (answer !== undefined && !('standbyEnd' in answer)) return answer;
+    const all = asks.map((again, index) => (index === primary && usual !== undefined ? usual : again()));
+    const found = (await Promise.allSettled(all)).findIndex(
+      (result) => result.status === 'fulfilled' && !('standbyEnd' in result.value),
+    );
+    const slots = all[found];
+    if (slots === undefined) return furthest(await Promise.all(all));
+    primary = found;
+    return slots;
+  };
+}
+
+function furthest(answers: readonly Answer[]): RemoteStandbyEnd {
+  const ends = answers.flatMap((answer) => ('standbyEnd' in answer ? (answer.standbyEnd ?? []) : []));
+  return { standbyEnd: ends.length === 0 ? null : ends.reduce(maxLsn) };
+}
+
+/** All questions to one server use one connection: each new one would cost that server a process, and a line in its log. */
+function serverReader(): Reader {
   let kept: { readonly place: string; readonly connection: Connection; readonly expiry: Subscription } | null = null;
 
   const open = async ({ settings, ...work }: ManagedContext, { host, port }: Upstream, signal: AbortSignal) => {

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import type { Upstream } from '../../domain/lead.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { upstreamOf } from '../connection/conninfo.ts';
 import { sslOptions } from '../connection/ssl-options.ts';
@@ -22,7 +21,7 @@ import { ownFiles } from './place.ts';
 import { recoveryConf, removeRecoverySignals, signalFilesSince, signalStandby } from './recovery-signal.ts';
 import { cleanAutoConf, textOf } from './server-conf.ts';
 import { giveTimelinesBack } from './taken-timelines.ts';
-import { isSameHost } from '../../domain/url.ts';
+import { isSameHost, serverLists, type Servers } from '../../domain/url.ts';
 
 /** Makes a standby of the directory, from the next start on. */
 export async function writeStandby(work: ManagedContext, plan: ServerPlan, major: number): Promise<void> {
@@ -76,15 +75,14 @@ export function writePrimary(work: ManagedContext, major: number): Promise<void>
 /** The connection string with which `role` reaches `source`. It never contains the password. */
 export function conninfoOf(
   work: ManagedContext,
-  source: Pick<Upstream, 'host' | 'port'>,
+  source: Servers,
   role: Credentials,
   more: Readonly<Record<string, string | null>>,
 ): string {
   const words: Readonly<Record<string, string | null>> = {
     user: role.user,
     passfile: passfileOf(work, role),
-    host: source.host,
-    port: String(source.port),
+    ...serverLists(source),
     ...sslOptions(role.ssl),
     ...livenessOptions,
     ...more,
@@ -127,6 +125,8 @@ export function standbySettings(
           primary_conninfo: conninfoOf(work, upstream, replicationRole(work), {
             ...sendTimeout(major),
             application_name: settings.member,
+            // As in Patroni. Without a slot, a standby in the list will do.
+            target_session_attrs: upstream.alternatives !== undefined && upstream.slot !== null ? 'read-write' : null,
             // A running server cannot be given a service file.
             sslpassword: replicationRole(work).ssl.keyPassword ?? null,
             // For PostgreSQL's own slot synchronisation, which connects to this database. Streaming ignores it.

@@ -116,12 +116,20 @@ describe('what counts where slotkeeper leads', () => {
     expect(leadOf({ standby_cluster: following }).standbyCluster?.followSlots).toBe(true);
   });
 
-  it('refuses several hosts of a standby cluster, which still stays one', () => {
-    const config = { standby_cluster: { host: 'a,b' } };
-    expect(leadOf(config).standbyCluster?.host).toBe('a,b');
-    expect(decode(config).problems).toMatchObject([
-      { severity: 'error', what: expect.stringContaining('host is ***; slotkeeper takes one host') as unknown },
-    ]);
+  it('reads several hosts of a standby cluster, with one port for all or one for each', () => {
+    const read = (host: string, port?: number | string) => decode({ standby_cluster: { host, port } });
+    expect(read('a, b').problems).toEqual([]);
+    expect(read('a, b').config?.lead.standbyCluster).toMatchObject({
+      host: 'a',
+      port: null,
+      alternatives: [{ host: 'b', port: 5432 }],
+    });
+    expect(read('a,b', 6).config?.lead.standbyCluster).toMatchObject({ port: 6, alternatives: [{ port: 6 }] });
+    expect(read('a,b', '6,7').config?.lead.standbyCluster).toMatchObject({ port: 6, alternatives: [{ port: 7 }] });
+    for (const { config, problems } of [read('a,,b'), read('a,b,c', '6,7'), read('a,b', '6,x')]) {
+      expect(config).toBeNull();
+      expect(problems[0]?.what).toContain('allowed: hosts separated by commas, with one port for all or one for each');
+    }
   });
 
   it('acknowledges nothing in a standby cluster', () => {
