@@ -67,6 +67,8 @@ export interface LostSlot {
   readonly from: Lsn;
   readonly why: string;
   readonly atWallMs: number;
+  /** It was never followed, so only the former primary has it. */
+  readonly wasUnprotected?: true;
 }
 
 /** slotkeeper's own part of the key `status`. */

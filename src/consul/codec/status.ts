@@ -195,6 +195,7 @@ function readLost(value: Json, name: string, complain: Complain, place: string):
     from,
     why: textField(value, 'why', complain, place) ?? '',
     atWallMs: countField(value, 'at_ms', [0, Number.MAX_SAFE_INTEGER], complain, place) ?? 0,
+    ...(flagField(value, 'unprotected', complain, place) === true ? { wasUnprotected: true } : {}),
   };
 }
 
@@ -237,7 +238,12 @@ function extrasToJson(extras: StatusExtras): JsonObject {
       }),
     ),
     physical: mapToJson(extras.physical, physicalReportToJson),
-    lost: mapToJson(extras.lost, (slot) => ({ from: lsnToJson(slot.from), why: slot.why, at_ms: slot.atWallMs })),
+    lost: mapToJson(extras.lost, (slot) => ({
+      from: lsnToJson(slot.from),
+      why: slot.why,
+      at_ms: slot.atWallMs,
+      ...(slot.wasUnprotected === true ? { unprotected: true } : {}),
+    })),
     ...(extras.unprotected.size === 0 ? {} : { unprotected: mapToJson(extras.unprotected, lsnToJson) }),
     ...(extras.templateLsn === null ? {} : { template_lsn: lsnToJson(extras.templateLsn) }),
     ...(extras.ceiling === null ? {} : { ceiling: lsnToJson(extras.ceiling) }),

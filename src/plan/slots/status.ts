@@ -211,6 +211,7 @@ function lostSlots(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> 
       from: lostFrom(position, beginning),
       why: 'it was not protected: no standby had it',
       atWallMs: view.nowWallMs,
+      wasUnprotected: true,
     });
   }
   for (const [name, entry] of before.extras?.lost ?? []) {

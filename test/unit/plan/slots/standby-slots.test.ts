@@ -159,6 +159,8 @@ describe('dropping what nobody follows (S4)', () => {
   const left = (over: Parameters<typeof aLogicalSlot>[0] = {}, view: Partial<View> = {}) =>
     withLook('beta', { slots: [aLogicalSlot(over)] }, { config, consul, ...view });
   const firstCopy = 'pg_16389_sync_16384_7300000000000000001';
+  const lost = new Map([['orders', { from: 1n, why: '', atWallMs: 0, wasUnprotected: true } as const]]);
+  const lostUnprotected = { consul: { ...consul, keys: { ...keys, status: statusKey({ logical: new Map(), lost }) } } };
   const cases: readonly (readonly [string, View, boolean])[] = [
     ['a leftover', left(), true],
     ['a followed slot', aView('beta'), false],
@@ -209,6 +211,8 @@ describe('dropping what nobody follows (S4)', () => {
       ),
       false,
     ],
+    ['a lost slot that was never followed', left({}, lostUnprotected), true],
+    ['the same, once it is declared', left({}, { ...lostUnprotected, config: aConfig() }), false],
     ['another timeline', withLook('beta', { slots: [aLogicalSlot()], timeline: 2 }, { config, consul }), false],
     [
       'another cluster',

@@ -152,7 +152,7 @@ describe('which slots are lost', () => {
     const of = (timeline: number): View =>
       withLook('alpha', { timeline }, { config: aConfig(), ...atTerm(29, 1, { unprotected }) });
     expect(lostIn(of(2))).toMatchObject({
-      debezium: { from: 0x3000n, why: expect.stringContaining('not protected') as string },
+      debezium: { from: 0x3000n, why: expect.stringContaining('not protected') as string, wasUnprotected: true },
     });
     expect(lostIn(of(1))).toEqual({});
   });
