@@ -20,6 +20,7 @@ import { dueCallbacks, runCallbacks } from './act/callbacks.ts';
 import { refuseTakenName } from './act/taken-name.ts';
 import { agentCredentials } from './agent-credentials.ts';
 import { agent, type LearntTurn, type Reloaded } from './agent.ts';
+import { equal } from './base/equal.ts';
 import { describeError } from './base/errors.ts';
 import type { AgentConfig } from './config/agent.ts';
 import { waitAtMost } from './credentials/coalesced.ts';
@@ -91,11 +92,13 @@ export async function runAgent(
   } as const;
   logEvent(started, logger, name);
   for (const mistake of mistakes) logger.warn({ mistake }, `An environment variable is not understood: ${mistake}`);
-  if (config.unused.length > 0)
-    logger.info(
-      { ha, settings: config.unused },
-      `These settings say nothing with ha: ${ha}: ${config.unused.join(', ')}`,
-    );
+  const logUnused = ({ unused }: AgentConfig): void => {
+    // In the other modes the file is often shared with the program that uses these settings.
+    const level = ha === 'manage' ? 'warn' : 'info';
+    if (unused.length > 0)
+      logger[level]({ ha, settings: unused }, `These settings have no effect with ha: ${ha}: ${unused.join(', ')}`);
+  };
+  logUnused(config);
   for (const note of config.notes) logger.warn({ note }, `A setting was put right, or left out: ${note}`);
 
   const manager = serviceManager(env['NOTIFY_SOCKET'], (why) =>
@@ -143,6 +146,7 @@ export async function runAgent(
     tap(() => manager.tell({ phase: 'ready' })),
     concatMap(async ({ adopted, problems }): Promise<Reloaded> => {
       if (adopted === null) return { self: null, problems };
+      if (!equal(latest.unused, adopted.config.unused)) logUnused(adopted.config);
       latest = adopted.config;
       adoptLog(logSettings(latest.log, env).settings);
       rest.adopt(requestPolicy(latest));

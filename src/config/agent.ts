@@ -52,7 +52,7 @@ export interface AgentConfig {
   readonly log: LogConfig;
   /** The settings that take effect only with `ha: manage`; null = `ha: observe`. */
   readonly managed: ManagedConfig | null;
-  /** Settings in the file that slotkeeper does not use; logged once, at the start. */
+  /** Settings in the file that slotkeeper does not use; logged at the start, and when a reload changes them. */
   readonly unused: readonly string[];
   /** What else is logged once, at the start. */
   readonly notes: readonly string[];

@@ -29,6 +29,7 @@ const ownParameters: Readonly<Record<string, string>> = {
   hot_standby: 'nothing, it is always on',
   primary_conninfo: 'nothing, slotkeeper says whom a standby follows',
   primary_slot_name: 'nothing, slotkeeper says whom a standby follows',
+  wal_sender_shutdown_timeout: 'nothing, slotkeeper limits a shutdown itself',
   promote_trigger_file: 'nothing, slotkeeper promotes',
 };
 

@@ -243,7 +243,7 @@ async function setUpAgent(
 /** Settings that Patroni, and so slotkeeper, takes from the cluster's configuration only: members have to agree on them. */
 const agreed = ['max_connections', 'max_worker_processes', 'max_wal_senders', 'max_replication_slots', 'wal_log_hints'];
 /** What the agent says itself. */
-const own = ['port', 'listen_addresses', 'wal_level', 'hot_standby'];
+const own = ['port', 'listen_addresses', 'wal_level', 'hot_standby', 'wal_keep_size'];
 
 /** The settings that the sandbox gives to servers that it makes itself. */
 function managedPostgres(server: PostgresServer, options: ClusterOptions): Readonly<Record<string, unknown>> {
