@@ -59,7 +59,7 @@ const fields = object(
       flag(defaults.postgresql.removeDataOnDivergedTimelines),
     ),
     ...hookKeys,
-    create_replica_methods: described(anything, { ...replicaMethodSetting.about, fallback: '`basebackup` alone' }),
+    create_replica_methods: described(anything, { ...replicaMethodSetting.about, fallback: null }),
     create_replica_method: anything,
     basebackup: anything,
     ...Object.fromEntries(inEachFile.map((name) => [name, anything])),
