@@ -80,10 +80,10 @@ const ports: Field<string> = described<string>((value, place) => {
 const standbyFields = object(
   {
     host: setting(
-      'the primary that this cluster only follows, or a comma-separated list of the servers that may be it',
+      'the remote primary that this standby cluster follows, or a comma-separated list of the servers that may be it',
       unlessEmpty(text('the host of the primary that is followed')),
     ),
-    port: setting('its port, or a comma-separated list with one for each host', unlessEmpty(ports)),
+    port: setting('the remote port, or a list with one for each host', unlessEmpty(ports)),
     primary_slot_name: setting(
       'the physical slot on the remote primary',
       unlessEmpty(text('the name of a physical slot', (it) => slotNamePattern.test(it))),

@@ -114,14 +114,14 @@ const shape = {
     { superuser: null, replication: null },
   ),
   use_unix_socket: setting("the agent connects over the server's socket", optional(bool, false)),
-  use_unix_socket_repl: setting('the same for its replication connections to this server', optional(bool, null), {
+  use_unix_socket_repl: setting('use the socket for replication connections', optional(bool, null), {
     fallback: 'as `postgresql.use_unix_socket`',
   }),
   proxy_address: setting(
     'where a connection pooler for this server listens; published as `proxy_url` in the member key',
     optional(address, null),
   ),
-  pgpass: setting("a password file, as PostgreSQL's `.pgpass`", optional(text('a file name'), null)),
+  pgpass: setting('a password file in the format of `.pgpass`', optional(text('a file name'), null)),
   passfile: optional(text('a file name'), null),
   pg_ctl_timeout: setting('seconds to wait for the server to start or stop', optional(integer(1, 86_400), 60)),
   connection_limit: setting(
