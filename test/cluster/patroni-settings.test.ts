@@ -108,7 +108,7 @@ describe("Patroni's settings on real servers", { timeout: 4 * timeoutMs }, () =>
     await gamma.agent.stop();
     for (const slot of ['stray', 'ignored'])
       await alpha.server.query(`select pg_create_logical_replication_slot('${slot}', 'test_decoding')`);
-    const unprotected = async () => [...((await cluster().read()).status?.value?.extras?.unprotected?.keys() ?? [])];
+    const unprotected = async () => [...((await cluster().read()).status?.value?.extras?.unprotected.keys() ?? [])];
     await untilEqual('the report of the undeclared slot', unprotected, ['stray']);
     await alpha.agent.stop();
     await untilWhole(cluster(), ['beta']);

@@ -98,7 +98,7 @@ describe('while the cluster configuration is unknown', () => {
   const unseen: View = { ...unknown, local: { ...known.local, look: null } };
   const due = (...views: readonly View[]) => {
     const turns = views.map((view): CallbackTurn => ({ view, learnt: { kind: 'tick', atMs: 0, wallMs: 0 } }));
-    return lastValueFrom(dueCallbacks(of(...turns)).pipe(toArray()));
+    return lastValueFrom(dueCallbacks(of(...turns)).pipe(toArray()), { defaultValue: [] });
   };
 
   test('so are the commands', () => {
