@@ -16,7 +16,7 @@ const verdictKinds: readonly VerdictKind[] = ['ready', 'not_ready', 'ahead', 'or
 export const slotkeeperMetrics: readonly Metric[] = [
   {
     name: 'slotkeeper_info',
-    help: 'Always 1; the labels say which version runs, and where this agent shows what to do about an alert.',
+    help: 'Always 1; the labels give the version and the URL of the runbook.',
     type: 'gauge',
     labels: ['version', 'runbook'],
     samples: ({ view: { self } }) => [
@@ -112,14 +112,14 @@ export const slotkeeperMetrics: readonly Metric[] = [
   ...outlookMetrics,
   {
     name: 'slotkeeper_problems',
-    help: 'What is wrong on this member and a person can mend.',
+    help: 'Problems on this member that an operator can fix.',
     type: 'gauge',
     labels: ['code', 'severity'],
     samples: problemSamples,
   },
   {
     name: 'slotkeeper_action_total',
-    help: 'What this agent did, and how it ended.',
+    help: 'Actions of this agent, by outcome.',
     type: 'counter',
     labels: ['kind', 'outcome'],
     samples: ({ outcomes }) =>
@@ -130,7 +130,7 @@ export const slotkeeperMetrics: readonly Metric[] = [
   },
   {
     name: 'slotkeeper_action_failures',
-    help: 'Failures in a row of an action that fails at present.',
+    help: 'Consecutive failures of an action that is currently failing.',
     type: 'gauge',
     labels: ['action'],
     samples: ({ view }) => [...view.failures].map(([action, { count }]) => ({ labels: { action }, value: count })),
