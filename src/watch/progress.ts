@@ -14,7 +14,7 @@ export function watchProgress(
 ): Observable<Observation> {
   const measure = managed?.measureCopy;
   if (measure === undefined) return EMPTY;
-  const next = (lastTookMs: number): Observable<{ readonly measured: Measured; readonly tookMs: number }> =>
+  const next$ = (lastTookMs: number): Observable<{ readonly measured: Measured; readonly tookMs: number }> =>
     timer(measuringPauseMs(lastTookMs), clock.scheduler).pipe(
       concatMap(async () => {
         const startedAtMs = clock.monotonicMs();
@@ -25,7 +25,7 @@ export function watchProgress(
   return views$.pipe(
     map((view) => measurableWork(view)?.action ?? null),
     distinctUntilChanged(),
-    switchMap((action) => (action === null ? EMPTY : next(0).pipe(expand(({ tookMs }) => next(tookMs))))),
+    switchMap((action) => (action === null ? EMPTY : next$(0).pipe(expand(({ tookMs }) => next$(tookMs))))),
     map(({ measured }): Observation => ({
       kind: 'progress',
       measured,
