@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
-import type { ServerLook } from '../../domain/server.ts';
+import { dryTurn } from '../../dry-turn.ts';
 import { openPorts, systemClock as clock } from '../../ports.ts';
 import { connect, type Connection } from '../../postgres/connection/client.ts';
 import { localAddress } from '../../postgres/connection/local-address.ts';
@@ -12,12 +12,14 @@ import { promoteBeyond } from '../../postgres/promotion/promote-beyond.ts';
 import { promoteFile, signalPromotion } from '../../postgres/promotion/promote-signal.ts';
 import { forgetSkip } from '../../postgres/promotion/skip-window.ts';
 import { isHeldByBarrier } from '../../postgres/promotion/suspension.ts';
-import type { Credentials } from '../../postgres/settings.ts';
 import { isInRecovery } from '../../postgres/sql/recovery-state.ts';
+import type { View } from '../../view/view.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
 import { UsageError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
+import { programVersion } from '../version.ts';
 import { releaseCaller } from './holder.ts';
+import { refuseOtherPrimary, refuseRunningUpstream } from './other-primary.ts';
 import { skipTarget } from './skip-target.ts';
 
 interface Options extends AgentFileOptions {
@@ -28,7 +30,6 @@ interface Options extends AgentFileOptions {
 
 const pollMs = 10;
 const connectMs = 5_000;
-const askUpstreamMs = 1_000;
 /** How long `--prepare` keeps the barrier up for a promotion that does not come. */
 const requestWithinMs = 5_000;
 
@@ -50,9 +51,17 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       terminal.out(`${name} is already a primary.`);
       return;
     }
-    if (!options.force && !options.prepare)
-      await refuseSecondPrimary(look, postgresql.address.database, superuser(), stop);
-    const beyond = await skipTarget(config, look, options.beyond, warn, stop);
+    let reading: Promise<View> | undefined;
+    const readView = (): Promise<View> =>
+      (reading ??= dryTurn(config, programVersion(), 'assumed', stop).then(({ view }) => view));
+    if (!options.force && !options.prepare) {
+      const login = { database: postgresql.address.database, credentials: superuser() };
+      await refuseRunningUpstream(look, login, stop);
+      const keys = (await readView().catch(() => null))?.consul.keys ?? null;
+      if (keys === null) warn('Consul cannot be read, so only the upstream was checked for a running primary');
+      else await refuseOtherPrimary(keys, name, login, stop);
+    }
+    const beyond = await skipTarget(readView, look, options.beyond, warn, stop);
     const directory = dataDirectory(postgresql.dataDir);
     connection = await connect(
       localAddress(postgresql),
@@ -94,23 +103,4 @@ async function untilRequested(directory: DataDirectory, connection: Connection, 
   const limit = withTimeout(stop, requestWithinMs);
   while (!existsSync(promoteFile(directory)) && (await connection.run(isInRecovery(), limit)))
     await pause(clock, pollMs, limit);
-}
-
-/** Only an answer counts: a dead host keeps its leader key, and its stream, for many seconds. Fencing is the caller's job. */
-async function refuseSecondPrimary(
-  { receiver, settings }: ServerLook,
-  database: string,
-  credentials: Credentials,
-  stop: AbortSignal,
-): Promise<void> {
-  const host = receiver?.senderHost ?? settings.upstreamHost;
-  const port = receiver?.senderPort ?? settings.upstreamPort;
-  if (host === null || port === null) return;
-  const limit = withTimeout(stop, askUpstreamMs);
-  const timeouts = { connectTimeoutMs: askUpstreamMs, statementTimeoutMs: askUpstreamMs };
-  const upstream = await connect({ host, port, database }, credentials, timeouts, limit).catch(() => null);
-  const isStandby = await upstream?.run(isInRecovery(), limit).catch(() => null);
-  await upstream?.close();
-  if (isStandby === false)
-    throw new Error(`the primary at ${host}:${port} is still running; stop it first, or use --force`);
 }

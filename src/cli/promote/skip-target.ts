@@ -1,19 +1,17 @@
 import { describeError } from '../../base/errors.ts';
 import { sizeText } from '../../base/size.ts';
-import type { AgentConfig } from '../../config/agent.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
-import { dryTurn } from '../../dry-turn.ts';
 import { freshLook, logicalSlots } from '../../view/select.ts';
 import { dueAtPromotion, mostAheadBytes } from '../../view/slots/positions.ts';
 import { skipLimitedBecause, withinFreeSpace } from '../../view/slots/wal-limit.ts';
+import type { View } from '../../view/view.ts';
 import { UsageError } from '../failure.ts';
-import { programVersion } from '../version.ts';
 
 /** The position that `promote` skips to; null = no skip is needed or possible. `given`: the value of `--beyond`. */
 export async function skipTarget(
-  config: AgentConfig,
+  readView: () => Promise<View>,
   look: ServerLook,
   given: Lsn | null,
   warn: (text: string) => void,
@@ -21,14 +19,16 @@ export async function skipTarget(
 ): Promise<Lsn | null> {
   if (given === null && logicalSlots(look).length === 0) return null;
   const end = furthestOf(look) ?? 0n;
-  const published = await publishedTarget(config, signal).catch((error: unknown) => {
-    signal.throwIfAborted();
-    if (given !== null) return null;
-    warn(
-      `the consumers' positions are unknown (${describeError(error)}); skipping ${sizeText(Number(mostAheadBytes))} of WAL`,
-    );
-    return end + mostAheadBytes;
-  });
+  const published = await readView()
+    .then(publishedTarget)
+    .catch((error: unknown) => {
+      signal.throwIfAborted();
+      if (given !== null) return null;
+      warn(
+        `the consumers' positions are unknown (${describeError(error)}); skipping ${sizeText(Number(mostAheadBytes))} of WAL`,
+      );
+      return end + mostAheadBytes;
+    });
   const beyond = maxLsn(published ?? 0n, given ?? 0n);
   if (beyond <= end) return null;
   const why: Reason | null = look.privileges.switchWal
@@ -48,8 +48,7 @@ export async function skipTarget(
   return null;
 }
 
-async function publishedTarget(config: AgentConfig, signal: AbortSignal): Promise<Lsn | null> {
-  const { view } = await dryTurn(config, programVersion(), 'assumed', signal);
+function publishedTarget(view: View): Lsn | null {
   if (view.memory.lastStatus === null) throw new Error('no primary has published a status');
   if (freshLook(view.local) === null) throw new Error('the server did not answer');
   return dueAtPromotion(view);
