@@ -2,6 +2,7 @@ import type { DynamicConfig } from '../../domain/config.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { freshLook, holdsLeader, isPaused } from '../../view/select.ts';
+import { needsFeedback } from '../../view/slots/feedback.ts';
 import type { View } from '../../view/view.ts';
 import { listedPlugins } from '../slots/output-plugins.ts';
 import { clusterPostgresOf } from './cluster-postgres.ts';
@@ -60,6 +61,7 @@ function wantedParameters(view: View, config: DynamicConfig): Readonly<Record<st
   return {
     ...(Object.hasOwn(dynamic, 'wal_keep_segments') ? {} : walKept),
     ...configured,
+    ...(inheritsFeedback(view) ? { hot_standby_feedback: 'on' } : {}),
     ...listedPlugins(view, configured['output_plugin_libraries']),
     ...Object.fromEntries(shared.map(([name, value]) => [name, sharedValue(name, value)])),
     ...recovery,
@@ -71,6 +73,15 @@ function wantedParameters(view: View, config: DynamicConfig): Readonly<Record<st
     // A limit (PostgreSQL 19+) would end a fast shutdown before standbys have the last commits. slotkeeper has its own limits.
     wal_sender_shutdown_timeout: '-1',
   };
+}
+
+/**
+ * Whether slots depend on a hot_standby_feedback that slotkeeper did not set, such as Patroni's. A file without it would leave
+ * their catalog rows unprotected until the agent has switched it on again.
+ */
+function inheritsFeedback(view: View): boolean {
+  const isOn = view.local.look?.settings.hotStandbyFeedback === true;
+  return isOn && view.ledger?.feedbackSet !== true && needsFeedback(view);
 }
 
 function sharedValue(name: string, value: string): string {

@@ -27,6 +27,17 @@ test('a server that follows another upstream is still to be told what else has c
   expect(kindsOf(later(following, 10_000))).toContain('configure_server');
 });
 
+test('hot_standby_feedback that Patroni switched on for slots stays on in the new configuration file', () => {
+  const view = managed('beta');
+  const feedback = (feedbackSet: boolean) =>
+    withConfig(wantedServerPlan, { ...view, ledger: { ...view.ledger!, feedbackSet } }).parameters[
+      'hot_standby_feedback'
+    ];
+  expect(feedback(false)).toBe('on');
+  // Set by ALTER SYSTEM, it does not depend on the file.
+  expect(feedback(true)).toBeUndefined();
+});
+
 /** What becomes of parameters of the cluster's configuration. */
 function dynamic(parameters: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   const { postgresql } = leadConfig({}).lead;
