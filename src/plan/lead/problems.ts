@@ -217,7 +217,7 @@ function mixedProblems(view: View): readonly Problem[] {
   const names = others.map(([name]) => name).sort();
   const what = `Patroni still manages ${names.join(', ')}; elections take longer`;
   const fix =
-    'migrate the remaining members, each once all standbys are streaming; migrate the leader last, with a switchover';
+    'migrate the remaining members: in any order during a pause, otherwise the leader last, with a switchover';
   return [{ code: 'mixed_managers', severity: 'warning', what, fix }];
 }
 
