@@ -33,15 +33,15 @@ const ownParameters: Readonly<Record<string, string>> = {
   promote_trigger_file: 'nothing, slotkeeper promotes',
 };
 
-/** Settings that must agree on all members: they come from the cluster's configuration only. Value: the minimum. */
-const clusterWide: Readonly<Record<string, number | null>> = {
-  max_connections: 25,
-  max_wal_senders: 3,
-  max_prepared_transactions: 0,
-  max_locks_per_transaction: 32,
-  max_replication_slots: 4,
-  max_worker_processes: 2,
-  wal_keep_segments: 1,
+/** Settings that must agree on all members: they come from the cluster's configuration only. Value: Patroni's minimum and default. */
+const clusterWide: Readonly<Record<string, readonly [least: number, fallback: number] | null>> = {
+  max_connections: [25, 100],
+  max_wal_senders: [3, 10],
+  max_prepared_transactions: [0, 0],
+  max_locks_per_transaction: [32, 64],
+  max_replication_slots: [4, 10],
+  max_worker_processes: [2, 8],
+  wal_keep_segments: [1, 8],
   wal_keep_size: null,
   wal_level: null,
   wal_log_hints: null,
@@ -120,18 +120,19 @@ function parameterValue(name: string, value: unknown, place: Place): string | ty
   return /[\0\r\n]/.test(value) ? refuse(place, 'value', value, 'a text of one line') : value;
 }
 
-/** Values below Patroni's minimum are raised to it; values that make no sense are refused. */
+/** Values below Patroni's minimum are raised to its default, as in Patroni; values that make no sense are refused. */
 function checkedValue(name: string, value: string, place: Place): string | typeof wrong {
   if (name === 'wal_level') {
     const isKnown = ['replica', 'hot_standby', 'logical'].includes(value.toLowerCase());
     return isKnown ? value.toLowerCase() : refuse(place, 'value', value, 'one of replica, logical');
   }
-  const least = Object.hasOwn(clusterWide, name) ? (clusterWide[name] ?? null) : null;
-  if (least === null) return value;
+  const limits = Object.hasOwn(clusterWide, name) ? (clusterWide[name] ?? null) : null;
+  if (limits === null) return value;
+  const [least, fallback] = limits;
   const given = readInteger(value);
   if (given === undefined) return refuse(place, 'type', value, `a whole number, ${least} or more`);
   if (given >= least) return String(given);
   const found = place.secret ? '***' : String(given);
-  place.report({ kind: 'adjusted', path: place.path, found, allowed: String(least), note: `at least ${least}` });
-  return String(least);
+  place.report({ kind: 'adjusted', path: place.path, found, allowed: String(fallback), note: `at least ${least}` });
+  return String(fallback);
 }

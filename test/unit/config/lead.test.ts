@@ -203,12 +203,12 @@ describe('what counts where slotkeeper leads', () => {
       postgresql: { parameters: { max_wal_senders: 1, port: 1, hot_standby: 'off' }, bin_dir: '/opt/bin' },
     };
     const { config: read, problems } = decode(config);
-    expect(read?.lead.postgresql.parameters).toEqual({ max_wal_senders: '3' });
+    expect(read?.lead.postgresql.parameters).toEqual({ max_wal_senders: '10' });
     expect(problems.map(({ severity }) => severity)).toEqual(['warning', 'warning', 'warning', 'warning']);
     expect(whats(config)).toEqual([
       "postgresql.parameters.port is not used; allowed: postgresql.listen in each agent's file",
       'postgresql.parameters.hot_standby is not used; allowed: nothing, it is always on',
-      'postgresql.parameters.max_wal_senders is *** (at least 3); used instead: 3',
+      'postgresql.parameters.max_wal_senders is *** (at least 3); used instead: 10',
       "postgresql.bin_dir is not used; allowed: postgresql.bin_dir in each agent's file",
     ]);
   });
