@@ -92,8 +92,6 @@ const serverRules = {
   use_pg_rewind: plainSwitch,
   remove_data_directory_on_rewind_failure: plainSwitch,
   remove_data_directory_on_diverged_timelines: plainSwitch,
-};
-const scripts = {
   callbacks: section({ on_start: command, on_stop: command, on_role_change: command }),
   pre_promote: command,
 };
@@ -158,25 +156,12 @@ const file = section(
       { listen: words('127.0.0.1:8008 0.0.0.0:8009 ":8008" "[::1]:8008"'), connect_address: words('10.0.0.1:8008') },
     ),
     bootstrap: section({}, { dcs: cluster }),
-    postgresql: section(
-      { ...serverRules, ...scripts },
-      {
-        listen: oneOf(
-          '127.0.0.1:5432',
-          '0.0.0.0',
-          '"*:5433"',
-          '"10.0.0.1,127.0.0.1:5434"',
-          '"[::1]:5432"',
-          'localhost',
-        ),
-        connect_address: words('10.0.0.1:5432'),
-        data_dir: words('/nonexistent/data'),
-        authentication: section(
-          {},
-          { superuser: section({}, { username: words('postgres admin'), password: secret }) },
-        ),
-      },
-    ),
+    postgresql: section(serverRules, {
+      listen: oneOf('127.0.0.1:5432', '0.0.0.0', '"*:5433"', '"10.0.0.1,127.0.0.1:5434"', '"[::1]:5432"', 'localhost'),
+      connect_address: words('10.0.0.1:5432'),
+      data_dir: words('/nonexistent/data'),
+      authentication: section({}, { superuser: section({}, { username: words('postgres admin'), password: secret }) }),
+    }),
   },
 );
 
@@ -207,9 +192,6 @@ const doubtfulValue = oneOf(
 const doubt = fc
   .tuple(fc.constantFrom(...doubtfulPaths), doubtfulValue)
   .filter(([path, value]) => !(/use_slots|start_timeout/.test(path) && (value === '~' || value === '""')))
-  .filter(
-    ([path, value]) => !(path.includes('parameters') && ['2', '-5', '0', '"+3"', '"-0x1"'].includes(value as string)),
-  )
   .filter(([path, value]) => !(path.endsWith('member_slots_ttl') && value === '"040"'));
 
 interface Layout {

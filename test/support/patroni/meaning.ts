@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { effectiveCommands } from '../../../src/cluster/commands.ts';
 import { formatAddress } from '../../../src/config/address.ts';
 import { decodeAgentConfig, type AgentConfig } from '../../../src/config/agent.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
@@ -57,7 +58,7 @@ function meaningOf(file: AgentConfig, cluster: DynamicConfig): Meaning {
   const { consul, restapi, tags } = file;
   const { lead } = cluster;
   const { user, password } = file.postgresql.credentials;
-  const { callbacks, prePromote } = file.managed!.postgresql;
+  const { callbacks, prePromote } = effectiveCommands(self.managed?.commands ?? {}, lead);
   const slots = [...cluster.slots].map(
     ([name, slot]) => [name, slot.type === 'logical' ? `${slot.database} ${slot.plugin}` : slot.type] as const,
   );

@@ -1,10 +1,12 @@
 import { describeError } from '../../../base/errors.ts';
+import { effectiveCommands } from '../../../cluster/commands.ts';
 import { loadAgentConfig, type AgentConfig } from '../../../config/agent.ts';
 import { valueAt } from '../../../config/field.ts';
 import { createConsulClient } from '../../../consul/client.ts';
 import { parseConfigDocument } from '../../../domain/config-document.ts';
 import type { DynamicConfig } from '../../../domain/config.ts';
 import type { Problem } from '../../../domain/problem.ts';
+import type { CallbackCommands } from '../../../domain/server-commands.ts';
 import { clusterPostgresOf } from '../../../plan/lead/cluster-postgres.ts';
 import { wantedServerPlan } from '../../../plan/lead/server-plan.ts';
 import type { Turn } from '../../../plan/plan.ts';
@@ -42,15 +44,13 @@ export async function previewTakeover(
   const loaded = await loadAgentConfig(file, env, [['--ha', ['ha'], 'manage']]);
   if ('problems' in loaded)
     return { differences: null, findings: loaded.problems.map((problem) => obstacle(config.name, problem)) };
-  const hook = hookFindings(config.name, loaded.config.managed?.postgresql.prePromote ?? null);
   try {
-    const { differences, findings } = await previewWith(loaded.config, config.ha === 'manage', stop);
-    return { differences, findings: [...hook, ...findings] };
+    return await previewWith(loaded.config, config.ha === 'manage', stop);
   } catch (error) {
     stop.throwIfAborted();
     const what = `the changes cannot be previewed: ${redact(describeError(error))}`;
     const fix = "run `slotkeeper doctor` as the server's user or as root, while the server is running";
-    return { differences: null, findings: [...hook, obstacle(config.name, { what, fix })] };
+    return { differences: null, findings: [obstacle(config.name, { what, fix })] };
   }
 }
 
@@ -66,6 +66,7 @@ async function previewWith(config: AgentConfig, isDiagnosed: boolean, signal: Ab
   if (freshLook(turn.view.local) === null) throw new Error('PostgreSQL does not answer');
 
   const conf = await previewConf(await workOn(server), wantedServerPlan(turn.view, cluster), alteredIn(turn), signal);
+  const commands = effectiveCommands(turn.view.self.managed?.commands ?? {}, cluster.lead);
   const agent = agentSettings(config, programVersion());
   const ids = [agent.service.id, agent.service.monitoring?.id];
   const consul = createConsulClient({ ...config.consul, requestTimeoutMs: 5_000 });
@@ -76,7 +77,7 @@ async function previewWith(config: AgentConfig, isDiagnosed: boolean, signal: Ab
   return {
     differences: [
       ...serverDifferences(conf),
-      ...callbackDifferences(config),
+      ...callbackDifferences(commands.callbacks),
       ...serviceDifferences(
         services.filter(({ id }) => ids.includes(id)),
         await dryServices(turn, agent, signal),
@@ -87,7 +88,7 @@ async function previewWith(config: AgentConfig, isDiagnosed: boolean, signal: Ab
       ...switchDifferences(turn.view, cluster),
       ...config.unused.map((name) => difference('configuration', name, 'set', 'ignored')),
     ],
-    findings: [...findings, ...refused],
+    findings: [...hookFindings(config.name, commands.prePromote), ...findings, ...refused],
   };
 }
 
@@ -115,9 +116,9 @@ function switchDifferences(view: View, cluster: DynamicConfig): readonly Differe
 }
 
 /** The commands and their arguments stay the same. */
-function callbackDifferences({ managed }: AgentConfig): readonly Difference[] {
+function callbackDifferences(callbacks: CallbackCommands): readonly Difference[] {
   const to = 'without CONSUL_*, and without variables named like passwords, tokens or secrets';
-  return Object.entries(managed?.postgresql.callbacks ?? {})
+  return Object.entries(callbacks)
     .filter(([, command]) => command !== null)
     .map(([name]) => difference('script', `callbacks.${name}`, "Patroni's", to, 'environment'));
 }
