@@ -1,11 +1,11 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import process from 'node:process';
+import { setTimeout as delay } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
 import { findConsul } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
-import { run } from '../../sandbox/run.ts';
 import { asServerUser } from '../../sandbox/server-user.ts';
 import { completePostgres } from '../../support/majors.ts';
 
@@ -29,12 +29,14 @@ test('the commands of docs/tutorial.md, run as printed, end in a failover that l
   const reader = asServerUser('bash', ['-ec', blocksOf('sh')], [env.NODE, env.SLOTKEEPER]);
   const namespaces = ['--fork', '--kill-child', '--pid', '--mount-proc', '--net'];
   const init = ['bash', '-c', 'ip link set lo up && "$@"; exit', 'init'];
-  const output = await run('unshare', [...namespaces, ...init, reader.command, ...reader.args], {
-    cwd: home,
-    env,
-    timeoutMs: 480_000,
-  });
+  const args = [...namespaces, ...init, reader.command, ...reader.args];
+  const logFile = join(sandbox.folder, 'tutorial.log');
+  const shell = await sandbox.spawn({ name: 'tutorial', command: 'unshare', args, cwd: home, env, logFile });
+  // The tutorial's loops wait without a limit. Its output shows which one did not end.
+  const exit = await Promise.race([shell.exited, delay(300_000, 'still running', { ref: false })]);
 
+  const output = await readFile(logFile, 'utf8');
+  expect(exit, output).toEqual({ code: 0, signal: null });
   expect(blocksOf('text')).toBe('received 300 of 300 rows\n');
   expect(output).toContain(blocksOf('text'));
 });
