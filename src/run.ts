@@ -17,6 +17,7 @@ import {
   tap,
 } from 'rxjs';
 import { dueCallbacks, runCallbacks } from './act/callbacks.ts';
+import { keepRecords } from './act/records.ts';
 import { refuseTakenName } from './act/taken-name.ts';
 import { agentCredentials } from './agent-credentials.ts';
 import { agent, type LearntTurn, type Reloaded } from './agent.ts';
@@ -182,11 +183,13 @@ export async function runAgent(
 
   manager.tell({ phase: 'ready' });
   let isPaused = false;
+  const leaving$ = new Subject<'shutdown' | 'agent_stopped'>();
   const onStop = (): void => {
     manager.tell({ phase: 'stopping' });
     const how = leavingOf(stop);
     const isServerStopped = config.managed !== null && how === 'in_order' && !isPaused;
     said$.next({ kind: 'agent_told_to_end', how, isServerStopped });
+    if (how === 'in_order') leaving$.next(isServerStopped ? 'shutdown' : 'agent_stopped');
   };
   if (stop.aborted) onStop();
   else stop.addEventListener('abort', onStop, { once: true });
@@ -210,6 +213,7 @@ export async function runAgent(
     }),
     finalize(() => {
       said$.complete();
+      leaving$.complete();
     }),
     share(),
   );
@@ -225,8 +229,11 @@ export async function runAgent(
     news$.pipe(concatMap(tell)),
     callbackEvents(() => latest, news$),
   ).pipe(tap((event) => rest.tell(event, name)));
+  const records$ = keepRecords(turns$, leaving$, settings.keys, ports).pipe(
+    tap(({ key, why }) => logger.debug({ key, why }, `Could not write the key ${key}: ${why}`)),
+  );
   // The only subscription of the program. It completes when the agent has left, and fails on a bug.
-  await lastValueFrom(merge(turns$, logEvents(events$, logger, name, log.format)), { defaultValue: null })
+  await lastValueFrom(merge(turns$, records$, logEvents(events$, logger, name, log.format)), { defaultValue: null })
     .catch((error: unknown) => {
       const left =
         config.managed === null ? 'runs on' : 'runs on as a standby, and is stopped by its lifeline as the primary';

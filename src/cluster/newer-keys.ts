@@ -8,6 +8,8 @@ export const newerKeysIn = onceForEach((keys: ClusterKeys | null): readonly Newe
   const versioned = [
     keys.status,
     keys.slotHistory,
+    keys.roster,
+    keys.leaderHistory,
     keys.terms,
     keys.removals,
     keys.slotRequests,

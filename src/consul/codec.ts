@@ -8,6 +8,7 @@ import { decodeLease } from './codec/lease.ts';
 import { decodeMember, decodeNewerMember } from './codec/member.ts';
 import { decodeUpgradeProgress } from './codec/progress.ts';
 import { describe, readWith, type Complain } from './codec/reading.ts';
+import { decodeLeaderHistory, decodeRoster } from './codec/records.ts';
 import { decodeRemovals } from './codec/slot-drops.ts';
 import { decodeSlotRequests } from './codec/slot-requests.ts';
 import { decodeOptime, decodeStatus } from './codec/status.ts';
@@ -105,6 +106,8 @@ const versioned: readonly StoredFormat[] = [
   'member',
   'status',
   'slotHistory',
+  'roster',
+  'leaderHistory',
   'terms',
   'removals',
   'slotRequests',
@@ -126,6 +129,8 @@ const decoders: {
   optimeLeader: decodeOptime,
   history: decodeHistory,
   slotHistory: decodeSlotHistory,
+  roster: decodeRoster,
+  leaderHistory: decodeLeaderHistory,
   failover: decodeFailover,
   sync: decodeSync,
   failsafe: decodeFailsafe,

@@ -9,6 +9,8 @@ export interface ScopeKeys {
   readonly optimeLeader: string;
   readonly history: string;
   readonly slotHistory: string;
+  readonly roster: string;
+  readonly leaderHistory: string;
   readonly restartTurn: string;
   readonly failover: string;
   readonly sync: string;
@@ -34,6 +36,8 @@ export type KeyPlace =
         | 'optimeLeader'
         | 'history'
         | 'slotHistory'
+        | 'roster'
+        | 'leaderHistory'
         | 'restartTurn'
         | 'failover'
         | 'sync'
@@ -69,6 +73,8 @@ export function scopeKeys(namespace: string, scope: string, layout: KeyLayout = 
     optimeLeader: `${home}optime/leader`,
     history: `${home}history`,
     slotHistory: `${home}slot_history`,
+    roster: `${home}roster`,
+    leaderHistory: `${home}leader_history`,
     restartTurn: `${prefix}slotkeeper/restart_turn`,
     failover: `${home}failover`,
     sync: `${prefix}sync`,
@@ -109,6 +115,10 @@ export function placeOf(keys: ScopeKeys, path: string): KeyPlace | null {
       return { kind: 'history' };
     case keys.slotHistory:
       return { kind: 'slotHistory' };
+    case keys.roster:
+      return { kind: 'roster' };
+    case keys.leaderHistory:
+      return { kind: 'leaderHistory' };
     case keys.restartTurn:
       return { kind: 'restartTurn' };
     case keys.failover:

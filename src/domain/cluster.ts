@@ -6,6 +6,7 @@ import type { LeaseRecord } from './lease.ts';
 import type { Lsn } from './lsn.ts';
 import type { PendingRestart } from './managed.ts';
 import type { Progress, UpgradeProgress } from './progress.ts';
+import type { Roster, Tenure } from './records.ts';
 import type { FormerSite, RemoteReport } from './remote-slots.ts';
 import type { Removals, RetiringSlot, SlotDrop } from './slot-drop.ts';
 import type { SlotRequests } from './slot-requests.ts';
@@ -230,6 +231,8 @@ export interface Member {
   /** The member knows that cluster management is paused. */
   readonly pause: boolean;
   readonly slots: ReadonlyMap<string, SlotVerdict>;
+  /** `ha: observe` without a leader, when `slots` is empty: the last verdicts on the logical slots. Absent = unknown. */
+  readonly lastSlots?: ReadonlyMap<string, SlotVerdict>;
   /** Null = the member is not a slotkeeper. */
   readonly extras: MemberExtras | null;
 }
@@ -278,6 +281,10 @@ export interface ClusterKeys {
   readonly optimeLeader: Key<Lsn> | null;
   readonly history: Key<readonly HistoryEntry[]> | null;
   readonly slotHistory: Key<readonly SlotHistoryEntry[]> | null;
+  /** The members that the cluster has had, so that a missing one is noticed. */
+  readonly roster: Key<Roster> | null;
+  /** Who was the primary, and why that changed; oldest first. */
+  readonly leaderHistory: Key<readonly Tenure[]> | null;
   /** The lock that lets one standby of the scope restart at a time; value = the member's name. */
   readonly restartTurn: Key<string> | null;
   /** An operator's request to switch over, or to fail over by hand. */
@@ -309,6 +316,8 @@ export const noKeys: ClusterKeys = {
   optimeLeader: null,
   history: null,
   slotHistory: null,
+  roster: null,
+  leaderHistory: null,
   restartTurn: null,
   failover: null,
   sync: null,

@@ -8,6 +8,8 @@ export const formatVersions = {
   member: 1,
   status: 1,
   slotHistory: 1,
+  roster: 1,
+  leaderHistory: 1,
   terms: 1,
   removals: 1,
   slotRequests: 1,
