@@ -4,7 +4,7 @@ import type { Action, ActionKind } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
 import type { Reason } from '../domain/reason.ts';
 import { isUnconfirmed } from '../view/select.ts';
-import type { View } from '../view/view.ts';
+import type { Failure, View } from '../view/view.ts';
 import { heldByFormat } from './newer-formats.ts';
 
 const consulBackoff: BackoffPolicy = { firstMs: 500, factor: 2, maxMs: 10_000 };
@@ -109,4 +109,22 @@ export function mayStart(view: View, action: Action): StartAnswer {
   if (view.nowMs >= nextMs) return { kind: 'pass' };
   const seconds = Math.ceil((nextMs - view.nowMs) / 1_000);
   return { kind: 'wait', why: { code: 'failed', count: failure.count, seconds, message: failure.message } };
+}
+
+/** A retry can be late by this much, for example while its lane is busy. */
+const retryLateMs = 10_000;
+
+/**
+ * The failures of actions that are still being attempted. An action that was not retried after its back-off is no longer wanted,
+ * so its failure is no longer a problem.
+ */
+export function ongoingFailures({ failures, running, nowMs }: View): ReadonlyMap<string, Failure> {
+  if (failures.size === 0) return failures;
+  const atWork = new Set([...running.values()].map(({ action }) => keyOf(action)));
+  return new Map(
+    [...failures].filter(([key, { count, lastAtMs }]) => {
+      const policy = backoffOf[key.split(':')[0] as ActionKind];
+      return atWork.has(key) || nowMs - lastAtMs <= backoffMs(policy, count, 1) + retryLateMs;
+    }),
+  );
 }

@@ -36,6 +36,7 @@ import { durabilityProblems } from './durability-problems.ts';
 import { leadProblems } from './lead/problems.ts';
 import { isTakenByAnother, severalPrimaries } from './leadership.ts';
 import { replicationProblems } from './replication-problems.ts';
+import { reportedProblems } from './reported-problems.ts';
 import { hasRoom, retentionProblems, roomProblem } from './slots/budget.ts';
 import { isDownForCopy } from './slots/copy.ts';
 import { isFeedbackOverruled } from './slots/feedback.ts';
@@ -52,7 +53,7 @@ import { gateProblems } from './slots/standby-gate-problems.ts';
 export function problemsOf(view: View): readonly Problem[] {
   const look = freshLook(view.local);
   return [
-    ...view.reported.values(),
+    ...reportedProblems(view),
     ...healthProblems(view),
     ...clusterProblems(view),
     ...(look === null ? [] : serverProblems(view, look)),

@@ -174,7 +174,9 @@ function withKeys(view: View, read: ClusterKeys): View {
   const isVoid = restored !== null && restored.atMs === view.nowMs;
   return {
     ...view,
-    failures: isSameConfig(view.consul.keys, keys) ? view.failures : withoutRefusedSlots(view.failures),
+    failures: isSameConfig(view.consul.keys, keys)
+      ? view.failures
+      : withPromptRetry(withoutRefusedSlots(view.failures)),
     consul: { contact: good(view.nowMs), keys },
     memory: { ...memoryAfterKeys(view, keys), restored },
     unconfirmed: filtered(view.unconfirmed, (entry) => entry.index === null || (entry.index > keys.index && !isVoid)),
@@ -188,6 +190,12 @@ function isSameConfig(before: ClusterKeys | null, keys: ClusterKeys): boolean {
 /** A new configuration is a new request: the agent retries at once to create slots that it failed to create before. */
 function withoutRefusedSlots(failures: ReadonlyMap<string, Failure>): ReadonlyMap<string, Failure> {
   return new Map([...failures].filter(([key]) => !key.startsWith('create_')));
+}
+
+/** New settings may have corrected the error, so the back-off starts again. The failure stays until an attempt succeeds. */
+function withPromptRetry(failures: ReadonlyMap<string, Failure>): ReadonlyMap<string, Failure> {
+  const failure = failures.get('configure_server');
+  return failure === undefined ? failures : new Map(failures).set('configure_server', { ...failure, count: 1 });
 }
 
 function withTrouble(view: View, failed: Extract<Observation, { kind: 'server_trouble' }>): View {
@@ -322,7 +330,9 @@ function withReloaded(view: View, self: Self | null, problems: readonly Problem[
   const others = [...view.reported].filter(([code]) => !reloadProblems.includes(code));
   const reported = new Map([...others, ...problems.map((problem) => [problem.code, problem] as const)]);
   const told = { ...view, reported };
-  return self === null ? told : withRequests({ ...told, self }, requestsAfterReload(view));
+  return self === null
+    ? told
+    : withRequests({ ...told, self, failures: withPromptRetry(view.failures) }, requestsAfterReload(view));
 }
 
 /** All problem codes that a reload of the agent's file can report. */

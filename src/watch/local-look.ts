@@ -37,6 +37,8 @@ export type Emit = (news: LocalNews) => void;
 /** What was reported once and does not have to be read again. */
 export interface Remembered {
   ledgerIsRead: boolean;
+  /** The report of a damaged ledger, and when to withdraw it; null = there is none. */
+  ledgerDamage: { readonly problem: Problem; readonly untilMs: number } | null;
   notesAreRead: boolean;
   /** The timeline whose history was reported. In another run of the server the same number may mean another timeline. */
   historyOf: { readonly timeline: number; readonly startedAtWallMs: number } | null;
@@ -52,6 +54,7 @@ export interface Remembered {
 export function nothingRemembered(): Remembered {
   return {
     ledgerIsRead: false,
+    ledgerDamage: null,
     notesAreRead: false,
     historyOf: null,
     historyNotBeforeMs: null,
@@ -96,6 +99,10 @@ export async function lookOnce(
   await readNotes(place, remembered, emit, stop);
   emit({ kind: 'look', startedAtMs, look });
   if (!remembered.ledgerIsRead) await readLedger(server, clock, remembered, emit, stop);
+  if (remembered.ledgerDamage !== null && startedAtMs >= remembered.ledgerDamage.untilMs) {
+    emit({ kind: 'problem', present: false, problem: remembered.ledgerDamage.problem });
+    remembered.ledgerDamage = null;
+  }
   await readHistory(server, clock, remembered, look, emit, stop);
   await checkFormats(place, remembered, emit, stop);
   return look;
@@ -236,7 +243,9 @@ async function readLedger(
     ledger = read.value;
   } else if (read.error instanceof LedgerError) {
     ledger = read.error.empty;
-    emit({ kind: 'problem', present: true, problem: ledgerProblem(read.error) });
+    const problem = ledgerProblem(read.error);
+    remembered.ledgerDamage = { problem, untilMs: clock.monotonicMs() + ledgerDamageShownMs };
+    emit({ kind: 'problem', present: true, problem });
   } else {
     return;
   }
@@ -272,6 +281,9 @@ async function readHistory(
     if (isRefused) emit({ kind: 'problem', present: true, problem: historyProblem(describeError(read.error)) });
   }
 }
+
+/** The agent replaces a damaged ledger at once. The problem stays only long enough to be logged and scraped. */
+const ledgerDamageShownMs = 60_000;
 
 function ledgerProblem(error: LedgerError): Problem {
   return {

@@ -10,11 +10,12 @@ import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
 import { answeredFailure, freshLook, isPaused, timesOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
+import { ongoingFailures } from '../may-start.ts';
 import { foreignBecause } from '../refusal.ts';
 import { planPrimaryAcquires } from './acquire.ts';
 import { isMendable, remedyFor } from './diverged.ts';
 import { failsafeProblems } from './failsafe.ts';
-import { furthest } from './fitness.ts';
+import { failedPromotion, furthest } from './fitness.ts';
 import { conflictWithoutLeader, relationOfStandby, relationOnDisk } from './history-relation.ts';
 import { ownBid, planRace } from './race.ts';
 import { isLongStreamless } from './remote-line.ts';
@@ -35,7 +36,7 @@ export function leadProblems(view: View): readonly Problem[] {
     ...obstacles,
     ...remoteProblems(view),
     ...remoteSlotProblems(view),
-    ...pendingWalProblems(view.failures),
+    ...pendingWalProblems(ongoingFailures(view)),
     ...pauseProblems(view),
     // The reason is reported only once.
     ...(obstacles.length > 0 ? [] : vacancyProblems(view)),
@@ -157,13 +158,19 @@ function failureProblems(view: View): readonly Problem[] {
     const isEarly = fromOthers.has(kind) && view.nowMs - (failure?.sinceMs ?? 0) < lateAfterMs;
     const isOver =
       failure === null || isReplaced || isEarly || (view.nowMs - failure.lastAtMs > triedAgainMs && atWork !== kind);
-    if (isOver) return [];
+    if (isOver || hasEnded(view, kind)) return [];
     const command =
       kind === 'rewind' ? `: ${typed(shell`slotkeeper reinit ${view.self.scope} ${view.self.name}`)}` : '';
     return [
       { code: `${code}_failed`, severity: 'error', what: `${what}: ${failure.message}`, fix: `${fix}${command}` },
     ];
   });
+}
+
+/** The failures that no look at the running server clears. */
+function hasEnded(view: View, kind: string): boolean {
+  if (kind === 'promote') return failedPromotion(view) === null || freshLook(view.local)?.role === 'primary';
+  return (kind === 'configure_server' || kind === 'stop_server') && !ongoingFailures(view).has(kind);
 }
 
 /**

@@ -6,6 +6,7 @@ import { answeredFailure, configOf, findSlot, freshLook } from '../../view/selec
 import { gateSettings, listedAsSynchronous, listedSlots } from '../../view/slots/standby-gate.ts';
 import type { GateSlotMemory, View } from '../../view/view.ts';
 import { mayPublish } from '../leadership.ts';
+import { ongoingFailures } from '../may-start.ts';
 import { enforcerOf, gateOverruledAtMs, wantedSlots } from './standby-gate.ts';
 import { followedOnPrimary } from './status.ts';
 
@@ -28,7 +29,7 @@ export function gateProblems(view: View): readonly Problem[] {
 }
 
 function settingProblems(view: View, look: ServerLook): Problem[] {
-  const key = [...view.failures.keys()].find(
+  const key = [...ongoingFailures(view).keys()].find(
     (tried) => tried.startsWith('alter_settings:') && gateSettings.some((name) => tried.includes(name)),
   );
   const failure = key === undefined ? null : answeredFailure(view, key);

@@ -1,6 +1,7 @@
 import { currentStatus } from '../../cluster/members.ts';
 import { saidVerdict } from '../../domain/check.ts';
 import type { Gap, SlotVerdict, VerdictKind } from '../../domain/slot.ts';
+import { ongoingFailures } from '../../plan/may-start.ts';
 import { freshLook } from '../../view/select.ts';
 import type { Contact, View, ConsulView } from '../../view/view.ts';
 import { ageMs } from '../rest/member-status.ts';
@@ -133,7 +134,8 @@ export const slotkeeperMetrics: readonly Metric[] = [
     help: 'Consecutive failures of an action that is currently failing.',
     type: 'gauge',
     labels: ['action'],
-    samples: ({ view }) => [...view.failures].map(([action, { count }]) => ({ labels: { action }, value: count })),
+    samples: ({ view }) =>
+      [...ongoingFailures(view)].map(([action, { count }]) => ({ labels: { action }, value: count })),
   },
   single(
     'gauge',

@@ -391,5 +391,7 @@ describe('watching the local server', () => {
       { kind: 'problem', present: true, problem: { code: 'ledger_unreadable', severity: 'warning' } },
       { kind: 'ledger', ledger },
     ]);
+    await pass(60_000);
+    expect(seen.filter(({ kind }) => kind === 'problem')).toMatchObject([{ present: true }, { present: false }]);
   });
 });
