@@ -68,7 +68,7 @@ export function createLifeline(
   };
   const take = (reply: Reply): void => {
     if (reply.kind === 'said') {
-      report(reply.text, { wasDown: reply.wasDown === true });
+      report(reply.text, { wasDown: reply.wasDown === true, ...(reply.wasDown === false ? { hasFenced: true } : {}) });
       return;
     }
     const waiter = waiting.get(reply.number);

@@ -20,7 +20,8 @@ stayWhenMemoryIsShort();
 const reply = (message: Reply): void => {
   if (isAgentThere) stdout.write(asLine(message));
   // Not awaited, because the reader may hang.
-  else if (message.kind === 'said') write(2, `slotkeeper lifeline: ${message.text}\n`, () => undefined);
+  else if (message.kind === 'said')
+    write(2, `slotkeeper lifeline: ${message.wasDown === false ? 'ERROR: ' : ''}${message.text}\n`, () => undefined);
 };
 
 /** Closes standard input, which is all that keeps the process running. */

@@ -55,6 +55,8 @@ export type Reply =
 export interface NoticeFacts {
   /** The server was to be fenced, but was not running. */
   readonly wasDown?: boolean;
+  /** It has stopped a running server. */
+  readonly hasFenced?: boolean;
 }
 
 /** The monotonic clock of the machine, in milliseconds since its start: every process of it reads the same one. */

@@ -75,6 +75,10 @@ export interface EventKinds {
   leader_changed: { from: string | null; to: string | null; isEcho?: boolean };
   /** With `ha: manage`, in addition to `leader_changed`. */
   leadership_changed: LeadershipChange;
+  /** The agent begins to stop its primary, which must accept no more writes. */
+  primary_fenced: { code: string; why: string };
+  /** The agent has been unable to start, follow or lead for some time. */
+  waiting: { subject: string; code: string | null; why: string; ageMs: number };
   /** What slotkeeper begins to do to the server that it manages. */
   server_work_begun: ServerWork;
   /** Now and then during a long clone, restore or rewind. */
@@ -82,7 +86,7 @@ export interface EventKinds {
   /** That work is done. */
   server_managed: ServerWork & { tookMs: number };
   /** A message of the lifeline, the process that stops the server when the agent cannot. */
-  lifeline_said: { text: string; wasDown?: boolean };
+  lifeline_said: { text: string; wasDown?: boolean; hasFenced?: boolean };
   /** A command of the operator's that was run at a change; `trouble` null = it ended well. */
   callback_ended: { callback: string; role: string; trouble: string | null; output: string };
   /** `isEcho`, here and below: the leader's agent, or another event, reports the same cause. */

@@ -1,7 +1,9 @@
 import { standbysUnder, syncLeaderIn } from '../cluster/sync.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
+import { type Reason, type ReasonCode, sentenceOf } from '../domain/reason.ts';
 import { readTimestamp } from '../domain/timestamp.ts';
 import { leadershipOf } from '../plan/lead/states.ts';
+import { answeringServer } from '../view/health.ts';
 import { usualLeaseMs } from '../view/lead/lease.ts';
 import { isEvicted } from '../view/lead/seen-lease.ts';
 import { configOf } from '../view/select.ts';
@@ -21,9 +23,36 @@ export function leaderEvents(before: View | null, next: View): AgentEvent[] {
   // People read of it in `leadership_changed`.
   const echoes = changes.map((change) => ({ ...change, isEcho: true }));
   const [from, to] = [before === null ? 'unknown' : leadershipOf(before), leadershipOf(next)];
+  const fenced = before === null ? [] : fenceEvents(before, next);
   return from === to
-    ? echoes
-    : [{ kind: 'leadership_changed', from, to, leader, ...circumstances(before ?? next, next) }, ...echoes];
+    ? [...fenced, ...echoes]
+    : [{ kind: 'leadership_changed', from, to, leader, ...circumstances(before ?? next, next) }, ...fenced, ...echoes];
+}
+
+/** Why an agent stops its primary although no operator asked for it. */
+const fences: ReadonlySet<ReasonCode> = new Set<ReasonCode>([
+  'lease_over',
+  'session_gone',
+  'writes_without_lease',
+  'other_leads',
+  'gives_up',
+]);
+
+/** Reported when the stop begins, and once: a failed stop is repeated, and a slow one is followed by an immediate one. */
+function fenceEvents(before: View, next: View): AgentEvent[] {
+  const why = fenceIn(next);
+  const isNew = fenceIn(before) === null && !next.failures.has('stop_server');
+  const wasPrimary = (answeringServer(next.local) ?? next.local.look)?.role === 'primary';
+  if (why === null || !isNew || !wasPrimary) return [];
+  return [{ kind: 'primary_fenced', code: why.code, why: sentenceOf(why) }];
+}
+
+function fenceIn({ running }: View): Reason | null {
+  for (const lane of ['fence', 'server']) {
+    const action = running.get(lane)?.action;
+    if (action?.kind === 'stop_server' && fences.has(action.why.code)) return action.why;
+  }
+  return null;
 }
 
 type Circumstances = Omit<LeadershipChange, 'from' | 'to' | 'leader'>;

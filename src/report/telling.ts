@@ -9,6 +9,7 @@ import { eventsBetween } from './events.ts';
 import { settledMs } from './loudness.ts';
 import { problemEvents, type ToldProblems } from './problem-events.ts';
 import { verdictEvents, type ToldSlots } from './slot-events.ts';
+import { type ToldWaits, waitEvents } from './waits.ts';
 
 /** A turn, and the observation that caused it. */
 interface LearntTurn extends Turn {
@@ -23,24 +24,28 @@ export function tellTurns(): (turn: LearntTurn) => readonly AgentEvent[] {
   let before: Turn | null = null;
   let problems: ToldProblems = new Map();
   let slots: ToldSlots = new Map();
+  let waits: ToldWaits = new Map();
   let failing: ReadonlySet<string> = new Set();
   let losses: ReadonlyMap<string, Lsn | null> = new Map();
   return (turn) => {
     const aboutSlots = verdictEvents(slots, turn.view);
     const aboutProblems = problemEvents(problems, turn);
     const aboutFailures = failureEvents(failing, before?.view ?? null, turn);
+    const aboutWaits = waitEvents(waits, turn);
     const events = [
       ...ownEvents(turn.learnt),
       ...eventsBetween(before, turn).flatMap((event) => onceForEachLoss(losses, event)),
       ...aboutSlots.events,
       ...aboutFailures,
       ...aboutProblems.events,
+      ...aboutWaits.events,
     ];
     losses = new Map([...losses, ...lossesIn(events)]);
     before = turn;
     failing = stillFailing(failing, aboutFailures);
     problems = aboutProblems.told;
     slots = aboutSlots.told;
+    waits = aboutWaits.told;
     return events;
   };
 }

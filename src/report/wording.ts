@@ -48,10 +48,14 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
       ? debug(`The leader key is free; its last holder was ${from ?? 'unknown'}`)
       : unless(isEcho || to === member, info(`${to} is the leader`)),
   leadership_changed: leadershipWords,
+  primary_fenced: ({ why }, member) =>
+    error(`Fencing the primary on ${member}: ${why}. Clients cannot write until a primary is available`),
+  waiting: ({ subject, why, ageMs }) => info(`Waiting for ${duration(ageMs)} (${subject}): ${why}`),
   server_work_begun: beginningWords,
   server_work_progress: (progress, member) => info(progressText({ ...progress, member })),
   server_managed: endingWords,
-  lifeline_said: ({ text, wasDown = false }) => {
+  lifeline_said: ({ text, wasDown = false, hasFenced = false }) => {
+    if (hasFenced) return error(`The lifeline has fenced the primary: ${text}`);
     // The agent has stopped the server already, so nobody has to act.
     return unless(wasDown, warn(`Lifeline (stops PostgreSQL when its agent cannot): ${text}`));
   },

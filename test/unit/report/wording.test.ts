@@ -53,6 +53,16 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
     'info',
     'Started PostgreSQL as a standby of node1 in 0.5 s',
   ],
+  primary_fenced: [
+    { code: 'lease_over', why: 'its lease has expired' },
+    'error',
+    'Fencing the primary on node2: its lease has expired. Clients cannot write until a primary is available',
+  ],
+  waiting: [
+    { subject: 'server', code: 'no_leader', why: 'there is no leader', ageMs: 5_200 },
+    'info',
+    'Waiting for 5.2 s (server): there is no leader',
+  ],
   lifeline_said: [
     { text: 'the server cannot be stopped' },
     'warn',
