@@ -235,6 +235,19 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
       }),
     )
     .command(
+      'forget-member <member>',
+      'Stop reporting a member as missing after it was removed on purpose',
+      (y) =>
+        placeOptions(y)
+          .alias('config', 'c')
+          .positional('member', { type: 'string', demandOption: true, describe: 'The missing member' })
+          .example('$0 forget-member node3', 'Its agent must be stopped'),
+      run(async (args) => {
+        const { forgetMember } = await import('./members/forget-member.ts');
+        return forgetMember({ ...accessOf(args), member: args.member }, terminal);
+      }),
+    )
+    .command(
       'edit-config [cluster]',
       'Change the cluster configuration in an editor or with options; invalid changes are rejected',
       (y) => editOptions(accessOptions(y)),

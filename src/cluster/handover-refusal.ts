@@ -44,6 +44,13 @@ export function impossibleBecause(
   );
 }
 
+/** Whether only observing agents could act on the request. They never promote or demote, so it would wait forever. */
+export function isOnlyObserved(keys: ClusterKeys): boolean {
+  const observes = (name: string): boolean => keys.members.get(name)?.value?.extras?.observes === true;
+  const leader = leaderName(keys);
+  return leader === null ? keys.members.size > 0 && [...keys.members.keys()].every(observes) : observes(leader);
+}
+
 /** Which members delay a switchover or failover, and why, by their keys in Consul; null = none gives a reason. */
 export function heldBackBecause(keys: ClusterKeys | null): string | null {
   if (keys === null) return null;

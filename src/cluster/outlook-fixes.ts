@@ -18,3 +18,8 @@ export function slotFix(reason: Reason | null, problems: readonly string[]): str
   const fixes = [codeOf(reason) ?? '', ...problems].map((code) => entries.get(code)?.inShort ?? null);
   return fixes.find((fix) => fix !== null) ?? null;
 }
+
+/** The runbook's advice for a slot's problem or reason. */
+export function fixInRunbook(code: string): string | null {
+  return entries.get(code)?.toDo ?? null;
+}

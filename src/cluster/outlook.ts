@@ -10,6 +10,7 @@ import { bidsMs, favouredSites, guardMs, isBefore, type Rival } from './election
 import { failsafeLeaderIn } from './failsafe-leader.ts';
 import { requestIn } from './handover.ts';
 import { afterHostLossMsIn } from './lease.ts';
+import { type ManualPromotion, manualPromotionIn } from './manual-promotion.ts';
 import { currentStatus, primariesIn } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { slotFix } from './outlook-fixes.ts';
@@ -74,6 +75,8 @@ export interface Outlook {
   readonly replay?: ReplayDelay;
   /** The primary that continues in failsafe mode without the leader key. */
   readonly failsafeLeader?: string;
+  /** Present while there is no primary and slotkeeper only observes. `slots` then has the standbys' last verdicts. */
+  readonly promotion?: ManualPromotion;
   /** `takesOverMs` if the whole host fails: Consul must notice that first. */
   readonly afterHostLossMs: number | null;
   /** How many bytes of the newest WAL `successor` lacks; null = none, or too few to report. */
@@ -146,10 +149,16 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   const equals = rivals.slice(1).filter(({ bid }) => bid.position === everything);
   const orElse = isOpen ? equals.map(({ name }) => name) : [];
   const isAwaited = first.bid.unreadySlots > 0 && configIn(keys)?.lead.promotionGuard === 'prefer';
+  const promotion = isManaged ? null : manualPromotionIn(keys);
+  const former = keys.status?.value?.extras;
+  const hadNoSlots = promotion !== null && former?.logical.size === 0 && former.unprotected.size === 0;
+  const isRemembered = hadNoSlots || (leader === null && keys.members.get(first.name)?.value?.lastSlots !== undefined);
   return {
     ...nobody(keys, null),
     ...known,
     ...times,
+    ...(promotion === null ? {} : { promotion }),
+    ...(isRemembered ? { slotsUnknown: null } : {}),
     ...(isManaged && isAwaited ? { takesOverMs: bidsMs + guardMs } : {}),
     ...(first.bid.replay === undefined ? {} : { replay: first.bid.replay, takesOverMs: null, afterHostLossMs: null }),
     successor: first.name,
@@ -248,14 +257,17 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
 function rivalOf(keys: ClusterKeys, name: string, member: Member): Rival {
   const known = member.receiveLsn ?? member.xlogLocation ?? 0n;
   const replay = (member.extras?.bid ?? member.extras?.candidacy)?.replay;
-  const hasAll = replicationStateIn(keys, name) === 'streaming' && lackingOn(keys, name) === null;
+  const last = lastSlotsOf(keys, member);
+  // A receiver keeps reporting a stream from a dead host, so an operator must choose by the positions.
+  const isLost = leaderName(keys) === null && !promotesItself(keys);
+  const hasAll = !isLost && replicationStateIn(keys, name) === 'streaming' && lackingOn(keys, name) === null;
   const bid: Bid = {
     ...(replay === undefined ? {} : { replay }),
     after: 0,
     position: hasAll ? everything : known,
     isProvisional: false,
     timeline: member.timeline ?? 1,
-    unreadySlots: member.extras?.bid?.unreadySlots ?? slotRiskOf(keys, member),
+    unreadySlots: member.extras?.bid?.unreadySlots ?? slotRiskOf(keys, { ...member, slots: last ?? member.slots }),
     priority: member.tags.failoverPriority,
     unfit: null,
   };
@@ -264,9 +276,11 @@ function rivalOf(keys: ClusterKeys, name: string, member: Member): Rival {
 
 /** What would happen to each consumer's slot if this member were promoted. */
 function slotsOn(keys: ClusterKeys, name: string): readonly SlotOutlook[] {
-  const status = currentStatus(keys);
   const member = keys.members.get(name)?.value ?? null;
   if (member?.state !== 'running') return [];
+  const last = lastSlotsOf(keys, member);
+  const status = last === null ? currentStatus(keys) : (keys.status?.value ?? null);
+  const verdicts = last ?? member.slots;
   const primary = keys.members.get(leaderName(keys) ?? '')?.value ?? null;
   const unprotected = [...(status?.extras?.unprotected.keys() ?? [])].map((slot) =>
     outlookFor(slot, name, primary?.slots.get(slot), null),
@@ -274,11 +288,16 @@ function slotsOn(keys: ClusterKeys, name: string): readonly SlotOutlook[] {
   // A slot that PostgreSQL has invalidated is already lost.
   const followed = [...(status?.extras?.logical ?? [])]
     .filter(([, { invalidation }]) => invalidation === null)
-    .map(([slot]) => outlookFor(slot, name, member.slots.get(slot), status?.slots.get(slot) ?? null));
+    .map(([slot]) => outlookFor(slot, name, verdicts.get(slot), status?.slots.get(slot) ?? null));
   const problems = member.extras?.problems ?? [];
   return [...unprotected, ...followed]
     .map((found) => ({ ...found, fix: isHarmless(found) ? null : slotFix(found.reason, problems) }))
     .sort((a, b) => (a.slot < b.slot ? -1 : 1));
+}
+
+/** The member's verdicts from before the leader was lost; null = there is a leader, or the member has published none. */
+function lastSlotsOf(keys: ClusterKeys, { lastSlots }: Member): Member['slots'] | null {
+  return leaderName(keys) === null ? (lastSlots ?? null) : null;
 }
 
 /** `confirmed`: the consumer's position on the primary. */

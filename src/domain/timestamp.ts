@@ -38,3 +38,8 @@ function offsetMs(where: string | undefined): number {
 export function writeTimestamp(atWallMs: number): string {
   return new Date(atWallMs).toISOString().replace(/(?:\.000)?Z$/, '+00:00');
 }
+
+/** For people: `2026-01-02 03:04 UTC`. */
+export function writeMinute(atWallMs: number): string {
+  return `${new Date(atWallMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}

@@ -1,37 +1,45 @@
+import { inProse, typed } from '../base/command.ts';
 import { listed } from '../base/listed.ts';
 import { onceForEach } from '../base/once.ts';
 import { printable } from '../base/printable.ts';
 import { sizeText } from '../base/size.ts';
+import type { ManualPromotion } from '../cluster/manual-promotion.ts';
 import { isHarmless, type Outlook, type SlotOutlook, type StandbyOutlook, type Writing } from '../cluster/outlook.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 
 /**
- * The outlook in one sentence, the same in every report. For example: `If the primary (node1) died now: node2 takes over in about
- * a second (30 s if its host is gone); 7 of 8 slots go on.`
+ * The outlook in words, the same in every report: a summary, then details and hints. For example: `If the primary (node1) died now:
+ * node2 takes over in about a second (30 s if the host is gone); all 8 slots survive.`
  */
 export const sayOutlook = onceForEach((outlook: Outlook): string => {
   const { split, writing, leader } = outlook;
   if (split !== null)
     return printable(
-      `${listed(split.primaries)} are primaries at the same time, and what clients write to one the others never get; do: ${split.fix}.`,
+      `${listed(split.primaries)} are primaries at the same time. Writes to one do not reach the others. Hint: ${split.fix}.`,
     );
   const { failsafeLeader } = outlook;
   if (failsafeLeader !== undefined)
     return printable(
       `${failsafeLeader} cannot reach Consul and remains the primary in failsafe mode. ${writingWords.agreement(failsafeLeader)}.`,
     );
-  const parts = [whoIn(outlook), ...silenceIn(outlook), ...slotsIn(outlook), ...othersIn(outlook)];
-  const writes = writing === null ? '' : ` ${writingWords[writing](leader ?? 'the primary')}.`;
-  return printable(`${whenIn(outlook)}: ${parts.join('; ')}.${writes}`);
+  const sentences = [
+    `${whenIn(outlook)}: ${[whoIn(outlook), ...silenceIn(outlook), ...slotsIn(outlook)].join('; ')}`,
+    ...slotDetails(outlook),
+    ...othersIn(outlook),
+    ...promotionIn(outlook),
+    ...(outlook.reason?.code === 'paused' ? ['Hint: `slotkeeper resume`'] : []),
+    ...(writing === null ? [] : [writingWords[writing](leader ?? 'the primary')]),
+  ];
+  return printable(`${sentences.join('. ')}.`);
 });
 
 /** People's first question while Consul is down: whether clients can write. */
 const writingWords: Readonly<Record<Writing, (primary: string) => string>> = {
-  free: (primary) => `Clients can still write: ${primary} needs no Consul for that`,
-  patroni: (primary) => `Clients can write as long as Patroni lets ${primary} go on`,
-  lease: (primary) => `Clients can write for some seconds more, then ${primary} stops unless Consul answers`,
+  free: (primary) => `Clients can still write: ${primary} does not need Consul for that`,
+  patroni: (primary) => `Clients can write as long as Patroni keeps ${primary} as the primary`,
+  lease: (primary) => `Clients can write for a few more seconds; then ${primary} stops unless Consul answers`,
   agreement: (primary) => `Clients can write as long as all other members answer ${primary}`,
-  over: (primary) => `Clients can not write: ${primary} has stopped, since its lease is over`,
+  over: (primary) => `Clients cannot write: ${primary} has stopped because its lease expired`,
   primary: (primary) => `Clients can write only while ${primary} itself reaches Consul`,
 };
 
@@ -39,19 +47,18 @@ function whenIn({ leader, isStandbyCluster, reason, isWritable }: Outlook): stri
   const role = isStandbyCluster ? 'standby leader' : 'primary';
   if (leader !== null) return `If the ${role} (${leader}) died now`;
   if (reason?.code === 'consul_silent') return `If the ${role} died now`;
-  return `Nobody leads now${isWritable ? '' : ', and clients can not write'}`;
+  return `There is no leader${isWritable ? '' : ', and clients cannot write'}`;
 }
 
 function whoIn({ leader, promotes, successor, orElse, reason, lacks, ...times }: Outlook): string {
   if (successor === null) {
-    const fix = reason?.code === 'paused' ? '; do: `slotkeeper resume`' : '';
     const why = reason === null ? '' : `, because ${sentenceOf(reason)}`;
-    if (promotes === 'slotkeeper') return `nobody takes over${why}${fix}`;
-    return reason?.code === 'consul_silent' ? `nobody knows what comes then${why}` : `no standby can be promoted${why}`;
+    if (promotes === 'slotkeeper') return `no standby takes over${why}`;
+    return reason?.code === 'consul_silent' ? `the outcome is unknown${why}` : `no standby can be promoted${why}`;
   }
-  const without = lacks === null ? '' : `, without the last ${sizeText(lacks)} that were written`;
+  const without = lacks === null ? '' : `, losing the last ${sizeText(lacks)} of WAL`;
   if (promotes === 'others') return `${successor} is the best standby to promote${without}`;
-  const others = orElse.length === 0 ? '' : `, or ${listed(orElse, 'or')} if that has more by then,`;
+  const others = orElse.length === 0 ? '' : ` (or ${listed(orElse, 'or')}, if it has more WAL by then)`;
   if (times.replay !== undefined)
     return `${successor}${others} takes over after replaying its WAL (replay is ${times.replay} on ${successor})${without}`;
   if (leader === null) return `${successor}${others} is about to take over`;
@@ -70,30 +77,32 @@ function seconds(ms: number): string {
   return ms <= 1_000 ? 'a second' : `${Math.round(ms / 1_000)} s`;
 }
 
-function slotsIn({ successor, orElse, reason, slots, slotsUnknown, unreadySlots }: Outlook): readonly string[] {
+function slotsIn({ successor, reason, slots, slotsUnknown, unreadySlots, promotion }: Outlook): readonly string[] {
   if (unreadySlots !== null)
     return [unreadySlots === 0 ? 'every slot is ready there' : `${unreadySlots} of its slots are not ready`];
   if (slotsUnknown !== null)
-    return slotsUnknown.code === reason?.code ? [] : [`nothing is known of the slots: ${sentenceOf(slotsUnknown)}`];
+    return slotsUnknown.code === reason?.code ? [] : [`the state of the slots is unknown: ${sentenceOf(slotsUnknown)}`];
   if (successor === null) return [];
-  if (slots.length === 0) return ['there is no logical slot to lose'];
-  const goOn = slots.filter(isHarmless).length;
-  const summary =
-    goOn === 0
-      ? 'no slot goes on'
-      : goOn < slots.length
-        ? `${goOn} of ${slots.length} slots ${goOn === 1 ? 'goes' : 'go'} on`
-        : goOn === 1
-          ? `its slot ${slots[0]?.slot ?? ''} goes on`
-          : `${goOn === 2 ? 'both' : `all ${goOn}`} slots go on`;
-  const groups = grouped(slots.filter(({ outcome }) => outcome !== 'goes_on'));
-  const said = groups.slice(0, mostGroups).map((group) => groupInWords(group, orElse.length > 0));
-  const left = groups.slice(mostGroups).flat().length;
-  return [summary, ...said, ...(left === 0 ? [] : [`and ${left} more: slotkeeper status`])];
+  if (slots.length === 0) return ['there are no logical slots'];
+  const safe = slots.filter(isHarmless).map(({ slot }) => slot);
+  const count = safe.length;
+  if (promotion !== undefined)
+    return [count === 0 ? 'no slot is ready there' : `${slotNames(safe)} ${count === 1 ? 'is' : 'are'} ready there`];
+  if (count === 0) return ['no slot survives'];
+  if (count < slots.length) return [`${count} of ${slots.length} slots ${count === 1 ? 'survives' : 'survive'}`];
+  return [count === 1 ? `${slotNames(safe)} survives` : `${count === 2 ? 'both' : `all ${count}`} slots survive`];
 }
 
 const mostGroups = 2;
 const mostNames = 3;
+
+function slotDetails({ slots, orElse, slotsUnknown, unreadySlots }: Outlook): readonly string[] {
+  if (slotsUnknown !== null || unreadySlots !== null) return [];
+  const groups = grouped(slots.filter(({ outcome }) => outcome !== 'goes_on'));
+  const said = groups.slice(0, mostGroups).flatMap((group) => groupInWords(group, orElse.length > 0));
+  const left = groups.slice(mostGroups).flat().length;
+  return [...said, ...(left === 0 ? [] : [`Run \`slotkeeper status\` for ${left} more`])];
+}
 
 /** Slots with the same outcome for the same reason and with the same fix, the worst first. */
 function grouped(slots: readonly SlotOutlook[]): readonly (readonly SlotOutlook[])[] {
@@ -109,19 +118,21 @@ function grouped(slots: readonly SlotOutlook[]): readonly (readonly SlotOutlook[
   );
 }
 
-function groupInWords(group: readonly SlotOutlook[], namesMember: boolean): string {
+const fates = {
+  goes_on: 'would survive',
+  repeats: 'would resend many changes',
+  gap: 'might miss changes',
+  lost: 'would be lost',
+} as const;
+
+function groupInWords(group: readonly SlotOutlook[], namesMember: boolean): readonly string[] {
   const [first] = group;
-  if (first === undefined) return '';
+  if (first === undefined) return [];
   const names = group.map(({ slot }) => slot);
   const where = namesMember ? ` on ${first.on}` : '';
-  const fate = {
-    goes_on: 'would go on',
-    repeats: 'would get much again',
-    gap: 'might miss changes',
-    lost: names.length === 1 ? 'would lose its place' : 'would lose their places',
-  }[first.outcome];
   const why = first.reason === null ? '' : `, because ${inShort(first.reason, first.on, names.length === 1)}`;
-  return `${shortList(names)} ${fate}${where}${why}${first.fix === null ? '' : `; do: ${first.fix}`}`;
+  const detail = `${names.length === 1 ? 'Slot' : 'Slots'} ${shortList(names)} ${fates[first.outcome]}${where}${why}`;
+  return first.fix === null ? [detail] : [detail, `Hint: ${first.fix}`];
 }
 
 /** If something else promotes, any standby may become the primary. */
@@ -131,8 +142,24 @@ function othersIn({ promotes, successor, standbys, slotsUnknown }: Outlook): rea
     .filter(({ member, unfit }) => unfit === null && member !== successor)
     .flatMap(({ member, slots }: StandbyOutlook) => {
       const lost = slots.filter((slot) => !isHarmless(slot)).map(({ slot }) => slot);
-      return lost.length === 0 ? [] : [`on ${member} ${shortList(lost)} would be lost`];
+      return lost.length === 0 ? [] : [`On ${member}, ${slotNames(lost)} would be lost`];
     });
+}
+
+/** A missing leader key proves nothing about the primary's server: only its agent may be gone. */
+function promotionIn({ promotion, successor }: Outlook): readonly string[] {
+  if (promotion === undefined || successor === null) return [];
+  const names = promotion.stillStreaming;
+  const streams = `${listed(names.map(inProse))} still ${names.length === 1 ? 'reports' : 'report'} streaming from it`;
+  return [
+    ...(names.length === 0 ? [] : [`The primary may still be running: ${streams}`]),
+    `Hint: ${promotionHint(promotion, successor)}`,
+  ];
+}
+
+export function promotionHint({ command }: ManualPromotion, standby: string): string {
+  const run = `run ${typed({ text: command })} on ${inProse(standby)}`;
+  return `unless another tool manages failover, make sure that the primary is stopped, then ${run}`;
 }
 
 /** The reason as part of a sentence about another member: its first clause, or for frequent reasons a shorter text. */
@@ -142,6 +169,10 @@ function inShort(reason: Reason, on: string, isOne: boolean): string {
   if (code === 'unprotected') return `no standby has ${isOne ? 'it' : 'them'}`;
   if (code === 'ahead') return isOne ? `its copy on ${on} is ahead of it` : `their copies on ${on} are ahead of them`;
   return sentenceOf(reason).split('; ')[0] ?? '';
+}
+
+function slotNames(names: readonly string[]): string {
+  return `${names.length === 1 ? 'slot' : 'slots'} ${shortList(names)}`;
 }
 
 function shortList(names: readonly string[]): string {

@@ -15,6 +15,7 @@ import { ownProgress } from '../view/progress.ts';
 import { isOutdated } from '../view/restored.ts';
 import { configOf, freshLook, holdsLeader, isPaused, ownUpstream, sessionId, timesOf } from '../view/select.ts';
 import { needsFeedback } from '../view/slots/feedback.ts';
+import { lastVerdicts } from '../view/slots/last-verdicts.ts';
 import { nativeWantsSnapshot } from '../view/slots/native.ts';
 import { closedBecause } from '../view/slots/positions.ts';
 import { usableTemplates, waitsForSnapshot } from '../view/slots/templates.ts';
@@ -49,6 +50,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const waits = handoverWaits(view);
   const formerPrimary = formerPrimaryReport(view);
   const vote = ownVote(view);
+  const last = lastVerdicts(view);
   const silent = silentStandbys(view.memory.lead.replies);
   const consumers = publishedConsumers(view);
   const progress = ownProgress(view);
@@ -71,7 +73,8 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
     pendingRestartReason: view.memory.lead.configured.pendingRestart,
     scheduledRestart: view.memory.requests.scheduled?.request ?? null,
     pause: isPaused(view),
-    slots: new Map(view.verdicts.map((verdict) => [verdict.slot, toldVerdict(verdict)])),
+    slots: toldVerdicts(view.verdicts),
+    ...(last === null ? {} : { lastSlots: toldVerdicts(last) }),
     extras: {
       agentVersion: self.agentVersion,
       serverVersionNum: look?.versionNum ?? null,
@@ -99,6 +102,10 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       problems,
     },
   };
+}
+
+function toldVerdicts(verdicts: readonly SlotVerdict[]): Member['slots'] {
+  return new Map(verdicts.map((verdict) => [verdict.slot, toldVerdict(verdict)]));
 }
 
 /** The verdict with its reason in the form in which Consul returns it. Otherwise an unchanged key would be written again. */

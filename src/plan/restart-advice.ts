@@ -29,14 +29,14 @@ export function restartAdviceNow({ keys, contact }: View['consul'], name: string
 export function restartAdvice(keys: ClusterKeys, name: string): RestartAdvice {
   const leader = leaderName(keys);
   if (splitIn(keys) !== null) return { may: 'no', why: 'there are several primaries' };
-  if (leader === null) return { may: 'no', why: 'nobody leads now' };
+  if (leader === null) return { may: 'no', why: 'there is no leader' };
   if (isRebuilding(keys.members.get(name))) return { may: 'no', why: 'its data is being copied' };
   if (leader === name) {
     const { successor, reason } = outlookOf(keys);
     const isAlone = successor === null && reason?.code !== 'paused';
     return isAlone
-      ? { may: 'at_a_cost', why: 'it leads, and nobody can take over: nobody can write meanwhile' }
-      : { may: 'no', why: 'it leads; hand over first' };
+      ? { may: 'at_a_cost', why: 'it is the leader and no standby can take over, so writes stop meanwhile' }
+      : { may: 'no', why: 'it is the leader; switch over first' };
   }
   const busy = whoRestarts(keys, name);
   if (busy !== null) return { may: 'no', why: `${busy} is restarting now` };
@@ -44,9 +44,9 @@ export function restartAdvice(keys: ClusterKeys, name: string): RestartAdvice {
   return costs.length === 0 ? { may: 'yes', why: null } : { may: 'at_a_cost', why: costs.join('; ') };
 }
 
-const words = { yes: 'fine now', at_a_cost: 'possible, but', no: 'not now:' };
+const words = { yes: 'safe now', at_a_cost: 'possible, but', no: 'not now:' };
 
-/** The advice in words, e.g. `possible, but nobody can take over meanwhile`. */
+/** The advice in words, e.g. `possible, but no standby can take over meanwhile`. */
 export function sayRestart({ may, why }: RestartAdvice): string {
   return why === null ? words[may] : `${words[may]} ${why}`;
 }
@@ -68,24 +68,23 @@ function commitsWait(keys: ClusterKeys, name: string): readonly string[] {
   if (synchronyIn(keys).kind === 'quorum') return [];
   if (lead === undefined) return ['commits may wait until it is back'];
   return [
-    lead.synchronousModeStrict && standbys.length === 1 ? 'nobody can commit meanwhile' : 'commits wait for a moment',
+    lead.synchronousModeStrict && standbys.length === 1 ? 'commits block meanwhile' : 'commits wait for a moment',
   ];
 }
 
 function failoverCosts(keys: ClusterKeys, name: string): readonly string[] {
   const now = outlookOf(keys);
   const without = outlookOf({ ...keys, members: new Map([...keys.members].filter(([other]) => other !== name)) });
-  if (now.successor === null) return now.reason?.code === 'paused' ? [] : ['nobody can take over as it is'];
+  if (now.successor === null) return now.reason?.code === 'paused' ? [] : ['no standby can take over even now'];
   if (without.successor === null) {
     const why = without.reason?.code === 'none_ready' ? `: ${sentenceOf(without.reason)}` : '';
-    return [`nobody can take over meanwhile${why}`];
+    return [`no standby can take over meanwhile${why}`];
   }
-  const data =
-    without.lacks === null || now.lacks !== null ? [] : [`the last ${sizeText(without.lacks)} that were written`];
+  const data = without.lacks === null || now.lacks !== null ? [] : [`the last ${sizeText(without.lacks)} of WAL`];
   const atRisk = new Set(now.slots.filter((slot) => !isHarmless(slot)).map(({ slot }) => slot));
   const further = without.slots.filter((slot) => !isHarmless(slot) && !atRisk.has(slot.slot)).map(({ slot }) => slot);
   const costs = [...data, ...(further.length === 0 ? [] : [listed(further, 'and', 3)])];
-  return costs.length === 0 ? [] : [`a failover meanwhile would cost ${costs.join(', and ')}`];
+  return costs.length === 0 ? [] : [`a failover meanwhile would lose ${costs.join(', and ')}`];
 }
 
 function othersWait(keys: ClusterKeys, name: string): readonly string[] {
@@ -100,7 +99,7 @@ function othersWait(keys: ClusterKeys, name: string): readonly string[] {
         ? 'until it is back'
         : `for up to ${graceSeconds} s`;
   return [
-    ...(below.length === 0 ? [] : [`${listed(below)} ${below.length === 1 ? 'gets' : 'get'} nothing meanwhile`]),
+    ...(below.length === 0 ? [] : [`${listed(below)} ${below.length === 1 ? 'receives' : 'receive'} no WAL meanwhile`]),
     ...(isAwaited ? [`consumers wait for it ${howLong}`] : []),
   ];
 }

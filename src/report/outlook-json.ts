@@ -14,6 +14,9 @@ export function outlookToJson(outlook: Outlook): Readonly<Record<string, unknown
     ...(writing === null ? {} : { writing }),
     ...(outlook.failsafeLeader === undefined ? {} : { failsafe_leader: outlook.failsafeLeader }),
     ...(outlook.replay === undefined ? {} : { replay: outlook.replay }),
+    ...(outlook.promotion === undefined
+      ? {}
+      : { promote_command: outlook.promotion.command, still_streaming: outlook.promotion.stillStreaming }),
     promotes,
     successor,
     or_else: orElse,

@@ -181,6 +181,10 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
     expect(await writable()).toEqual([leader]);
     const said = (await cluster().member(old).agent.log()).slice(logged);
     expect(said).not.toMatch(/ WARNING: | ERROR: |Rewinding|Copying the data|Clearing/);
+    const history = await slotkeeper(cluster().member(old), 'history');
+    expect(history).toMatch(
+      `${leader} took over from ${old}. Cause: operator (switchover). Time without a primary: about`,
+    );
   });
 
   test('restart: the leader leads on in its term, a standby follows on', async () => {

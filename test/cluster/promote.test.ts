@@ -30,6 +30,15 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
   const untilResumed = (name: string): Promise<unknown> =>
     eventually(async () => !(await isSuspended(name)), { what: 'the postmaster to run', timeoutMs });
 
+  function untilPrinted(command: string, pattern: RegExp): Promise<string> {
+    const matching = async (): Promise<string> => {
+      const printed = await slotkeeper(member('beta'), command);
+      expect(printed).toMatch(pattern);
+      return printed;
+    };
+    return eventually(matching, { what: `${command} to print ${String(pattern)}`, timeoutMs, intervalMs: 500 });
+  }
+
   /** Writes at the first possible moment. Resolves to the WAL position of that row. */
   async function firstWrite(name: string): Promise<bigint> {
     const sql = `insert into t default values returning (at - '0/0')::text as at`;
@@ -72,6 +81,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     await expect(slotkeeper(member('beta'), 'promote', '--force', '--beyond', 'FFFFFF/0')).rejects.toThrow(
       /cannot skip/,
     );
+    await expect(slotkeeper(member('beta'), 'switchover')).rejects.toThrow(/not available with ha: observe/);
     expect(await slotkeeper(member('alpha'), 'promote')).toContain('already a primary');
     expect(await member('beta').server.isInRecovery()).toBe(true);
   });
@@ -85,12 +95,24 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
 
   test('skips before the first write, and no member loses the slot to its limit', async () => {
     const ceiling = await lose('alpha');
+    const advice = await untilPrinted('status', /alpha: missing: .* last seen \d{4}-/);
+    expect(advice).toMatch(
+      /^There is no leader: (\w+) is the best .*; slot orders is ready there\..* `slotkeeper promote` on \1\./,
+    );
     const [at, printed] = await Promise.all([firstWrite('beta'), slotkeeper(member('beta'), 'promote')]);
     expect(at).toBeGreaterThan(ceiling);
     expect(printed).toContain('nothing committed');
     await expect(slotkeeper(member('gamma'), 'promote')).rejects.toThrow(/beta is still running as a primary/);
     await follow('beta', ['gamma', 'delta']);
     expect(await gaps()).toEqual([]);
+  });
+
+  test('the former primary is reported as missing until it is forgotten', async () => {
+    await untilPrinted('history', /beta took over from alpha\. Cause: unknown \(.*\n {2}orders survived/);
+    await expect(slotkeeper(member('beta'), 'status', '--check')).rejects.toThrow();
+    expect(await slotkeeper(member('beta'), 'list')).toMatch(/\| alpha .*\| missing /);
+    await slotkeeper(member('beta'), 'forget-member', 'alpha');
+    expect(await slotkeeper(member('beta'), 'list')).not.toContain('missing');
   });
 
   test('--prepare guards the pg_ctl promote that follows it', async () => {

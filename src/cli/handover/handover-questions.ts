@@ -68,7 +68,7 @@ export function candidateTable(keys: ClusterKeys, site: string | null = null): T
   const { members } = summarize('', keys, []);
   return {
     title: 'Candidates',
-    columns: [left('Member'), left('State'), right('Lag in MB'), right('Slots ready'), left('Would lose their place')],
+    columns: [left('Member'), left('State'), right('Lag in MB'), right('Slots ready'), left('Slots at risk')],
     rows: candidatesIn(keys, site).map((name): readonly Cell[] => {
       const summary = members.find((member) => member.name === name);
       const own = rows.filter(({ member }) => member === name);
@@ -88,11 +88,11 @@ export function candidateTable(keys: ClusterKeys, site: string | null = null): T
 /** The state of the site that a standby cluster follows, for a person who is about to promote that cluster. */
 export function otherSiteText(keys: ClusterKeys, leader: string): string {
   if (otherSiteOf(currentStatus(keys)?.extras)?.isDemoted === true)
-    return "The server at the other site's address is a standby by now, as after demote-cluster there.";
+    return "The server at the other site's address is now a standby, as it is after demote-cluster.";
   const member = keys.members.get(leader)?.value ?? null;
   const isFed = member?.replicationState === 'streaming';
   return [
-    ...(isFed ? [`${leader} still gets WAL: the other cluster has to be demoted or stopped first.`] : []),
+    ...(isFed ? [`${leader} still receives WAL. Demote or stop the other cluster first.`] : []),
     ...lastHeardOf(keys, member),
     'If the other site still runs, both will accept writes.',
   ].join(' ');
@@ -105,7 +105,7 @@ function lastHeardOf({ status }: ClusterKeys, leader: Member | null): readonly s
   const here = maxLsn(optime, maxLsn(leader?.receiveLsn ?? 0n, leader?.replayLsn ?? 0n));
   const heardAt = new Date(remote.atWallMs).toISOString();
   return [
-    `The other site was last heard of at ${heardAt}, when its WAL ended at ${formatLsn(remote.end)}.`,
-    `This one has it up to ${formatLsn(here)}.`,
+    `The other site last answered at ${heardAt}, when its WAL ended at ${formatLsn(remote.end)}.`,
+    `This site has WAL up to ${formatLsn(here)}.`,
   ];
 }

@@ -1,7 +1,13 @@
 import { shell } from '../../base/command.ts';
 import { titled } from '../../base/titled.ts';
 import { configIn, isPausedIn } from '../../cluster/config.ts';
-import { heldBackBecause, impossibleBecause, isPromotionOpen, withReason } from '../../cluster/handover-refusal.ts';
+import {
+  heldBackBecause,
+  impossibleBecause,
+  isOnlyObserved,
+  isPromotionOpen,
+  withReason,
+} from '../../cluster/handover-refusal.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { encodeFailover } from '../../consul/codec/lead.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
@@ -38,9 +44,13 @@ export function handOver(action: Action, options: HandoverOptions, terminal: Ter
   return withCluster(options, terminal, async (reading) => {
     const { keys, access, configProblems } = reading;
     const present = leaderName(keys);
-    for (const line of listLines(summarize(access.scope, keys, configProblems), terminal)) terminal.out(line);
     if (reading.reader === 'observe')
-      throw new Error(`a Patroni leads the cluster ${access.scope}: patronictl ${action} does it`);
+      throw new Error(`Patroni manages the cluster ${access.scope}; run patronictl ${action} instead`);
+    if (isOnlyObserved(keys))
+      throw new Error(
+        `${action} is not available with ha: observe; stop the primary, then run slotkeeper promote on the standby that slotkeeper status names`,
+      );
+    for (const line of listLines(summarize(access.scope, keys, configProblems), terminal)) terminal.out(line);
     const isAsked = !options.force && (action === 'failover' || present !== null);
     if (isAsked) for (const line of tableLines(candidateTable(keys, options.site), terminal)) terminal.out(line);
     const { ask } = terminal;
@@ -64,13 +74,13 @@ export function handOver(action: Action, options: HandoverOptions, terminal: Ter
       terminal.stop,
     );
     if (written.kind === 'refused')
-      throw new Error(`nothing was written, somebody else asked for the like meanwhile (${written.why}): look again`);
+      throw new Error(`another switchover or failover was requested at the same time (${written.why}); try again`);
     if (scheduledAt !== null || !options.wait) {
       terminal.out(`${titled(action)} ${scheduledAt === null ? 'requested' : 'scheduled'}`);
       return exitCodes.ok;
     }
     const done = untilDone(action, candidate, reading, terminal, written.entries[0]?.modifyIndex ?? 0);
-    const goesOn = `the ${action} goes on; ${shell`slotkeeper list ${access.scope}`.text} shows who leads`;
+    const goesOn = `the ${action} continues; ${shell`slotkeeper list ${access.scope}`.text} shows the result`;
     return unlessInterrupted(done, terminal, goesOn);
   });
 }

@@ -1,13 +1,15 @@
+import { assess, type ClusterHealth } from '../../cluster/assessment.ts';
 import { configIn, isPausedIn } from '../../cluster/config.ts';
 import { roleIn } from '../../cluster/members.ts';
 import { replicationStateIn } from '../../cluster/silent-standbys.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
-import { describeVerdict } from '../../domain/check.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
 import { progressSummary, type ProgressSummary } from '../../report/progress.ts';
+import { sayOutlook } from '../../plan/outlook-words.ts';
+import { concernText, type MissingMemberJson, missingToJson } from '../../report/assessment-words.ts';
 import { scheduledSwitchover } from '../../report/rest/cluster.ts';
 import { parseUrl } from '../../domain/url.ts';
 
@@ -52,6 +54,10 @@ export interface ClusterSummary {
   /** The clones, restores, rewinds and upgrades that run; absent = none. */
   readonly progress?: readonly ProgressSummary[];
   readonly members: readonly MemberSummary[];
+  readonly missing_members: readonly MissingMemberJson[];
+  readonly health: ClusterHealth;
+  /** What happens if the primary dies now, in words. */
+  readonly outlook: string;
   /** Everything that is wrong, in words. */
   readonly problems: readonly string[];
 }
@@ -61,6 +67,7 @@ export function summarize(scope: string, keys: ClusterKeys, configProblems: read
   const leader = leaderName(keys);
   const optime = keys.status?.value?.optime ?? null;
   const config = configIn(keys);
+  const { health, outlook, concerns, missing } = assess(keys);
   return {
     scope,
     system_identifier: keys.initialize?.value ?? null,
@@ -70,7 +77,10 @@ export function summarize(scope: string, keys: ClusterKeys, configProblems: read
     members: byName(keys).map(([name, key]) =>
       summarizeMember(keys, name, roleIn(keys, config, name, key), name === leader ? null : { optime }),
     ),
-    problems: [...configProblems.map(({ what }) => what), ...problemsOf(keys)],
+    missing_members: missing.map(missingToJson),
+    health,
+    outlook: sayOutlook(outlook),
+    problems: [...configProblems.map(({ what }) => what), ...concerns.map(concernText)],
   };
 }
 
@@ -116,23 +126,4 @@ function summarizeMember(
 export function lagBytes(position: Lsn | null, published: Lsn | null): number | 'unknown' {
   if (position === null || published === null) return 'unknown';
   return position >= published ? 0 : Number(published - position);
-}
-
-function problemsOf(keys: ClusterKeys): readonly string[] {
-  const problems: string[] = [];
-  const fixed = [keys.initialize, keys.leader, keys.status, keys.history, keys.slotHistory, keys.terms, keys.removals];
-  for (const key of fixed) if (key !== null && key.problem !== null) problems.push(key.problem);
-  if (leaderName(keys) === null) problems.push('no member holds the leader lock');
-  const primaries = byName(keys)
-    .filter(([, { value }]) => value?.role === 'primary')
-    .map(([name]) => name);
-  if (primaries.length > 1) problems.push(`more than one member says that it is the primary: ${primaries.join(', ')}`);
-  for (const [name, { value, problem }] of byName(keys)) {
-    if (problem !== null) problems.push(problem);
-    for (const said of value?.extras?.problems ?? []) problems.push(`${name}: ${said}`);
-    for (const slot of value?.slots.values() ?? []) {
-      if (slot.verdict.kind !== 'ready') problems.push(`${name}: slot ${describeVerdict(slot)}`);
-    }
-  }
-  return problems;
 }

@@ -1,12 +1,14 @@
 import { printable } from '../../base/printable.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
-import type { HistoryEntry } from '../../domain/cluster.ts';
+import type { ClusterKeys, HistoryEntry } from '../../domain/cluster.ts';
+import { groupedEffects, headlineOf } from '../../report/failover-words.ts';
+import { failoversOf } from '../../report/failovers.ts';
 import { describeDrop, dropsOf } from '../../report/slot-drops.ts';
 import { withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { formatted } from '../terminal/table-format.ts';
-import { left, right, type Table } from '../terminal/table.ts';
+import { type Fitting, left, noteLines, right, type Table } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 /**
@@ -22,10 +24,24 @@ export function history(
     const lines = options.json ? [historyJson(entries)] : formatted(historyTable(entries), options.format, terminal);
     for (const line of lines) terminal.out(line);
     // The other formats are read by programs, which expect patronictl's rows only.
-    const drops = options.json || options.format !== 'pretty' ? [] : dropsOf(keys);
-    for (const drop of drops) terminal.out(printable(`${drop.timestamp} ${drop.leader}: ${describeDrop(drop)}`));
+    if (options.json || options.format !== 'pretty') return exitCodes.ok;
+    for (const line of changeLines(keys, terminal)) terminal.out(line);
+    for (const drop of dropsOf(keys))
+      terminal.out(printable(`${drop.timestamp} ${drop.leader}: ${describeDrop(drop)}`));
     return exitCodes.ok;
   });
+}
+
+/** Each leader change with its cause, the time without a primary and the effect on the slots; oldest first, like the table. */
+export function changeLines(keys: ClusterKeys, fitting: Fitting): readonly string[] {
+  return failoversOf(keys)
+    .toReversed()
+    .flatMap((failover) => [
+      ...noteLines('', headlineOf(failover), fitting),
+      ...(failover.slots === null ? [] : groupedEffects(failover.slots)).flatMap(({ names, text }) =>
+        noteLines('  ', `${names} ${text}`, fitting),
+      ),
+    ]);
 }
 
 export function historyTable(entries: readonly HistoryEntry[]): Table {

@@ -1,9 +1,11 @@
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { writeTimestamp } from '../../domain/timestamp.ts';
+import { healthWord } from '../../report/assessment-words.ts';
 import { summarize, type ClusterSummary } from './cluster-summary.ts';
 import { withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { adviceLines } from '../terminal/advice-lines.ts';
 import { toJson } from '../terminal/json.ts';
 import { changesIn, memberRecords, memberTable } from './member-rows.ts';
 import { formatted } from '../terminal/table-format.ts';
@@ -33,7 +35,7 @@ export function list(options: ListOptions, terminal: Terminal): Promise<ExitCode
     for (const cluster of clusters) {
       const summary = await withCluster(cluster, screen, ({ access, keys, isNew, configProblems }) => {
         const all = summarize(access.scope, keys, configProblems);
-        if (isNew) return { ...all, problems: [`Consul knows no cluster ${access.scope}`] };
+        if (isNew) return { ...all, problems: [`cluster ${access.scope} does not exist in Consul`] };
         return isTree ? { ...all, members: asTree(all.members, keys) } : all;
       });
       summaries.push(summary);
@@ -55,6 +57,7 @@ export function listLines(summary: ClusterSummary, fitting: Fitting, isExtended 
     ...(summary.pause ? [' Maintenance mode: on'] : []),
     ...(summary.progress ?? []).flatMap(({ summary: text }) => noteLines(' ', text, fitting)),
     ...laterIn(summary).flatMap((text) => noteLines(' ', text, fitting)),
+    ...(summary.health === 'ok' ? [] : adviceLines(' ', `${healthWord(summary)}: ${summary.outlook}`, fitting)),
     ...summary.problems.flatMap((problem) => noteLines(' ! ', problem, fitting, 'red')),
   ];
 }

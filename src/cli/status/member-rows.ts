@@ -7,19 +7,33 @@ import { type Cell, type Column, left, right, type Table, textOf } from '../term
 
 /** The members as a person sees them, with their sites where any says one. `isExtended`: with their tags. */
 export function memberTable(summary: ClusterSummary, isExtended: boolean): Table {
-  const { scope, system_identifier, members } = summary;
+  const { scope, system_identifier, members, missing_members: missing } = summary;
   const hasSites = members.some(hasSite);
+  const withPorts = showPorts([...members, ...missing]);
+  const columns = [...(hasSites ? [left('Site')] : []), ...usual, left('Slots'), ...(isExtended ? [left('Tags')] : [])];
   return {
     title: `Cluster: ${scope} (${system_identifier ?? 'uninitialized'})`,
-    columns: [...(hasSites ? [left('Site')] : []), ...usual, left('Slots'), ...(isExtended ? [left('Tags')] : [])],
-    rows: members.map((member) => [
-      ...(hasSites ? [member.site ?? ''] : []),
-      ...cellsOf(member, showPorts(members)),
-      slotsCell(member.slots),
-      ...(isExtended ? [tagsCell(member.tags)] : []),
-    ]),
+    columns,
+    rows: [
+      ...members.map((member) => [
+        ...(hasSites ? [member.site ?? ''] : []),
+        ...cellsOf(member, withPorts),
+        slotsCell(member.slots),
+        ...(isExtended ? [tagsCell(member.tags)] : []),
+      ]),
+      ...missing.map((member) => {
+        const cells: Readonly<Record<string, Cell>> = {
+          Member: member.name,
+          Host: hostOf(member, withPorts),
+          State: missingCell,
+        };
+        return columns.map(({ name }) => cells[name] ?? '');
+      }),
+    ],
   };
 }
+
+export const missingCell: Cell = { text: 'missing', colour: 'red' };
 
 /**
  * The members of all clusters, for programs, with patronictl's columns. Some columns are left out if they are empty for
@@ -67,17 +81,22 @@ export function changesIn({ pending_restart_reason = {} }: MemberSummary): strin
     .join(', ');
 }
 
+type Place = Pick<MemberSummary, 'host' | 'port'>;
+
+function hostOf({ host, port }: Place, withPort: boolean): string {
+  return host === null ? '' : withPort && port !== null ? formatAddress({ host, port }) : host;
+}
+
 /** patronictl shows ports only where they tell something. */
-function showPorts(members: readonly MemberSummary[]): boolean {
+function showPorts(members: readonly Place[]): boolean {
   const hosts = members.flatMap(({ host }) => (host === null ? [] : [host]));
   return new Set(hosts).size < hosts.length || members.some(({ port }) => port !== null && port !== 5432);
 }
 
 function cellsOf(member: MemberSummary, withPort: boolean): readonly Cell[] {
-  const { host, port } = member;
   return [
     member.label ?? member.name,
-    host === null ? '' : withPort && port !== null ? formatAddress({ host, port }) : host,
+    hostOf(member, withPort),
     member.role.split('_').map(titled).join(' '),
     member.state,
     member.timeline ?? '',

@@ -1,12 +1,6 @@
 import { printable } from '../../base/printable.ts';
-import {
-  isHarmless,
-  outlookOf,
-  withoutConsul,
-  type SlotOutcome,
-  type Outlook,
-  type SlotOutlook,
-} from '../../cluster/outlook.ts';
+import { assess } from '../../cluster/assessment.ts';
+import { isHarmless, withoutConsul, type SlotOutcome, type Outlook } from '../../cluster/outlook.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import { ConsulError } from '../../consul/port.ts';
@@ -15,16 +9,18 @@ import { sentenceOf } from '../../domain/reason.ts';
 import { askMember } from '../../peer/member-rest.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
 import { restartAdvice, sayRestart } from '../../plan/restart-advice.ts';
-import { describePromotion } from '../../report/explain.ts';
-import { failoversOf, leaderBefore } from '../../report/failovers.ts';
+import { healthWord } from '../../report/assessment-words.ts';
+import { failoverText, failoverToJson } from '../../report/failover-words.ts';
+import { failoversOf } from '../../report/failovers.ts';
 import { outlookToJson } from '../../report/outlook-json.ts';
 import { adviceLines } from '../terminal/advice-lines.ts';
-import { clusterFindings, merged, type Finding } from '../doctor/checkup.ts';
+import type { Finding } from '../doctor/checkup.ts';
 import { summarize, type MemberSummary } from './cluster-summary.ts';
 import { accessFor, withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { toJson } from '../terminal/json.ts';
-import { memberFindings } from '../doctor/member-checkup.ts';
+import { detailedConcerns } from './detailed-concerns.ts';
+import { missingCell } from './member-rows.ts';
 import { type Cell, type Colour, type Fitting, left, noteLines, paint, tableLines, wrap } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
@@ -40,12 +36,16 @@ export async function status(
 ): Promise<ExitCode> {
   try {
     return await withCluster(options, terminal, async ({ access, keys, configProblems }) => {
-      const outlook = outlookOf(keys);
-      const wrong = await problemsOf(keys, access.rest, terminal.stop);
-      const { members } = summarize(access.scope, keys, configProblems);
-      const lines = options.json
-        ? [toJson({ scope: access.scope, outlook: outlookToJson(outlook), problems: wrong, members })]
-        : statusLines({ keys, outlook, wrong, members }, terminal);
+      const { health, outlook } = assess(keys);
+      const wrong = await detailedConcerns(keys, access.rest, terminal.stop);
+      const { members, missing_members } = summarize(access.scope, keys, configProblems);
+      const document = {
+        ...{ scope: access.scope, health, outlook: outlookToJson(outlook), problems: wrong, members, missing_members },
+        leader_changes: failoversOf(keys)
+          .filter(({ isPromotion }) => isPromotion)
+          .map(failoverToJson),
+      };
+      const lines = options.json ? [toJson(document)] : statusLines({ keys, wrong, members }, terminal);
       for (const line of lines) terminal.out(line);
       return exitCodes.ok;
     });
@@ -60,7 +60,8 @@ export async function status(
 async function linesWithoutConsul(options: AccessOptions, terminal: Terminal): Promise<readonly string[]> {
   const { agentUrl, rest } = await accessFor(options, terminal);
   const said = agentUrl === null ? null : await sentenceOfAgent(rest, agentUrl, terminal.stop);
-  return adviceLines('', said ?? sayOutlook(withoutConsul(null, null)), narrow(terminal));
+  const sentence = said ?? sayOutlook(withoutConsul(null, null));
+  return [...adviceLines('', sentence, narrow(terminal)), `Health: ${healthWord({ health: 'unknown' })}`];
 }
 
 /** Null = it does not answer, or does not know either. */
@@ -76,32 +77,26 @@ async function sentenceOfAgent(access: RestAccess, url: string, signal: AbortSig
   }
 }
 
-/** All problems, errors first. Problems that concern only slots are part of the outlook. */
-async function problemsOf(keys: ClusterKeys, rest: RestAccess, signal: AbortSignal): Promise<readonly Finding[]> {
-  const asked = [...keys.members].map(([name, key]) => memberFindings(name, key, signal, rest));
-  const wrong = merged([...clusterFindings(keys), ...(await Promise.all(asked)).flat()]).filter(
-    ({ subject, state }) => state === 'error' || (state === 'warning' && subject !== 'slots'),
-  );
-  return wrong.toSorted((a, b) => Number(b.state === 'error') - Number(a.state === 'error'));
-}
-
 interface Status {
   readonly keys: ClusterKeys;
-  readonly outlook: Outlook;
   readonly wrong: readonly Finding[];
   readonly members: readonly MemberSummary[];
 }
 
-export function statusLines({ keys, outlook, wrong, members }: Status, terminal: Fitting): readonly string[] {
+export function statusLines({ keys, wrong, members }: Status, terminal: Fitting): readonly string[] {
   const fitting = narrow(terminal);
+  const { health, outlook } = assess(keys);
   return [
     ...adviceLines('', sayOutlook(outlook), fitting),
+    `Health: ${paint(healthWord({ health }), healthColours[health], fitting)}`,
     ...wrong.flatMap((finding) => findingLines(finding, fitting)),
     ...memberTable(keys, members, outlook, fitting),
-    ...slotTable(outlook.slots, fitting),
+    ...slotTable(outlook, fitting),
     ...failoverLines(keys, fitting),
   ];
 }
+
+const healthColours = { ok: 'green', warning: 'yellow', critical: 'red', unknown: 'red' } as const;
 
 function narrow({ columns, colour }: Fitting): Fitting {
   return { colour, columns: columns === null ? null : Math.min(columns, mostColumns) };
@@ -110,7 +105,7 @@ function narrow({ columns, colour }: Fitting): Fitting {
 function findingLines({ member, subject, state, found, fix }: Finding, fitting: Fitting): readonly string[] {
   const [first = '', ...rest] = paragraph(`${member ?? 'cluster'}: ${subject}: ${found}`, '  ', fitting);
   const mark = paint('!', state === 'error' ? 'red' : 'yellow', fitting);
-  return [`${mark}${first.slice(1)}`, ...rest, ...(fix === null ? [] : adviceLines('  do: ', fix, fitting))];
+  return [`${mark}${first.slice(1)}`, ...rest, ...(fix === null ? [] : adviceLines('  hint: ', fix, fitting))];
 }
 
 function paragraph(text: string, indent: string, { columns }: Fitting): readonly string[] {
@@ -125,12 +120,17 @@ function memberTable(
   outlook: Outlook,
   fitting: Fitting,
 ): readonly string[] {
-  const names = ['Member', 'Role', 'State', 'If the primary died', 'Restart'];
+  const names = ['Member', 'Role', 'State', failoverHeading(outlook), 'Restart'];
   const rows = members.map(({ name, role, state }) => {
     const restart = sayRestart(restartAdvice(keys, name));
     return [name, role.replaceAll('_', ' '), state, partOf(name, outlook), restart];
   });
-  return tableLines({ title: null, columns: names.map(left), rows }, fitting);
+  const missing = assess(keys).missing.map(({ name }) => [name, '', missingCell, '', '']);
+  return tableLines({ title: null, columns: names.map(left), rows: [...rows, ...missing] }, fitting);
+}
+
+function failoverHeading({ leader }: Outlook): string {
+  return leader === null ? 'In this failover' : 'If the primary died';
 }
 
 /** The member's part in a failover. */
@@ -138,7 +138,7 @@ function partOf(name: string, { leader, promotes, successor, orElse, reason, sta
   if (name === leader) return '';
   if (name === successor)
     return { text: promotes === 'slotkeeper' ? 'takes over' : 'best to promote', colour: 'green' };
-  if (orElse.includes(name)) return 'takes over if it has more by then';
+  if (orElse.includes(name)) return 'takes over if it has more WAL';
   const unfit = standbys.find(({ member }) => member === name)?.unfit ?? null;
   if (unfit !== null) return { text: sentenceOf(unfit), colour: 'yellow' };
   return reason === null ? 'could take over' : sentenceOf(reason);
@@ -148,32 +148,20 @@ const mostFailovers = 3;
 
 /** The latest failovers. */
 function failoverLines(keys: ClusterKeys, fitting: Fitting): readonly string[] {
-  const all = failoversOf(keys);
-  return all.slice(0, mostFailovers).flatMap((failover) => {
-    const { timestamp, leader, isPromotion, slots } = failover;
-    const former = leaderBefore(failover, all);
-    const tookOver = former === null || former === leader ? 'took over' : `took over from ${former}`;
-    const fate = slots === null ? '' : `; ${describePromotion(slots)}`;
-    const what = `${leader ?? 'somebody'} ${isPromotion ? tookOver : 'lost changes'}${fate}`;
-    return noteLines(`${minuteOf(timestamp)}: `, what, fitting);
-  });
-}
-
-function minuteOf(timestamp: string | null): string {
-  const date = new Date(timestamp ?? '');
-  return Number.isNaN(date.getTime())
-    ? 'at an unknown time'
-    : `${date.toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+  return failoversOf(keys)
+    .slice(0, mostFailovers)
+    .flatMap((failover) => noteLines('', failoverText(failover), fitting));
 }
 
 const outcomeWords: Readonly<Record<SlotOutcome, { readonly text: string; readonly colour: Colour }>> = {
   lost: { text: 'is lost', colour: 'red' },
   gap: { text: 'may miss changes', colour: 'red' },
-  repeats: { text: 'gets much again', colour: 'yellow' },
-  goes_on: { text: 'goes on', colour: 'green' },
+  repeats: { text: 'resends many changes', colour: 'yellow' },
+  goes_on: { text: 'survives', colour: 'green' },
 };
 
-function slotTable(slots: readonly SlotOutlook[], fitting: Fitting): readonly string[] {
+function slotTable(outlook: Outlook, fitting: Fitting): readonly string[] {
+  const { slots } = outlook;
   if (slots.length === 0) return [];
   const sorted = slots.toSorted((a, b) => Number(isHarmless(a)) - Number(isHarmless(b)));
   const shown = sorted.filter((slot, index) => index < mostSlots || !isHarmless(slot));
@@ -182,10 +170,10 @@ function slotTable(slots: readonly SlotOutlook[], fitting: Fitting): readonly st
     outcomeWords[outcome],
     reason === null ? '' : `${on}: ${sentenceOf(reason)}`,
   ]);
-  const names = ['Slot', 'If the primary died', 'Why'];
+  const names = ['Slot', failoverHeading(outlook), 'Why'];
   const more = slots.length - shown.length;
   return [
     ...tableLines({ title: null, columns: names.map(left), rows }, fitting),
-    ...(more === 0 ? [] : [`and ${more} more that go on`]),
+    ...(more === 0 ? [] : [`and ${more} more that survive`]),
   ];
 }

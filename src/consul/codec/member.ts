@@ -60,6 +60,9 @@ export function decodeMember(raw: string, complain: Complain): Member | null {
     return null;
   }
   const slots = objectField(value, 'slots', complain);
+  const lastSlots = objectField(value, 'last_slots', complain);
+  const verdictsIn = (object: JsonObject | null, field: string): Member['slots'] =>
+    readMap(object, field, (verdict, name, place) => readSlotVerdict(verdict, name, complain, place));
   const extras = objectField(value, 'slotkeeper', complain);
   const proxyUrl = withoutCredentials(textField(value, 'proxy_url', complain) ?? '');
   return {
@@ -81,7 +84,8 @@ export function decodeMember(raw: string, complain: Complain): Member | null {
     pendingRestartReason: readPendingRestart(objectField(value, 'pending_restart_reason', complain), complain),
     scheduledRestart: readScheduledRestart(objectField(value, 'scheduled_restart', complain), complain),
     pause: flagField(value, 'pause', complain) ?? false,
-    slots: readMap(slots, 'slots', (verdict, name, place) => readSlotVerdict(verdict, name, complain, place)),
+    slots: verdictsIn(slots, 'slots'),
+    ...(lastSlots === null ? {} : { lastSlots: verdictsIn(lastSlots, 'last_slots') }),
     extras: extras === null ? null : readExtras(extras, complain),
   };
 }
@@ -94,7 +98,7 @@ export function decodeNewerMember(raw: string, complain: Complain): Member | nul
   const member = decodeMember(raw, complain);
   if (member?.connUrl == null) return null;
   const extras = readExtras({ agent_version: member.extras?.agentVersion ?? null }, complain);
-  return { ...member, slots: new Map(), extras };
+  return { ...member, slots: new Map(), ...(member.lastSlots === undefined ? {} : { lastSlots: new Map() }), extras };
 }
 
 export function encodeMember(member: Member): string {
@@ -121,9 +125,10 @@ export function encodeMember(member: Member): string {
     ...(member.scheduledRestart === null ? {} : { scheduled_restart: scheduledRestartToJson(member.scheduledRestart) }),
     ...(member.pause ? { pause: true } : {}),
     slots: mapToJson(member.slots, slotVerdictToJson),
+    ...(member.lastSlots === undefined ? {} : { last_slots: mapToJson(member.lastSlots, slotVerdictToJson) }),
     ...(member.extras === null ? {} : { slotkeeper: stamped('member', extrasToJson(member.extras)) }),
   };
-  return packedText(document, ['slots']);
+  return packedText(document, ['slots', 'last_slots']);
 }
 
 function memberFromUrl(url: string, complain: Complain): Member {

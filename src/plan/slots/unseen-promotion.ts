@@ -1,3 +1,4 @@
+import { ofPresentCluster } from '../../cluster/upgrades.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Unverified } from '../../domain/former-primary.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -16,7 +17,8 @@ export function unseenPromotion(
 ): Pick<SlotHistoryEntry, 'unverified' | 'writableFrom'> | null {
   const { promotion, lastSlotHistory } = view.memory;
   if (look.role !== 'primary' || look.timeline === 1 || promotion !== null) return null;
-  if (lastSlotHistory.some(({ timeline }) => timeline === look.timeline)) return null;
+  const recorded = ofPresentCluster(lastSlotHistory, view.consul.keys, view.nowWallMs);
+  if (recorded.some(({ timeline }) => timeline === look.timeline)) return null;
   const unverified = slotsInDoubt(view, look);
   return unverified === null || unverified.slots.length === 0 ? null : { unverified, ...writableAt(view, look, null) };
 }

@@ -1,11 +1,22 @@
+import { healthCodes } from '../../cluster/assessment.ts';
 import type { SlotOutcome } from '../../cluster/outlook.ts';
-import { outlookOfView } from '../../plan/outlook.ts';
+import { assessmentOfView, outlookOfView } from '../../plan/outlook.ts';
 import { single, type Metric } from './metric.ts';
 
 const outcomes: readonly SlotOutcome[] = ['goes_on', 'repeats', 'gap', 'lost'];
 
-/** What happens if the primary dies now; the same on every member of the cluster. */
+/** The assessment of the cluster, and what happens if the primary dies now; the same on every member. */
 export const outlookMetrics: readonly Metric[] = [
+  single(
+    'gauge',
+    'slotkeeper_cluster_health',
+    'The exit status of slotkeeper status --check: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN.',
+    ({ view }) => healthCodes[assessmentOfView(view).health],
+  ),
+  single('gauge', 'slotkeeper_members_missing', 'Expected members whose agents are not in Consul.', ({ view }) => {
+    const { health, missing } = assessmentOfView(view);
+    return health === 'unknown' ? null : missing.length;
+  }),
   single(
     'gauge',
     'slotkeeper_failover_possible',
@@ -14,7 +25,7 @@ export const outlookMetrics: readonly Metric[] = [
   ),
   {
     name: 'slotkeeper_failover_slots',
-    help: 'Logical slots by what would become of them if the primary died now: goes_on, repeats, gap, lost.',
+    help: 'Logical slots by their outcome if the primary died now: goes_on, repeats, gap, lost.',
     type: 'gauge',
     labels: ['outcome'],
     samples: ({ view }) => {

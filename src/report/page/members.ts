@@ -59,7 +59,7 @@ export function troubleOf(
   const away = awayBecause({ session, value });
   if (away !== null) return { text: away, isGrave: session === null || value?.state !== 'starting' };
   if (value === null) return null;
-  if (name !== leader && value.role === 'primary') return { text: 'is a primary, and does not lead', isGrave: true };
+  if (name !== leader && value.role === 'primary') return { text: 'is a primary, but not the leader', isGrave: true };
   const timeline = keys.members.get(leader ?? '')?.value?.timeline ?? null;
   if (timeline !== null && value.timeline !== null && value.timeline !== timeline)
     return { text: `on timeline ${value.timeline}, the leader on ${timeline}`, isGrave: false };
@@ -71,7 +71,7 @@ export function troubleOf(
 /** The cluster as a picture. */
 export function membersSection({ seen, samples, gone }: Shown): Html {
   const { keys } = seen.consul;
-  if (keys === null || keys.members.size === 0) return html`<p class="quiet">No member is known yet.</p>`;
+  if (keys === null || keys.members.size === 0) return html`<p class="quiet">No members yet.</p>`;
   const remote = configIn(keys)?.lead.standbyCluster ?? null;
   const { lags } = sampleOf(keys, 0);
   const picture = { keys, samples, lags, self: seen.self.name, consul: seen.consul };
@@ -80,7 +80,7 @@ export function membersSection({ seen, samples, gone }: Shown): Html {
   </ul>`;
   if (remote === null) return tree;
   return html`<p class="quiet">
-      This cluster follows another one, at ${remote.host ?? 'an unknown host'}:${remote.port ?? 5_432}.
+      This is a standby cluster of ${remote.host ?? 'an unknown host'}:${remote.port ?? 5_432}.
     </p>
     ${tree}`;
 }
@@ -106,7 +106,7 @@ function goneItem({ name, lastSeenWallMs }: Gone): Html {
   return html`<li>
     <article class="member bad" id="${idOf('member', name)}">
       <header><h3>${name}</h3></header>
-      <p class="trouble">gone, last seen ${time(lastSeenWallMs)}</p>
+      <p class="trouble">missing, last seen ${lastSeenWallMs === null ? 'at an unknown time' : time(lastSeenWallMs)}</p>
     </article>
   </li>`;
 }
@@ -163,7 +163,7 @@ function factsOf(member: Member | null): string {
   return [
     member?.timeline == null ? null : `timeline ${member.timeline}`,
     version === null ? null : `PostgreSQL ${versionText(version)}`,
-    member?.tags.nofailover === true ? 'never leads' : null,
+    member?.tags.nofailover === true ? 'nofailover' : null,
   ]
     .filter((fact) => fact !== null)
     .join(' · ');

@@ -1,10 +1,9 @@
 import { listed } from '../../base/listed.ts';
 import { isPausedIn } from '../../cluster/config.ts';
-import { alarmOf } from '../../cluster/outlook.ts';
 import { splitIn } from '../../cluster/split.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
-import { outlookFrom } from '../../plan/outlook.ts';
+import { assessmentFrom } from '../../plan/outlook.ts';
 import { actionsSection } from './actions.ts';
 import { chartsSection } from './charts.ts';
 import { configurationSection } from './configuration.ts';
@@ -41,10 +40,10 @@ const headings = {
 export function sectionsOf(shown: Shown): readonly Section[] {
   const { seen, lines, gone } = shown;
   const { keys } = seen.consul;
-  const outlook = outlookFrom(seen);
+  const { health, outlook } = assessmentFrom(seen);
   const tasks = tasksIn(seen, outlook, gone);
   const codes = new Set(tasks.flatMap(({ code }) => code ?? []));
-  const look = tasks.some(({ isUrgent }) => isUrgent) ? 'bad' : looks[alarmOf(outlook, keys)];
+  const look = looks[health];
   const parts: Readonly<Record<keyof typeof headings, Html>> = {
     todo: html`${todoSection(tasks)} ${entriesFor(codes)}`,
     members: membersSection(shown),
@@ -65,7 +64,7 @@ export function sectionsOf(shown: Shown): readonly Section[] {
   ];
 }
 
-const looks = { ok: 'good', warning: 'poor', critical: 'bad' };
+const looks = { ok: 'good', warning: 'poor', critical: 'bad', unknown: 'bad' };
 
 function topOf({ seen }: Shown): Html {
   const keys = currentKeys(seen);

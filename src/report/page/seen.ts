@@ -63,8 +63,6 @@ export function currentKeys({ consul }: Pick<Seen, 'consul'>): ClusterKeys | nul
 /** What the charts are made from, at one moment. All in bytes. */
 export interface Sample {
   readonly atWallMs: number;
-  /** The names of the present members; null = not known. */
-  readonly members: readonly string[] | null;
   /** How far the leader has written; null = not known. */
   readonly written: number | null;
   /** By member: how much of that it has not replayed. */
@@ -78,8 +76,7 @@ const mostSlots = 200;
 
 export function sampleOf(keys: ClusterKeys | null, atWallMs: number): Sample {
   const status = currentStatus(keys);
-  const members = keys === null ? null : [...keys.members.keys()];
-  if (keys === null || status === null) return { atWallMs, members, written: null, lags: new Map(), kept: new Map() };
+  if (keys === null || status === null) return { atWallMs, written: null, lags: new Map(), kept: new Map() };
   const behind = (position: Lsn): number => Math.max(0, Number(status.optime - position));
   const leader = leaderName(keys);
   const lags = [...keys.members].flatMap(([name, { value }]) => {
@@ -87,7 +84,7 @@ export function sampleOf(keys: ClusterKeys | null, atWallMs: number): Sample {
     return name === leader || replayed === null ? [] : [[name, behind(replayed)] as const];
   });
   const kept = [...retainedBySlot(keys)].sort(([, a], [, b]) => b - a).slice(0, mostSlots);
-  return { atWallMs, members, written: Number(status.optime), lags: new Map(lags), kept: new Map(kept) };
+  return { atWallMs, written: Number(status.optime), lags: new Map(lags), kept: new Map(kept) };
 }
 
 /** The bytes of WAL that the leader retains for each logical slot. */
@@ -111,7 +108,8 @@ export interface Line {
 /** A member whose key is gone: Consul drops it with the session of an agent that has died. */
 export interface Gone {
   readonly name: string;
-  readonly lastSeenWallMs: number;
+  /** Null = unknown. */
+  readonly lastSeenWallMs: number | null;
 }
 
 /** Everything that the page is made from. */

@@ -2,12 +2,15 @@ import { inProse } from '../../base/command.ts';
 import { listed } from '../../base/listed.ts';
 import { shellWord } from '../../base/quote.ts';
 import { sizeText } from '../../base/size.ts';
+import { assess } from '../../cluster/assessment.ts';
+import { missingFix } from '../../cluster/concerns.ts';
 import { isHarmless, type Outlook, type SlotOutlook } from '../../cluster/outlook.ts';
 import type { ClusterKeys, Member } from '../../domain/cluster.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import { codeOf, sentenceOf } from '../../domain/reason.ts';
 import { isUnready } from '../../domain/slot.ts';
 import { consumersIn, invalidationText, isNearInvalidation } from '../consumers.ts';
+import { promotionHint } from '../../plan/outlook-words.ts';
 import { entryOf } from '../runbook.ts';
 import { html, prose, type Html } from './html.ts';
 import { troubleOf } from './members.ts';
@@ -48,7 +51,8 @@ export function tasksIn(seen: Seen, outlook: Outlook, gone: readonly Gone[] = []
   ];
   // What passes by itself comes last.
   const rank = ({ isUrgent, fix }: Task): number => (isUrgent ? 0 : fix === null ? 2 : 1);
-  return tasks.toSorted((a, b) => rank(a) - rank(b));
+  const rest = silent.length === 0 ? concernTasks(keys, tasks.length > 0) : [];
+  return [...tasks, ...rest].toSorted((a, b) => rank(a) - rank(b));
 }
 
 function consulTask({ consul: { contact }, self }: Seen): Task {
@@ -57,7 +61,8 @@ function consulTask({ consul: { contact }, self }: Seen): Task {
   return { isUrgent: true, subject: 'Consul', what: `does not answer: ${why}`, fix, code: 'consul_silent' };
 }
 
-function leaderTasks({ leader, split, isWritable, successor, reason, failsafeLeader }: Outlook): readonly Task[] {
+function leaderTasks(outlook: Outlook): readonly Task[] {
+  const { leader, split, isWritable, successor, reason, failsafeLeader, promotion } = outlook;
   const isUrgent = true;
   if (failsafeLeader !== undefined && split === null) {
     const what = 'is running in failsafe mode without the leader key';
@@ -80,7 +85,9 @@ function leaderTasks({ leader, split, isWritable, successor, reason, failsafeLea
       fix:
         successor === null
           ? (entryOf('no_leader')?.toDo ?? null)
-          : `Wait a few seconds: ${inProse(successor)} is about to take over.`,
+          : promotion === undefined
+            ? `Wait a few seconds: ${inProse(successor)} is about to take over.`
+            : promotionHint(promotion, successor),
     },
     code: 'no_leader',
   };
@@ -158,7 +165,23 @@ function memberTasks(keys: ClusterKeys): readonly Task[] {
 
 function goneTask({ name }: Gone): Task {
   const what = 'is missing: its agent has stopped or cannot reach Consul, so the state of its server is unknown';
-  return { isUrgent: false, subject: name, what, fix: startAgent, code: 'agent_down' };
+  return { isUrgent: false, subject: name, what, fix: missingFix(name), code: 'agent_down' };
+}
+
+/** The concerns that have no task of their own. */
+const unmatched: ReadonlySet<string> = new Set(['declared slot', 'gate', 'member names', 'stream']);
+
+/** The page never says that there is nothing to do while the assessment has a concern. */
+function concernTasks(keys: ClusterKeys, hasOthers: boolean): readonly Task[] {
+  return assess(keys)
+    .concerns.filter(({ subject }) => !hasOthers || unmatched.has(subject))
+    .map(({ member, found, fix }) => ({
+      isUrgent: false,
+      subject: `${member ?? 'Cluster'}:`,
+      what: found,
+      fix,
+      code: null,
+    }));
 }
 
 function ownTasks({ problems, self }: Seen, outlook: Outlook): readonly Task[] {

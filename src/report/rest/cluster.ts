@@ -1,10 +1,12 @@
 import { roleIn } from '../../cluster/members.ts';
+import { missingMembersIn } from '../../cluster/roster.ts';
 import { replicationStateIn } from '../../cluster/silent-standbys.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
 import { leaderName, type ClusterKeys, type Member } from '../../domain/cluster.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { configOf, isPaused } from '../../view/select.ts';
+import { missingToJson } from '../assessment-words.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
 import { contactStatus } from './member-status.ts';
 import { parseUrl } from '../../domain/url.ts';
@@ -17,6 +19,7 @@ export function answerCluster({ turn: { view }, nowMs }: AnswerContext): Answer 
   const optime = keys.status?.value?.optime ?? keys.optimeLeader?.value ?? 0n;
   const names = [...keys.members.keys()].sort();
   const config = configOf(view);
+  const missing = missingMembersIn(keys).map(missingToJson);
   return json(200, {
     members: names.map((name) => {
       const key = keys.members.get(name);
@@ -25,7 +28,10 @@ export function answerCluster({ turn: { view }, nowMs }: AnswerContext): Answer 
     ...(isPaused(view) ? { pause: true } : {}),
     ...scheduledSwitchover(keys),
     scope: view.self.scope,
-    slotkeeper: { consul: contactStatus(contact, nowMs) },
+    slotkeeper: {
+      consul: contactStatus(contact, nowMs),
+      ...(missing.length === 0 ? {} : { missing_members: missing }),
+    },
   });
 }
 

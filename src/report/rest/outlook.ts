@@ -1,13 +1,15 @@
-import { outlookOfView } from '../../plan/outlook.ts';
+import { assessmentOfView } from '../../plan/outlook.ts';
 import { outlookToJson } from '../outlook-json.ts';
 import { json, type Answer, type AnswerContext } from './answer.ts';
 import { contactStatus } from './member-status.ts';
 
 /** `/failover-outlook`: what happens if the primary dies now, in a sentence and in detail; the same on every member. */
 export function answerOutlook({ turn: { view }, nowMs }: AnswerContext): Answer {
+  const { health, outlook } = assessmentOfView(view);
   return json(200, {
     scope: view.self.scope,
-    ...outlookToJson(outlookOfView(view)),
+    health,
+    ...outlookToJson(outlook),
     consul: contactStatus(view.consul.contact, nowMs),
   });
 }

@@ -1,8 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { describeError } from '../../base/errors.ts';
+import { assessmentFrom } from '../../plan/outlook.ts';
 import { documentOf, sectionsOf, titleOf, waitingDocument, type Section } from '../page/page.ts';
 import { runbookPage } from '../page/runbook-page.ts';
-import type { Gone, Line, Sample, Seen } from '../page/seen.ts';
+import type { Line, Sample, Seen } from '../page/seen.ts';
 import { readPageFiles, type PageFile } from './page-files.ts';
 import { pathOf, type ForPage } from './page-request.ts';
 
@@ -16,8 +17,6 @@ const policy = [
 /** One each 15 s makes an hour. */
 const mostSamples = 240;
 const mostLines = 100;
-/** After a day, a missing member was removed on purpose, or everybody knows about it. */
-const goneForMs = 86_400_000;
 const lookEveryMs = 1_000;
 /** An agent that needs longer than this hangs. */
 const answerMs = 5_000;
@@ -47,8 +46,6 @@ export class PageServer {
   readonly #files = readPageFiles();
   readonly #samples: Sample[] = [];
   readonly #lines: Line[] = [];
-  /** When each member was there last. */
-  readonly #lastSeen = new Map<string, number>();
   readonly #waiting = new Set<(seen: Seen | null) => void>();
   readonly #readers = new Set<ServerResponse>();
   /** Readers that get every section next, because they have missed changes: since their page was made, or while they were too slow. */
@@ -81,7 +78,6 @@ export class PageServer {
       case 'sample':
         this.#samples.push(message.sample);
         if (this.#samples.length > mostSamples) this.#samples.shift();
-        this.#meet(message.sample);
         return;
       case 'line':
         this.#lines.push(message.line);
@@ -97,16 +93,6 @@ export class PageServer {
   close(): void {
     if (this.#timer !== null) clearInterval(this.#timer);
     for (const reader of this.#readers) reader.end();
-  }
-
-  #meet({ members, atWallMs }: Sample): void {
-    for (const name of members ?? []) this.#lastSeen.set(name, atWallMs);
-    for (const [name, seenAtMs] of this.#lastSeen) if (atWallMs - seenAtMs > goneForMs) this.#lastSeen.delete(name);
-  }
-
-  #gone({ consul: { keys } }: Seen): readonly Gone[] {
-    const gone = [...this.#lastSeen].filter(([name]) => keys !== null && !keys.members.has(name));
-    return gone.map(([name, lastSeenWallMs]) => ({ name, lastSeenWallMs }));
   }
 
   async #document(): Promise<Sent> {
@@ -133,7 +119,15 @@ export class PageServer {
     try {
       return seen === null
         ? null
-        : { seen, sections: sectionsOf({ seen, samples: this.#samples, lines: this.#lines, gone: this.#gone(seen) }) };
+        : {
+            seen,
+            sections: sectionsOf({
+              seen,
+              samples: this.#samples,
+              lines: this.#lines,
+              gone: assessmentFrom(seen).missing,
+            }),
+          };
     } catch (error) {
       // Health checks pass through this thread, so an error in the page must not end it.
       if (!this.#hasFailed) this.#agent.failed(describeError(error));

@@ -1,3 +1,4 @@
+import { ofPresentCluster } from '../../cluster/upgrades.ts';
 import type { Status } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { furthestOf } from '../../domain/server.ts';
@@ -13,7 +14,8 @@ export function withMissedPromotion(view: View, look: ServerLook): View {
   if (!wasStandby || promotion !== null || asStandby !== null || lastStatus === null) return view;
   if (formerSelf.timeline === null || formerSelf.timeline >= look.timeline) return view;
   if (formerSelf.extras?.systemIdentifier !== look.systemIdentifier) return view;
-  if (lastSlotHistory.some((entry) => entry.timeline >= look.timeline)) return view;
+  const recorded = ofPresentCluster(lastSlotHistory, view.consul.keys, view.nowWallMs);
+  if (recorded.some((entry) => entry.timeline >= look.timeline)) return view;
   const before = {
     timeline: formerSelf.timeline,
     verdicts: [...formerSelf.slots.values()],

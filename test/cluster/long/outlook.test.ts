@@ -75,7 +75,7 @@ describe.each(await completePostgres())('the outlook, PostgreSQL $version', { ti
       },
       { what: 'everybody to say the same', timeoutMs },
     );
-    expect(sentences[0]).toMatch(/ takes over in about a second \(.*\); both slots go on\.$/);
+    expect(sentences[0]).toMatch(/ takes over in about a second \(.*\); both slots survive\.$/);
   });
 
   test.for([1, 2, 3, 4, 5])('comes true, round %i', async (round) => {

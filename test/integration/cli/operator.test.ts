@@ -90,9 +90,7 @@ describe('the commands of operators', () => {
       'When, e.g. 2030-01-02T03:04 [now]: ',
       `Are you sure you want to switchover the cluster ${scope} to beta at 2100-01-01T00:00:00+00:00, demoting the present leader alpha?`,
     ]);
-    expect(person.said.join('\n')).toMatch(
-      /Would lose their place[^]*\| beta +\| streaming \| +\S+ \| +1 of 1 \| none/,
-    );
+    expect(person.said.join('\n')).toMatch(/Slots at risk[^]*\| beta +\| streaming \| +\S+ \| +1 of 1 \| none/);
     expect(JSON.parse((await stored('failover')) ?? '')).toMatchObject({ leader: 'alpha', member: 'beta' });
   });
 
@@ -100,7 +98,7 @@ describe('the commands of operators', () => {
     const ctrlC = new AbortController();
     const ended = switchover(handover(), terminal({ stop: ctrlC.signal }));
     const refused = expect(ended).rejects.toThrow(
-      new Interrupted(`the switchover goes on; slotkeeper list ${scope} shows who leads`),
+      new Interrupted(`the switchover continues; slotkeeper list ${scope} shows the result`),
     );
     await eventually(() => stored('failover'), { what: 'the request' });
     ctrlC.abort();
@@ -184,7 +182,7 @@ describe('the commands of operators', () => {
       terminal({ confirm: (question) => (asked.push(question), Promise.resolve(answer)) });
     expect(await promoteCluster({ ...access(), force: false }, person(false))).toBe(exitCodes.failure);
     expect(await stored('config')).toBe(config);
-    expect(asked[0]).toMatch(/^alpha still gets WAL: the other cluster has to be demoted or stopped first/);
+    expect(asked[0]).toMatch(/^alpha still receives WAL\. Demote or stop the other cluster first/);
     const promoted = promoteCluster({ ...access(), force: false }, person(true));
     await eventually(async () => (await stored('config')) === '{"ttl":30}', { what: 'a cluster of its own' });
     await become('primary');

@@ -47,7 +47,7 @@ describe('a cluster that slotkeeper leads', { timeout: 4 * timeoutMs }, () => {
     const standby = [...cluster().members.values()].find(({ name }) => name !== leader);
     shown = await openPage(browser, standby?.agent.restUrl ?? '');
     await until('#top', `Leader: ${leader}`);
-    await until('#outlook', 'its slot orders goes on');
+    await until('#outlook', 'slot orders survives');
     await until('#todo', 'No action is needed');
     await until('#slot-orders', 'disconnected');
     await shown.picture('a real cluster');
@@ -70,7 +70,7 @@ describe('a cluster that slotkeeper leads', { timeout: 4 * timeoutMs }, () => {
     await shown.page.keyboard.press('Escape');
     await until('#top', `Leader: ${next} since`);
     await until('#failovers', `${next} took over`);
-    await until('#failovers', 'orders went on');
+    await until('#failovers', 'orders survived');
     leader = next;
   });
 

@@ -18,7 +18,12 @@ describe('list', () => {
       '| pg3    |          | Replica | unknown   |    |   unknown |                      |',
       '+--------+----------+---------+-----------+----+-----------+----------------------+',
       ' Maintenance mode: on',
-      ' ! pg2: slot orders: not ready (waits for a restart)',
+      expect.stringMatching(/^ CRITICAL: If the primary \(pg1\) died now: no standby can be promoted/),
+      ' ! gone: its consumer cannot get the changes since 0/1 (it was dropped)',
+      ' ! declared but not created on the primary: orders',
+      ' ! pg1: no slotkeeper agent: another tool wrote its key',
+      ' ! pg2: no slotkeeper agent: another tool wrote its key',
+      ' ! pg2: 1 of 2 slots ready; orders: not ready (waits for a restart)',
       ' ! service/main/members/pg3 is not JSON',
     ]);
   });
@@ -48,12 +53,14 @@ describe('list', () => {
 
   it('tells that nobody leads, and that two think they do', () => {
     const two = new Map([
-      ['a', key(member({ role: 'primary' }))],
-      ['b', key(member({ role: 'primary' }))],
+      ['a', { ...key(member({ role: 'primary' })), session: 'a' }],
+      ['b', { ...key(member({ role: 'primary' })), session: 'b' }],
     ]);
     expect(summarize('main', { ...keys, members: two, leader: null }, []).problems).toEqual([
       'no member holds the leader lock',
-      'more than one member says that it is the primary: a, b',
+      'more than one member reports a running primary: a, b',
+      'a: no slotkeeper agent: another tool wrote its key',
+      'b: no slotkeeper agent: another tool wrote its key',
     ]);
   });
 

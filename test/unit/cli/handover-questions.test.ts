@@ -24,7 +24,7 @@ describe('before a switchover', () => {
   it('shows of each candidate how far it is behind, and which slots would lose their place', () => {
     expect(tableLines(candidateTable(cluster), { ...plain, columns: 80 })).toEqual([
       '+ Candidates --------+-----------+-------------+-------------------------------+',
-      '| Member | State     | Lag in MB | Slots ready | Would lose their place        |',
+      '| Member | State     | Lag in MB | Slots ready | Slots at risk                 |',
       '+--------+-----------+-----------+-------------+-------------------------------+',
       '| pg2    | streaming |        12 |      1 of 2 | orders (waits for a restart)  |',
       '| pg3    | unknown   |   unknown |      0 of 2 | audit (the member does not    |',
@@ -83,7 +83,7 @@ describe('before a switchover', () => {
 
 describe('before a standby cluster is promoted', () => {
   const bothWrite = 'If the other site still runs, both will accept writes.';
-  const fed = 'pg1 still gets WAL: the other cluster has to be demoted or stopped first.';
+  const fed = 'pg1 still receives WAL. Demote or stop the other cluster first.';
 
   const toldOf = (remote: Partial<RemoteReport> | null, replicationState: string | null) => {
     const heard = { end: 0x5000n, atWallMs: Date.UTC(2030, 0, 2), timeline: 1, catalogXmin: null, isDemoted: false };
@@ -95,9 +95,9 @@ describe('before a standby cluster is promoted', () => {
   };
 
   it('says when the other site was last heard of, and how much of its WAL is here', () => {
-    const last = 'The other site was last heard of at 2030-01-02T00:00:00.000Z, when its WAL ended at 0/5000.';
-    expect(toldOf({}, null)).toBe(`${last} This one has it up to 0/4F00. ${bothWrite}`);
-    expect(toldOf({}, 'streaming')).toBe(`${fed} ${last} This one has it up to 0/4F00. ${bothWrite}`);
+    const last = 'The other site last answered at 2030-01-02T00:00:00.000Z, when its WAL ended at 0/5000.';
+    expect(toldOf({}, null)).toBe(`${last} This site has WAL up to 0/4F00. ${bothWrite}`);
+    expect(toldOf({}, 'streaming')).toBe(`${fed} ${last} This site has WAL up to 0/4F00. ${bothWrite}`);
   });
 
   it('warns, too, where nothing is known of the other site', () => {
@@ -107,7 +107,7 @@ describe('before a standby cluster is promoted', () => {
 
   it('does not warn of a site that is demoted, which still streams what it has', () => {
     expect(toldOf({ isDemoted: true }, 'streaming')).toBe(
-      "The server at the other site's address is a standby by now, as after demote-cluster there.",
+      "The server at the other site's address is now a standby, as it is after demote-cluster.",
     );
   });
 });

@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest';
 import { checkResult } from '../../../src/cli/status/status-check.ts';
 import { summarize } from '../../../src/cli/status/cluster-summary.ts';
 import { statusLines } from '../../../src/cli/status/status.ts';
-import { outlookOf } from '../../../src/cluster/outlook.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import type { Verdict } from '../../../src/domain/slot.ts';
 import { aKey, aMember, aStatus, because, sessionOf, someKeys } from '../../support/turns.ts';
@@ -22,18 +21,18 @@ const lost = new Map([['audit', { from: 1n, why: 'it was dropped', atWallMs: 0 }
 const status = aStatus();
 
 test.for<[string, ClusterKeys, string, string]>([
-  ['everything goes on', keysWith({ kind: 'ready' }), 'OK', 'its slot orders goes on'],
-  ['a slot would be lost', keysWith(notReady), 'WARNING', 'orders might miss changes'],
-  ['nobody leads', keysWith({ kind: 'ready' }, { leader: null }), 'CRITICAL', 'Nobody leads now'],
-  ['there is no standby', someKeys({ members: new Map() }), 'CRITICAL', 'no standby can be promoted'],
+  ['every slot survives', keysWith({ kind: 'ready' }), 'ok', 'slot orders survives'],
+  ['a slot would be lost', keysWith(notReady), 'warning', 'orders might miss changes'],
+  ['nobody leads', keysWith({ kind: 'ready' }, { leader: null }), 'critical', 'There is no leader'],
+  ['there is no standby', someKeys({ members: new Map() }), 'critical', 'no standby can be promoted'],
   [
     'a slot is lost already',
     keysWith({ kind: 'ready' }, { status: aKey({ ...status, extras: { ...status.extras!, lost } }) }),
-    'CRITICAL',
-    'lost already: audit. If the primary',
+    'critical',
+    'Problems: audit: its consumer cannot get the changes since 0/1 (it was dropped)',
   ],
-])('status --check: %s', ([, keys, state, text]) => {
-  expect(checkResult(keys)).toMatchObject({ state, text: expect.stringContaining(text) as string });
+])('status --check: %s', ([, keys, health, text]) => {
+  expect(checkResult(keys)).toMatchObject({ health, text: expect.stringContaining(text) as string });
 });
 
 describe('status', () => {
@@ -46,16 +45,17 @@ describe('status', () => {
   ] as const;
 
   test('begins with the sentence, then tells what is wrong with what mends it, then members and slots', () => {
-    const lines = statusLines({ keys, outlook: outlookOf(keys), wrong, members }, { columns: null, colour: false });
+    const lines = statusLines({ keys, wrong, members }, { columns: null, colour: false });
     expect(lines[0]).toMatch(/^If the primary \(alpha\) died now: beta takes over/);
-    expect(lines[1]).toMatch(/^! beta: server: long long/);
-    expect(lines.slice(2, 5)).toEqual(['  do: see its log', '! cluster: slot: is not protected', `  do: ${fix}`]);
+    expect(lines[1]).toBe('Health: WARNING');
+    expect(lines[2]).toMatch(/^! beta: server: long long/);
+    expect(lines.slice(3, 6)).toEqual(['  hint: see its log', '! cluster: slot: is not protected', `  hint: ${fix}`]);
     expect(lines.find((line) => line.startsWith('| beta '))).toContain('takes over');
     expect(lines.find((line) => line.startsWith('| orders '))).toMatch(/may miss changes +\| beta: it \| waits/);
   });
 
   test('fits into 80 columns, but for a command that is to be copied', () => {
-    const lines = statusLines({ keys, outlook: outlookOf(keys), wrong, members }, { columns: 200, colour: false });
-    expect(lines.filter((line) => line.length > 80)).toEqual([`  do: ${fix}`]);
+    const lines = statusLines({ keys, wrong, members }, { columns: 200, colour: false });
+    expect(lines.filter((line) => line.length > 80)).toEqual([`  hint: ${fix}`]);
   });
 });

@@ -23,6 +23,8 @@ test("the names are Patroni's, and ours beside them", () => {
     optimeLeader: 'service/main/optime/leader',
     history: 'service/main/history',
     slotHistory: 'service/main/slot_history',
+    roster: 'service/main/roster',
+    leaderHistory: 'service/main/leader_history',
     removals: 'service/main/slotkeeper/removals',
     slotRequests: 'service/main/slotkeeper/slot_requests',
     lease: 'service/main/slotkeeper/lease',

@@ -54,15 +54,15 @@ const say = (keys: ClusterKeys): string => sayOutlook(outlookOf(keys));
 describe('slotkeeper leads', () => {
   test('the only standby takes over, with its slot', () => {
     expect(say(cluster({ beta: standby('beta') }))).toBe(
-      'If the primary (alpha) died now: beta takes over in about a second (30 s if the host is gone); its slot orders goes on.',
+      'If the primary (alpha) died now: beta takes over in about a second (30 s if the host is gone); slot orders survives.',
     );
   });
 
   test('a slot that is not ready is told with its reason and what mends it', () => {
     const slots = { audit: ready, billing: notHere, orders: ready };
     expect(say(cluster({ beta: standby('beta', { slots, problems: ['restart_never'] }) }))).toBe(
-      'If the primary (alpha) died now: beta takes over in about 3 s (30 s if the host is gone); 2 of 3 slots go on; ' +
-        'billing would lose its place, because it is not on beta yet; do: let its consumer read a new change, ' +
+      'If the primary (alpha) died now: beta takes over in about 3 s (30 s if the host is gone); 2 of 3 slots survive. ' +
+        'Slot billing would be lost, because it is not on beta yet. Hint: let its consumer read a new change, ' +
         'or allow one restart of each standby: `slotkeeper edit-config --set failover_slots.restart=allow`.',
     );
   });
@@ -73,8 +73,8 @@ describe('slotkeeper leads', () => {
     expect(outlook).toMatchObject({ successor: 'gamma', orElse: ['beta'], takesOverMs: 1_000 });
     expect(outlook.slots).toMatchObject([{ slot: 'orders', outcome: 'lost', on: 'beta' }]);
     expect(sayOutlook(outlook)).toContain(
-      'gamma, or beta if that has more by then, takes over in about a second (30 s if the host is gone); ' +
-        'no slot goes on; orders would lose its place on beta, because it is not on beta yet.',
+      'gamma (or beta, if it has more WAL by then) takes over in about a second (30 s if the host is gone); ' +
+        'no slot survives. Slot orders would be lost on beta, because it is not on beta yet.',
     );
   });
 
@@ -96,7 +96,7 @@ describe('slotkeeper leads', () => {
     const away = standby('beta', { slots: {}, unfit: 'its server is not running', over: { state: 'restarting' } });
     expect(say(cluster({ beta: away }))).toBe(
       'If the primary (alpha) died now: beta takes over in about 5 s (30 s if the host is gone); ' +
-        'nothing is known of the slots: its server is not running.',
+        'the state of the slots is unknown: its server is not running.',
     );
   });
 
@@ -126,16 +126,16 @@ describe('slotkeeper leads', () => {
     [
       'the cluster is paused',
       cluster({ beta: standby('beta') }, configured({ pause: true })),
-      'the cluster is paused; do',
+      'the cluster is paused. Hint',
     ],
   ])('nobody takes over where %s', ([, keys, why]) => {
-    expect(say(keys)).toContain(`If the primary (alpha) died now: nobody takes over, because ${why}`);
+    expect(say(keys)).toContain(`If the primary (alpha) died now: no standby takes over, because ${why}`);
     expect(outlookOf(keys)).toMatchObject({ successor: null, takesOverMs: null });
   });
 
   test('nobody leads: who takes over is known, what becomes of the slots is not', () => {
     expect(say(cluster({ beta: standby('beta') }, { leader: null }))).toMatch(
-      /^Nobody leads now: beta.* is about to take over; nothing is known of the slots: there is no leader\.$/,
+      /^There is no leader: beta.* is about to take over; the state of the slots is unknown: there is no leader\.$/,
     );
   });
 
@@ -143,7 +143,7 @@ describe('slotkeeper leads', () => {
     const lead = { ...defaultConfig.lead, standbyCluster: { host: 'far' } as never };
     const keys = cluster({ beta: standby('beta', { slots: {} }) }, configured({ lead }));
     expect(say(keys)).toMatch(
-      /^If the standby leader \(alpha\) died now: beta takes over .*; there is no logical slot to/,
+      /^If the standby leader \(alpha\) died now: beta takes over .*; there are no logical slots/,
     );
   });
 });
@@ -157,7 +157,7 @@ describe('somebody else promotes', () => {
       gamma: observed(standby('gamma', { slots: { audit: ready, orders: ready } })),
     });
     expect(say(keys)).toBe(
-      'If the primary (alpha) died now: gamma is the best standby to promote; both slots go on; on beta audit would be lost.',
+      'If the primary (alpha) died now: gamma is the best standby to promote; both slots survive. On beta, slot audit would be lost.',
     );
     expect(outlookOf(keys)).toMatchObject({ promotes: 'others', takesOverMs: null });
   });
@@ -209,7 +209,7 @@ describe('what becomes of a slot', () => {
     const extras = { ...status.extras!, unprotected: new Map([['own', 0x3000n]]) };
     const members = new Map([...keys.members, ['alpha', alpha] as const]);
     expect(say({ ...keys, members, status: aKey({ ...status, extras }) })).toContain(
-      `1 of 2 slots goes on; own would lose its place, because no standby has it; do: \`${command}\`.`,
+      `1 of 2 slots survives. Slot own would be lost, because no standby has it. Hint: \`${command}\`.`,
     );
   });
 });
@@ -218,9 +218,9 @@ test('without Consul nobody takes over', () => {
   const keys = cluster({ beta: standby('beta') });
   const consul = { keys, contact: { kind: 'broken', sinceMs: nowMs - 5_000, why: 'refused' } } as const;
   const sentence =
-    'If the primary (alpha) died now: nobody takes over, because Consul does not answer. Clients can still write: alpha needs no Consul for that.';
+    'If the primary (alpha) died now: no standby takes over, because Consul does not answer. Clients can still write: alpha does not need Consul for that.';
   expect(sayOutlook(outlookOfView(aView('beta', { consul })))).toBe(sentence);
   expect(sayOutlook(withoutConsul(null, null))).toBe(
-    'If the primary died now: nobody knows what comes then, because Consul does not answer.',
+    'If the primary died now: the outcome is unknown, because Consul does not answer.',
   );
 });

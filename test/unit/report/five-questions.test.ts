@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { summarize } from '../../../src/cli/status/cluster-summary.ts';
 import { statusLines } from '../../../src/cli/status/status.ts';
-import { outlookOf } from '../../../src/cluster/outlook.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
 import { outlookOfView } from '../../../src/plan/outlook.ts';
@@ -19,39 +18,39 @@ const keysIn = (name: StateName): ClusterKeys => states[name].turn.view.consul.k
 /** The answers to the first two, and to that about node2. */
 const answers: Readonly<Partial<Record<StateName, readonly [sentence: string, restart: string]>>> = {
   healthy: [
-    'If the primary (node1) died now: node2, or node3 if that has more by then, takes over in about a second (30 s if the host is gone); all 4 slots go on.',
-    'fine now',
+    'If the primary (node1) died now: node2 (or node3, if it has more WAL by then) takes over in about a second (30 s if the host is gone); all 4 slots survive.',
+    'safe now',
   ],
   'at risk': [
-    'If the primary (node1) died now: node2 takes over in about 3 s (30 s if the host is gone); 2 of 4 slots go on; billing and search ' +
-      'would lose their places, because they are not on node2 yet; do: let its consumer read a new change, or allow one ' +
+    'If the primary (node1) died now: node2 takes over in about 3 s (30 s if the host is gone); 2 of 4 slots survive. Slots billing and search ' +
+      'would be lost, because they are not on node2 yet. Hint: let its consumer read a new change, or allow one ' +
       'restart of each standby: `slotkeeper edit-config --set failover_slots.restart=allow`.',
-    'possible, but nobody can take over meanwhile: node3 cannot lead: it is 858 MB behind, and maximum_lag_on_failover allows 1 MB',
+    'possible, but no standby can take over meanwhile: node3 cannot lead: it is 858 MB behind, and maximum_lag_on_failover allows 1 MB',
   ],
   'a lone standby far behind': [
-    'If the primary (node1) died now: nobody takes over, because node2 cannot lead: it is 858 MB behind, and maximum_lag_on_failover allows 1 MB.',
-    'possible, but nobody can take over as it is',
+    'If the primary (node1) died now: no standby takes over, because node2 cannot lead: it is 858 MB behind, and maximum_lag_on_failover allows 1 MB.',
+    'possible, but no standby can take over even now',
   ],
   'far behind as allowed': [
-    'If the primary (node1) died now: node2 takes over in about a second (30 s if the host is gone); all 4 slots go on.',
-    'possible, but a failover meanwhile would cost the last 858 MB that were written',
+    'If the primary (node1) died now: node2 takes over in about a second (30 s if the host is gone); all 4 slots survive.',
+    'possible, but a failover meanwhile would lose the last 858 MB of WAL',
   ],
   'failing over': [
-    'Nobody leads now, and clients can not write: node2, or node3 if that has more by then, is about to take over; every slot is ready there.',
-    'not now: nobody leads now',
+    'There is no leader, and clients cannot write: node2 (or node3, if it has more WAL by then) is about to take over; every slot is ready there.',
+    'not now: there is no leader',
   ],
   split: [
-    'node1 and node3 are primaries at the same time, and what clients write to one the others never get; ' +
-      'do: stop PostgreSQL on node3 (host node3.test), unless clients write there: then on node1 (host node1.test).',
+    'node1 and node3 are primaries at the same time. Writes to one do not reach the others. ' +
+      'Hint: stop PostgreSQL on node3 (host node3.test), unless clients write there: then on node1 (host node1.test).',
     'not now: there are several primaries',
   ],
   'Consul gone': [
-    'If the primary (node1) died now: nobody takes over, because Consul does not answer. Clients can write only while node1 itself reaches Consul.',
+    'If the primary (node1) died now: no standby takes over, because Consul does not answer. Clients can write only while node1 itself reaches Consul.',
     'not now: Consul does not answer',
   ],
   paused: [
-    'If the primary (node1) died now: nobody takes over, because the cluster is paused; do: `slotkeeper resume`.',
-    'fine now',
+    'If the primary (node1) died now: no standby takes over, because the cluster is paused. Hint: `slotkeeper resume`.',
+    'safe now',
   ],
 };
 
@@ -68,12 +67,13 @@ test.each(Object.entries(answers))('%s', (name, [sentence, restart]) => {
 test('the terminal has all of them on one screen', () => {
   const keys = keysIn('at risk');
   const { members } = summarize('shop', keys, []);
-  const lines = statusLines({ keys, outlook: outlookOf(keys), wrong: [], members }, { columns: 80, colour: false });
+  const lines = statusLines({ keys, wrong: [], members }, { columns: 80, colour: false });
   const text = lines.join('\n');
   expect(lines.length).toBeLessThan(50);
   expect(text).toMatch(/^If the primary \(node1\) died now/);
   expect(text).toMatch(/billing +\| is lost +\| node2: not on this standby yet/);
-  expect(text).toContain('2026-01-02 02:23 UTC: node1 took over from node3; 4 of 4 slots were ready');
-  expect(text).toMatch(/node2 .*\n.*Restart: possible, but nobody can take over meanwhile/);
+  expect(text).toContain('2026-01-02 02:23 UTC: node1 took over from node3. Cause: unknown.');
+  expect(text).toContain('4 of 4 slots were ready');
+  expect(text).toMatch(/node2 .*\n.*Restart: possible, but no standby can take over meanwhile/);
   expect(text).toContain('slotkeeper edit-config --set failover_slots.restart=allow');
 });

@@ -66,7 +66,7 @@ describe('the first glance', () => {
   test('says who leads, since when, and the same sentence as everywhere else', () => {
     const { top = '', outlook = '' } = pageOf('healthy');
     expect(withoutTags(top)).toContain('shop Leader: node1 since 2026-01-02 02:23:05 UTC');
-    expect(withoutTags(outlook)).toContain('If the primary (node1) died now: node2, or node3 if that has more by then');
+    expect(withoutTags(outlook)).toContain('If the primary (node1) died now: node2 (or node3, if it has more WAL by then)');
     expect(outlook).toContain('class="good"');
   });
 
@@ -144,7 +144,7 @@ describe('what to do first', () => {
       withoutTags(sections.find(({ id }) => id === name)?.content.text ?? ''),
     );
     expect(todo).toContain('node4 is missing');
-    expect(members).toContain('node4 gone, last seen 2026-01-02 03:04:05 UTC');
+    expect(members).toContain('node4 missing, last seen 2026-01-02 03:04:05 UTC');
   });
 
   test('is two primaries, once, before anything else', () => {
@@ -251,12 +251,12 @@ describe('whether a server may be restarted now', () => {
 
   test('the only one that could take over may at that cost, also where another one is there that lags', () => {
     const why =
-      'nobody can take over meanwhile: node3 cannot lead: it is 858 MB behind, and maximum_lag_on_failover allows 1 MB';
+      'no standby can take over meanwhile: node3 cannot lead: it is 858 MB behind, and maximum_lag_on_failover allows 1 MB';
     expect(restartAdvice(keysIn('at risk'), 'node2')).toEqual({ may: 'at_a_cost', why });
   });
 
   test('one that others stream from may at their cost', () => {
-    const why = 'node5, node6 and node7 get nothing meanwhile';
+    const why = 'node5, node6 and node7 receive no WAL meanwhile';
     expect(restartAdvice(keysIn('fifty slots on eight members'), 'node3')).toEqual({ may: 'at_a_cost', why });
   });
 
@@ -329,7 +329,7 @@ describe('failovers', () => {
         gone: [],
       }).map(({ id, content }) => [id, withoutTags(content.text)]),
     );
-    expect(failovers).toContain('node1 lost changes timeline 4 orders lost all from its last position on: dropped');
+    expect(failovers).toContain('node1 recorded lost changes timeline 4 orders lost all changes since its last position: dropped');
     expect(top).toContain('Leader: node1 since 2026-01-02 02:23:05 UTC');
   });
 });
@@ -371,7 +371,7 @@ describe('what can be done from the page', () => {
     expect(names(seenIn('failing over', access))).toEqual(['pause', 'declare']);
     const { text } = actionsSection(seenIn('at risk', access));
     expect(text).not.toContain('Restart node1');
-    expect(text).toContain('Do not restart node1 now: it leads; hand over first.');
+    expect(text).toContain('Do not restart node1 now: it is the leader; switch over first.');
     expect(names(seenIn('Consul gone', access))).toEqual([]);
     expect(actionsSection(seenIn('Consul gone', access)).text).toContain('while Consul does not answer');
   });

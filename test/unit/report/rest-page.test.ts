@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { runbookCodes } from '../../../src/report/runbook.ts';
 import { startRest } from '../../support/rest.ts';
-import { aTurn, nowMs, someKeys } from '../../support/turns.ts';
+import { aKey, aTurn, nowMs, nowWallMs, someKeys } from '../../support/turns.ts';
 
 const asBrowser = { headers: { Accept: 'text/html,application/xhtml+xml,*/*;q=0.8' } };
 
@@ -53,13 +53,13 @@ describe('the page', () => {
     expect([...text.matchAll(/<section id="(\w+)">/g)].map(([, code]) => code)).toEqual(runbookCodes);
   });
 
-  test('remembers a member whose key Consul has dropped', async () => {
+  test('shows a member whose key Consul has dropped', async () => {
     const rest = await startRest();
     rest.server.show(aTurn('alpha'));
-    const keys = someKeys({ members: new Map([...someKeys().members].filter(([name]) => name !== 'beta')) });
+    const keys = someKeys({ roster: aKey(new Map([['gamma', { connUrl: null, lastSeenWallMs: nowWallMs }]])) });
     rest.server.show(aTurn('alpha', { view: { consul: { contact: { kind: 'good', atMs: nowMs }, keys } } }));
     const { text } = await rest.get('/', asBrowser);
-    expect(text).toContain('gone, last seen <time datetime="2026-01-02T03:04:05.000Z">');
+    expect(text).toContain('missing, last seen <time datetime="2026-01-02T03:04:05.000Z">');
   });
 
   test('has the last events, without those for developers', async () => {

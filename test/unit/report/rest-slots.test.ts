@@ -182,8 +182,8 @@ test('what happens if the primary dies now, in a sentence and for each slot', as
   const slot = { slot: 'orders', outcome: 'gap', on: 'beta', reason: 'hot_standby_feedback is off here' };
   expect((await rest.get('/failover-outlook')).body).toMatchObject({
     sentence:
-      'If the primary (alpha) died now: beta is the best standby to promote; no slot goes on; ' +
-      'orders might miss changes, because hot_standby_feedback is off here.',
+      'If the primary (alpha) died now: beta is the best standby to promote; no slot survives. ' +
+      'Slot orders might miss changes, because hot_standby_feedback is off here.',
     ...{ leader: 'alpha', promotes: 'others', successor: 'beta', slots: [slot] },
     standbys: [{ member: 'beta', can_take_over: true, slots: [slot] }],
   });

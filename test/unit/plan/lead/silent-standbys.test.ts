@@ -72,7 +72,7 @@ test('status says how much a failover would lose', () => {
   });
   const allCut = published(run(start, 8_000, cut));
   expect(outlookOf(allCut).lacks).toBe(0x4000n);
-  expect(sayOutlook(outlookOf(allCut))).toMatch(/without the last 16.*beta and gamma have stopped confirming WAL/);
+  expect(sayOutlook(outlookOf(allCut))).toMatch(/losing the last 16.*beta and gamma have stopped confirming WAL/);
   expect(alarmOf(outlookOf(allCut), allCut)).toBe('warning');
   expect(replicationStateIn(allCut, 'beta')).toBeNull();
   expect(outlookOf(published(run(start, 8_000, cut, idle)))).toMatchObject({

@@ -1,0 +1,23 @@
+import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
+import { primariesIn } from './members.ts';
+
+/** `ha: observe` without a primary: an operator or another tool has to promote a standby. */
+export interface ManualPromotion {
+  /** To be run on the host of that standby. */
+  readonly command: string;
+  /** The standbys that still report a stream from outside the present members, so that the primary may be running; sorted. */
+  readonly stillStreaming: readonly string[];
+}
+
+/** Null = a member leads, or one reports a running primary. */
+export function manualPromotionIn(keys: ClusterKeys): ManualPromotion | null {
+  if (leaderName(keys) !== null || primariesIn(keys).length > 0) return null;
+  const stillStreaming = [...keys.members]
+    .filter(([, { session, value }]) => {
+      const upstream = keys.members.get(value?.extras?.upstream ?? '')?.value;
+      return session !== null && value?.replicationState === 'streaming' && upstream?.role !== 'replica';
+    })
+    .map(([name]) => name)
+    .sort();
+  return { command: 'slotkeeper promote', stillStreaming };
+}

@@ -1,0 +1,152 @@
+import { describe, expect, test } from 'vitest';
+import { rosterWithout } from '../../../src/cli/members/forget-member.ts';
+import { summarize } from '../../../src/cli/status/cluster-summary.ts';
+import { listLines } from '../../../src/cli/status/list.ts';
+import { memberRecords } from '../../../src/cli/status/member-rows.ts';
+import { checkResult } from '../../../src/cli/status/status-check.ts';
+import { statusLines } from '../../../src/cli/status/status.ts';
+import { assess, type ClusterHealth, healthCodes } from '../../../src/cluster/assessment.ts';
+import { isOnlyObserved } from '../../../src/cluster/handover-refusal.ts';
+import { missingMembersIn, wantedRoster } from '../../../src/cluster/roster.ts';
+import { readWith } from '../../../src/consul/codec/reading.ts';
+import { decodeRoster, encodeRoster } from '../../../src/consul/codec/records.ts';
+import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
+import type { Roster } from '../../../src/domain/records.ts';
+import { sayOutlook } from '../../../src/plan/outlook-words.ts';
+import { plan } from '../../../src/plan/plan.ts';
+import { outlookMetrics } from '../../../src/report/metrics/outlook-metrics.ts';
+import { sectionsOf } from '../../../src/report/page/page.ts';
+import { seenOf } from '../../../src/report/page/seen.ts';
+import { aConfig, after, declared, later } from '../../support/situations.ts';
+import { aKey, aMember, aStandbyLook, aTurn, aView, nowMs, nowWallMs } from '../../support/turns.ts';
+import { sessionOf, someKeys } from '../../support/turns.ts';
+
+const plain = { columns: null, colour: false };
+const gamma = { connUrl: 'postgres://gamma.test:5432/postgres', lastSeenWallMs: nowWallMs };
+const roster: Roster = new Map([['gamma', gamma]]);
+const lacksGamma = someKeys({ roster: aKey(roster) });
+
+function membersOf(members: Readonly<Record<string, Member>>): ClusterKeys['members'] {
+  return new Map(Object.entries(members).map(([name, value]) => [name, aKey(value, { session: sessionOf(name) })]));
+}
+
+function withGamma(over: Partial<Member>): ClusterKeys {
+  const members = membersOf({ alpha: aMember('alpha'), beta: aMember('beta'), gamma: aMember('gamma', over) });
+  return someKeys({ members });
+}
+
+const uncreated = someKeys({ config: aKey(aConfig({ slots: new Map([['audit', declared]]) })) });
+const withProblem = withGamma({ extras: { ...aMember('gamma').extras!, problems: ['fsync'] } });
+
+test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
+  ['nothing is wrong', someKeys(), 'ok', null],
+  ['a member is missing', lacksGamma, 'warning', 'gamma: its agent is not in Consul; last seen 2026-01-02 03:04 UTC'],
+  ['a declared slot is absent', uncreated, 'warning', 'declared but not created on the primary: audit'],
+  ['a spare standby is down', withGamma({ state: 'stopped' }), 'warning', 'gamma: PostgreSQL is not running (stopped)'],
+  ['an agent reports a problem', withProblem, 'warning', 'gamma: fsync'],
+  ['there is no leader', someKeys({ leader: null }), 'critical', 'no member holds the leader lock'],
+])('every report agrees when %s', ([, keys, health, problem]) => {
+  const summary = summarize('demo', keys, []);
+  expect(summary).toMatchObject({ health, problems: problem === null ? [] : [problem] });
+  expect(checkResult(keys)).toMatchObject({ health, text: expect.stringContaining(problem ?? 'survives') as string });
+  expect(statusLines({ keys, wrong: [], members: summary.members }, plain)).toContain(
+    `Health: ${health.toUpperCase()}`,
+  );
+
+  const turn = aTurn('beta', { view: { consul: { contact: { kind: 'good', atMs: nowMs }, keys } } });
+  const moment = { turn, turnAtMs: nowMs, nowMs, nowWallMs };
+  const metric = outlookMetrics.find(({ name }) => name === 'slotkeeper_cluster_health');
+  const source = { ...turn, moment, outcomes: new Map(), certificates: [] };
+  expect(metric?.samples(source)).toEqual([{ value: healthCodes[health] }]);
+
+  const page = sectionsOf({ seen: seenOf(moment, null), samples: [], lines: [], gone: assess(keys).missing });
+  const textOf = (part: string): string => page.find(({ id }) => id === part)?.content.text ?? '';
+  expect(textOf('outlook')).toContain(
+    `class="${{ ok: 'good', warning: 'poor', critical: 'bad', unknown: 'bad' }[health]}"`,
+  );
+  expect(textOf('todo').includes('<li')).toBe(health !== 'ok');
+});
+
+describe('a missing member', () => {
+  test('is in the tables for people, and apart from the members in what programs read', () => {
+    const summary = summarize('demo', lacksGamma, []);
+    expect(listLines(summary, plain)).toContainEqual(
+      expect.stringMatching(/^\| gamma +\| gamma\.test +\| +\| missing /),
+    );
+    expect(statusLines({ keys: lacksGamma, wrong: [], members: summary.members }, plain)).toContainEqual(
+      expect.stringMatching(/^\| gamma +\| +\| missing /),
+    );
+    expect(summary.members.map(({ name }) => name)).toEqual(['alpha', 'beta']);
+    expect(memberRecords([summary], false).rows).toHaveLength(2);
+    expect(summary.missing_members).toEqual([
+      { name: 'gamma', host: 'gamma.test', port: 5432, last_seen: '2026-01-02T03:04:05.000Z' },
+    ]);
+  });
+
+  test('keeps the first time that was recorded, until it returns', () => {
+    expect(wantedRoster(lacksGamma, new Map([['gamma', 1]])).get('gamma')).toEqual(gamma);
+    const back = { ...withGamma({}), roster: lacksGamma.roster };
+    expect(wantedRoster(back, new Map()).get('gamma')).toEqual({ ...gamma, lastSeenWallMs: null });
+  });
+
+  test('is not one that was renamed', () => {
+    const members = membersOf({ delta: aMember('delta', { connUrl: gamma.connUrl }) });
+    expect(missingMembersIn({ ...lacksGamma, members })).toEqual([]);
+  });
+
+  test('can be forgotten, unlike a present or unknown one', () => {
+    expect(rosterWithout(lacksGamma, 'gamma').size).toBe(0);
+    expect(() => rosterWithout(lacksGamma, 'beta')).toThrow('is still in Consul');
+    expect(() => rosterWithout(lacksGamma, 'gama')).toThrow('"gama" is not a missing member; missing: gamma');
+  });
+
+  test('is read back as written, and a damaged entry does not hide it', () => {
+    const read = (raw: string) => readWith('roster', (complain) => decodeRoster(raw, complain));
+    expect(read(encodeRoster(roster))).toEqual({ value: roster, problem: null });
+    expect(read(encodeRoster(roster).replace('"gamma":', '"x":1,"gamma":'))).toEqual({
+      value: roster,
+      problem: expect.stringContaining('members.x') as string,
+    });
+  });
+});
+
+describe('ha: observe with the primary dead', () => {
+  const leaderless = someKeys({ leader: null, members: new Map(), index: 101 });
+
+  /** What the standby's agent publishes once the leader key is gone. */
+  function published(name: string, look = aStandbyLook({ receiver: null })): Member {
+    const following = later(aView(name), 100);
+    const lost = after(following, [{ kind: 'keys', keys: leaderless }]);
+    return plan(after(lost, [{ kind: 'look', look, startedAtMs: lost.nowMs }])).member;
+  }
+  const keysOf = (members: Readonly<Record<string, Member>>) => ({ ...leaderless, members: membersOf(members) });
+  const say = (members: Readonly<Record<string, Member>>): string => sayOutlook(assess(keysOf(members)).outlook);
+  const withoutSlot = published('beta', aStandbyLook({ receiver: null, slots: [] }));
+
+  test('names the standby, its ready slots and the command', () => {
+    expect(say({ beta: withoutSlot, gamma: published('beta') })).toBe(
+      'There is no leader: gamma is the best standby to promote; slot orders is ready there. On beta, slot orders would be lost. ' +
+        'Hint: unless another tool manages failover, make sure that the primary is stopped, then run `slotkeeper promote` on gamma.',
+    );
+  });
+
+  test('prefers more WAL to a ready slot', () => {
+    const ahead = { ...withoutSlot, receiveLsn: 0x6000n };
+    expect(say({ beta: ahead, gamma: published('beta', aStandbyLook()) })).toContain(
+      'beta is the best standby to promote; no slot is ready there',
+    );
+  });
+
+  test('warns while a standby still streams', () => {
+    expect(say({ beta: published('beta', aStandbyLook()) })).toContain('The primary may still be running: beta still');
+  });
+
+  test('suggests no promotion once a member is a primary', () => {
+    expect(say({ beta: published('beta'), alpha: aMember('alpha') })).not.toContain('slotkeeper promote');
+  });
+
+  test('accepts no handover, unlike a cluster with a managed member', () => {
+    expect(isOnlyObserved(keysOf({ beta: published('beta') }))).toBe(true);
+    expect(isOnlyObserved(keysOf({ beta: published('beta'), gamma: aMember('gamma') }))).toBe(false);
+  });
+});
