@@ -85,7 +85,7 @@ describe('edit-config on a real Consul', () => {
     await edit({ apply: '-' }, terminal({ readInput }));
     expect(await stored()).toEqual({
       ttl: 30,
-      failover_slots: { drop_extra_slots: false, recreate_lost: 'on' },
+      failover_slots: { drop_extra_slots: false, recreate_lost: true },
       own: [1],
       loop_wait: 5,
     });

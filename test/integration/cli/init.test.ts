@@ -105,7 +105,7 @@ describe('init on real servers', () => {
       exitCodes.usage,
       /could not detect the name of the cluster; specify it with --scope/,
     ],
-    ['a scope that is none', { scope: 'a//b' }, exitCodes.usage, /--scope: "a\/b" is not allowed here/],
+    ['a scope that is none', { scope: 'a//b' }, exitCodes.usage, /--scope: "a\/\/b" is not allowed here/],
     ['an address that is none', { 'connect-address': 'x:y' }, exitCodes.usage, /--connect-address: "x:y" is not/],
     ['no such mode', { ha: 'lead' }, exitCodes.usage, /--ha: "lead" is neither observe nor manage/],
     ['no Consul', { consul: '127.0.0.1:1' }, exitCodes.consul, /ECONNREFUSED/],
