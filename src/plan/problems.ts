@@ -6,6 +6,7 @@ import { newerFormatProblem } from '../domain/stored-format.ts';
 import { configProblems } from './config-problems.ts';
 import { healthProblems } from './health-problems.ts';
 import { patroniProblems } from './patroni-problems.ts';
+import { walLevelProblem } from './wal-level.ts';
 import type { ClusterKeys, Key } from '../domain/cluster.ts';
 import { heartbeat } from '../domain/heartbeat.ts';
 import type { Problem } from '../domain/problem.ts';
@@ -150,14 +151,7 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
       fix: 'upgrade PostgreSQL',
     });
   }
-  if (decodingOf(look) === 'off') {
-    problems.push({
-      code: 'wal_level',
-      severity: 'error',
-      what: `wal_level is ${look.settings.walLevel}, but logical slots require logical`,
-      fix: '`ALTER SYSTEM SET wal_level = logical;` then restart the server',
-    });
-  }
+  if (decodingOf(look) === 'off') problems.push(walLevelProblem(look));
   problems.push(...privilegeProblems(view, look), ...retentionProblems(look), ...pluginProblems(view, look));
   problems.push(...durabilityProblems(view, look), ...replicationProblems(view), ...retainedWalProblems(view, look));
   problems.push(...waitProblems(view, look), ...unprotectedProblems(view, look));

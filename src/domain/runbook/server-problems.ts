@@ -20,7 +20,7 @@ export const serverProblems = {
   wal_level: {
     means:
       '`wal_level` is too low for logical decoding. No logical slot can be created on this server, or used after a failover to it.',
-    toDo: 'Set `wal_level = logical` on every member and restart them. With `ha: manage`, run `slotkeeper edit-config --set postgresql.parameters.wal_level=logical`, then `slotkeeper restart`.',
+    toDo: 'Set `wal_level = logical` on every member and restart them. Beside Patroni, run `patronictl edit-config -p wal_level=logical`, then `patronictl restart`. With `ha: manage`, `slotkeeper restart` is enough.',
   },
   system_identifier: {
     means: 'This server does not belong to the cluster of this scope. The agent does not change it.',

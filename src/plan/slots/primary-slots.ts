@@ -26,6 +26,7 @@ import { wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
+import { walLevelProblem } from '../wal-level.ts';
 import { mayPublish } from '../leadership.ts';
 import { hasRoom, roomProblem, roomReason } from './budget.ts';
 import { dropUnused } from './drop-unused.ts';
@@ -196,14 +197,7 @@ function obstacle(
       fix: `create the database, or correct slots.${name}.database with \`slotkeeper edit-config\``,
     };
   }
-  if (decodingOf(look) === 'off') {
-    return {
-      code: 'wal_level',
-      severity: 'error',
-      what: `wal_level is ${look.settings.walLevel}, but logical slots require logical`,
-      fix: '`ALTER SYSTEM SET wal_level = logical;` then restart the server',
-    };
-  }
+  if (decodingOf(look) === 'off') return walLevelProblem(look);
   return hasRoom(look, 1) ? null : roomProblem(look);
 }
 
