@@ -8,6 +8,7 @@ import type { Problem } from '../domain/problem.ts';
 import { slotNameFromMemberName } from '../domain/slot.ts';
 import { writeMinute } from '../domain/timestamp.ts';
 import { configIn } from './config.ts';
+import { consumersIn, isNearInvalidation } from './consumers.ts';
 import { failsafeLeaderIn } from './failsafe-leader.ts';
 import { currentStatus } from './members.ts';
 import { memberSlotIn } from './names.ts';
@@ -37,6 +38,7 @@ export function concernsIn(keys: ClusterKeys): readonly Concern[] {
     ...leaderConcerns(keys),
     ...missingMembersIn(keys).map(missingConcern),
     ...slotConcerns(keys),
+    ...consumerConcerns(keys),
     ...nameConcerns(keys),
     ...members.flatMap(([name, key]) => memberConcerns(keys, name, key)),
   ];
@@ -96,6 +98,14 @@ function slotConcerns(keys: ClusterKeys): readonly Concern[] {
   const found = `declared but not created on the primary: ${listed(absent, 'and', 5)}`;
   const undone = absent.length === 0 ? [] : [ofCluster('declared slot', 'warning', found)];
   return [...lost, ...undone, ...gateConcerns(keys, extras.gate)];
+}
+
+function consumerConcerns(keys: ClusterKeys): readonly Concern[] {
+  const slots = consumersIn(keys)
+    .filter(isNearInvalidation)
+    .map(({ slot }) => slot);
+  const found = `max_slot_wal_keep_size will soon invalidate ${listed(slots, 'and', 5)}`;
+  return slots.length === 0 ? [] : [ofCluster('consumer', 'error', found, fixInRunbook('consumer_behind'))];
 }
 
 /** It is no fault if a cascaded standby is left out: consumers never wait for it. */

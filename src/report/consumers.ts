@@ -1,52 +1,6 @@
 import { sizeText } from '../base/size.ts';
-import { currentStatus } from '../cluster/members.ts';
-import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
-import {
-  invalidationAlarmSeconds,
-  safeWalBytes,
-  secondsToInvalidation,
-  type ConsumerReport,
-} from '../domain/consumer.ts';
-import { maxLsn } from '../domain/lsn.ts';
+import type { Consumer } from '../cluster/consumers.ts';
 import { duration } from './words/said.ts';
-
-/** The consumer of one logical slot on the primary. Each figure is null if it is not known or does not apply. */
-export interface Consumer extends ConsumerReport {
-  readonly slot: string;
-  /** WAL that the consumer has not confirmed. */
-  readonly lagBytes: number | null;
-  /** WAL that can still be written before the slot exceeds `max_slot_wal_keep_size`. */
-  readonly safeBytes: number | null;
-  readonly secondsLeft: number | null;
-}
-
-/** The consumers as the leader reports them, sorted by slot. Empty without a leader, or if its agent is too old to report them. */
-export function consumersIn(keys: ClusterKeys): readonly Consumer[] {
-  const key = keys.members.get(leaderName(keys) ?? '');
-  const leader = key?.session == null ? null : key.value;
-  if (leader?.xlogLocation == null) return [];
-  const status = currentStatus(keys);
-  const end = maxLsn(leader.xlogLocation, status?.optime ?? 0n);
-  const consumers = [...(leader.extras?.consumers ?? [])].map(([slot, report]): Consumer => {
-    // A position is compared with the end of the WAL from the same key, because the two keys are written at different times.
-    const [position, endThen] =
-      status?.slots.has(slot) === true
-        ? [status.slots.get(slot), status.optime]
-        : [leader.slots.get(slot)?.position, leader.xlogLocation];
-    return {
-      ...report,
-      slot,
-      lagBytes: position == null || endThen === null ? null : Math.max(0, Number(endThen - position)),
-      safeBytes: safeWalBytes(report, end),
-      secondsLeft: secondsToInvalidation(report, end),
-    };
-  });
-  return consumers.sort((a, b) => (a.slot < b.slot ? -1 : 1));
-}
-
-export function isNearInvalidation({ secondsLeft }: Consumer): boolean {
-  return secondsLeft !== null && secondsLeft < invalidationAlarmSeconds;
-}
 
 /** For example `debezium at 10.0.0.7`; empty = not known. */
 export function clientText({ applicationName, clientAddress }: Consumer): string {

@@ -1,6 +1,7 @@
 import { leaderName } from '../../domain/cluster.ts';
 import { describeNewer } from '../../domain/stored-format.ts';
-import { consumersIn, consumerToJson } from '../consumers.ts';
+import { consumersIn } from '../../cluster/consumers.ts';
+import { consumerToJson } from '../consumers.ts';
 import { slotsUnknownBecause, slotSummaries, templateRows } from '../explain.ts';
 import { gateToJson, historyToJson, lostToJson, summaryToJson, templateToJson } from '../slots-json.ts';
 import { json, refusal, type Answer, type AnswerContext } from './answer.ts';

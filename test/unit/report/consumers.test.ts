@@ -8,7 +8,9 @@ import type { ReplicationClient, ServerLook } from '../../../src/domain/server.t
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { plan } from '../../../src/plan/plan.ts';
 import { planMember, wantedMember } from '../../../src/plan/publish.ts';
-import { consumersIn, invalidationText, type Consumer } from '../../../src/report/consumers.ts';
+import { concernsIn } from '../../../src/cluster/concerns.ts';
+import { consumersIn, type Consumer } from '../../../src/cluster/consumers.ts';
+import { invalidationText } from '../../../src/report/consumers.ts';
 import { metricsPage, outcomeTally } from '../../../src/report/metrics.ts';
 import type { View } from '../../../src/view/view.ts';
 import { startRest } from '../../support/rest.ts';
@@ -231,4 +233,13 @@ describe('every interface', () => {
       ]),
     );
   });
+});
+
+test('a slot that reaches its limit within an hour is part of the assessment', () => {
+  const found = (limit: bigint) =>
+    concernsIn(published(during(120, (second) => ({ end: writing(second), limit })))).flatMap((concern) =>
+      concern.subject === 'consumer' ? [concern.found] : [],
+    );
+  expect(found(1_024n * mib)).toEqual(['max_slot_wal_keep_size will soon invalidate orders']);
+  expect(found(100_000n * mib)).toEqual([]);
 });
