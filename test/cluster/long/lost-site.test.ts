@@ -142,9 +142,7 @@ describe.each(await completePostgres())(
       // All of them were written after the moment that the record names, but for what was on its way then.
       const heardAtMs = Date.parse(entry.formerSite?.heardAt ?? '') - performance.timeOrigin;
       expect(Math.min(...lost.map(([, atMs]) => atMs))).toBeGreaterThan(heardAtMs - 1_000);
-      expect(await slotkeeper(west().member('gamma'), 'slots', '--history')).toContain(
-        'The other site was last seen',
-      );
+      expect(await slotkeeper(west().member('gamma'), 'slots', '--history')).toContain('The other site was last seen');
 
       await rows.untilMore(300);
       const gone = new Set(lost.map(([row]) => row));

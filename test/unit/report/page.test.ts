@@ -66,7 +66,9 @@ describe('the first glance', () => {
   test('says who leads, since when, and the same sentence as everywhere else', () => {
     const { top = '', outlook = '' } = pageOf('healthy');
     expect(withoutTags(top)).toContain('shop Leader: node1 since 2026-01-02 02:23:05 UTC');
-    expect(withoutTags(outlook)).toContain('If the primary (node1) died now: node2 (or node3, if it has more WAL by then)');
+    expect(withoutTags(outlook)).toContain(
+      'If the primary (node1) died now: node2 (or node3, if it has more WAL by then)',
+    );
     expect(outlook).toContain('class="good"');
   });
 
@@ -329,7 +331,9 @@ describe('failovers', () => {
         gone: [],
       }).map(({ id, content }) => [id, withoutTags(content.text)]),
     );
-    expect(failovers).toContain('node1 recorded lost changes timeline 4 orders lost all changes since its last position: dropped');
+    expect(failovers).toContain(
+      'node1 recorded lost changes timeline 4 orders lost all changes since its last position: dropped',
+    );
     expect(top).toContain('Leader: node1 since 2026-01-02 02:23:05 UTC');
   });
 });
