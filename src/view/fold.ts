@@ -130,7 +130,7 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
       return withDisk(view, observation.disk, observation.startedAtMs);
     case 'notes': {
       const { notes, config } = observation;
-      const saved = isMovedToStandbyCluster(view, notes.ledUnder)
+      const saved = isMovedToStandbyCluster(view, notes, config)
         ? { config: null, configText: null }
         : { config, configText: notes.configText };
       const memory = { ...view.memory, lead: leadAfterNotes(view, { ...notes, configText: saved.configText }) };

@@ -1,4 +1,6 @@
 import { leaderName } from '../../domain/cluster.ts';
+import type { DynamicConfig } from '../../domain/config.ts';
+import type { NotesOnDisk } from '../../domain/disk.ts';
 import type { ReasonOf } from '../../domain/reason.ts';
 import { freshLook, ownUpstream } from '../select.ts';
 import type { View } from '../view.ts';
@@ -76,8 +78,15 @@ export function scopeToNote(view: View): string | null {
 
 /**
  * Whether the agent's file makes this data a standby cluster under a new scope. The saved configuration is then that of the
- * former cluster, and does not apply.
+ * former cluster, and does not apply. Without a recorded scope, as after Patroni or a recent copy, the origin of the saved
+ * configuration is unknown. It must then not promote a server that has never accepted writes.
  */
-export function isMovedToStandbyCluster({ self: { managed } }: View, ledUnder: string | null): boolean {
-  return managed?.bootstrapConfig?.lead.standbyCluster != null && ledUnder !== null && ledUnder !== managed.home;
+export function isMovedToStandbyCluster(
+  { self: { managed, name } }: View,
+  { ledUnder, term }: NotesOnDisk,
+  saved: DynamicConfig | null,
+): boolean {
+  if (managed?.bootstrapConfig?.lead.standbyCluster == null) return false;
+  if (ledUnder !== null) return ledUnder !== managed.home;
+  return saved?.lead.standbyCluster === null && term?.member !== name;
 }

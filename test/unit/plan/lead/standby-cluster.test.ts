@@ -3,9 +3,11 @@ import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
 import type { StandbyClusterConfig } from '../../../../src/domain/config.ts';
 import { wantedServerPlan } from '../../../../src/plan/lead/server-plan.ts';
 import { wantedStatus } from '../../../../src/plan/slots/status.ts';
+import { configOf } from '../../../../src/view/select.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
   aDisk,
+  aManagedSelf,
   aRequest,
   down,
   leadConfig,
@@ -13,9 +15,10 @@ import {
   managedKeys,
   membersKey,
   term,
+  vacantKeys,
   withConfig,
 } from '../../../support/lead.ts';
-import { actionsOf, holdOf, kindsOf, later } from '../../../support/situations.ts';
+import { actionsOf, after, holdOf, kindsOf, later } from '../../../support/situations.ts';
 import {
   aKey,
   aLogicalSlot,
@@ -117,5 +120,23 @@ describe('an unreadable configuration that names a remote primary', () => {
     expect(kindsOf({ ...crashed(configText), config: leadConfig({}) })).toContain('start_server');
     for (const text of ['{"ttl": "soon"}', '{"ttl": "soon", "standby_cluster": null}'])
       expect(kindsOf(crashed(text))).not.toContain('start_server');
+  });
+});
+
+describe('with standby_cluster in the file, no key in Consul, and a saved configuration without it', () => {
+  const termOf = (member: string) => ({ member, systemIdentifier: '1', term: 7 });
+
+  test.for([
+    ['another scope', 'service/east', termOf('beta'), remote],
+    ['no recorded scope', null, null, remote],
+    ["no recorded scope, copied from another member's data", null, termOf('alpha'), remote],
+    ['this scope, which was promoted', 'service/shop', null, null],
+    ['a primary without a recorded scope', null, termOf('beta'), null],
+  ] as const)('data of %s', ([, ledUnder, term, expected]) => {
+    const self = { managed: aManagedSelf({ bootstrapConfig: standbyCluster }) };
+    const started = managed('beta', { self, view: { config: null }, keys: vacantKeys({ config: null }) });
+    const notes = { term, isUnled: false, ledUnder, configText: '{"ttl":30}' };
+    const view = after(started, [{ kind: 'notes', notes, config: leadConfig({}) }]);
+    expect(configOf(view)?.lead.standbyCluster).toEqual(expected);
   });
 });
