@@ -84,7 +84,7 @@ describe('what takes back and removes', () => {
 
   it.each([
     ['another name', ['other', 'Yes I am aware', 'alpha'], 'the cluster name does not match'],
-    ['a plain yes', ['', 'yes', 'alpha'], 'that is not "Yes I am aware"'],
+    ['a plain yes', ['', 'yes', 'alpha'], 'the answer is not "Yes I am aware"'],
     ['another leader', ['', 'Yes I am aware', 'beta'], "the leader's name does not match"],
     ['nothing', [], 'the cluster name does not match'],
   ])('remove: %s removes nothing', async (_what, answers, why) => {
