@@ -31,6 +31,9 @@ export function morphChildren(old: Element, wanted: Element): void {
 /** The node at or after `from` that stands for `wanted`; one without an id is only looked for in its place. */
 function matchFor(wanted: Node, from: ChildNode): ChildNode | null {
   const id = idOf(wanted);
+  // The parser drops the white space at the start of an update, but not that of the first page.
+  if (wanted instanceof Element && from instanceof Text && from.data.trim() === '' && from.nextSibling !== null)
+    return matchFor(wanted, from.nextSibling);
   if (id === '') return from.nodeName === wanted.nodeName && idOf(from) === '' ? from : null;
   for (let node: ChildNode | null = from; node !== null; node = node.nextSibling) if (idOf(node) === id) return node;
   return null;
