@@ -30,7 +30,7 @@ async function look(
 describe.each(Object.entries(states))('a cluster that is: %s', (name, state) => {
   test.each(['wide', 'phone', 'dark'] as const)('is shown without an error, %s', async (view) => {
     const { page, troubles, picture } = await look(state, view);
-    await expectText(page.locator('#outlook'), /^(?:If the|Nobody leads|node1 and node3 are primaries)/);
+    await expectText(page.locator('#outlook'), /^(?:If the|There is no leader|node1 and node3 are primaries)/);
     await picture(name);
     const tooWide = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
     expect(await page.evaluate(tooWide)).toBe(0);
