@@ -108,7 +108,7 @@ function wouldNotStart(obstacle: string): Problem {
     code: 'server_start',
     severity: 'error',
     what: `the server runs, and would not start again with its configuration: ${obstacle}`,
-    fix: "mend what is named, or correct postgresql.config_dir in the agent's file, before slotkeeper manages this server",
+    fix: "fix the reported error, or correct postgresql.config_dir in the agent's file, before slotkeeper manages this server",
   };
 }
 

@@ -60,7 +60,7 @@ function toPrimary(keys: ClusterKeys): Direction {
   if (failsafe !== null) return { to: [failsafe], stays: (open) => isSame(open, failsafe), why: null };
   // Without a leader, an open connection leads to the last primary, or to no server at all. It stays open: an agent may
   // be restarted for an update while its server runs on.
-  if (leader === null) return { to: [], stays: () => true, why: 'nobody leads the cluster' };
+  if (leader === null) return { to: [], stays: () => true, why: 'the cluster has no leader' };
   const destination = destinationOf(keys, leader);
   const why =
     destination === null ? `${leader} leads, but its key does not say where its server is` : closed(keys, leader);

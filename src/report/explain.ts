@@ -138,6 +138,6 @@ export function describePromotion(entry: SlotHistoryEntry): string {
   const noGap = unknown + possibleGaps(entry).length === 0 ? 'no gap' : 'no known gap';
   const none = unknown + undone.length === 0 ? 'nothing lost' : noGap;
   const lost = gaps.length === 0 ? none : `lost: ${gaps.map(({ slot }) => slot).join(', ')}`;
-  const vain = undone.length === 0 ? '' : `, read in vain: ${undone.map(({ slot }) => slot).join(', ')}`;
+  const vain = undone.length === 0 ? '' : `, consumers hold lost changes: ${undone.map(({ slot }) => slot).join(', ')}`;
   return `${ready} of ${logical.length} slots were ready, ${lost}${vain}${doubt}`;
 }

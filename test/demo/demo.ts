@@ -108,7 +108,7 @@ async function playObserved(sandbox: Sandbox, options: DemoOptions, screen: Scre
       Promise.resolve(consumer.streaming?.url.includes(`:${node2.port}`) === true),
     );
     const consumerMs = (consumer.streaming?.atMs ?? performance.now()) - killedAtMs;
-    screen.say(`the consumer goes on from the slot on node2 (${new URL(url).host}) after ${Math.round(consumerMs)} ms`);
+    screen.say(`the consumer resumes from the slot on node2 (${new URL(url).host}) after ${Math.round(consumerMs)} ms`);
     const before = writer.acknowledged.size;
     await until('500 more rows are written', () => Promise.resolve(writer.acknowledged.size >= before + 500));
     await until('the slot is ready on node3 again', async () => isReady(await cluster.read(), ['node3']));

@@ -62,7 +62,7 @@ export async function playManaged(sandbox: Sandbox, options: DemoOptions, screen
     screen.say(`${second} accepts writes ${Math.round(failoverMs)} ms after the kill`);
     await until(`the consumer streams from ${second}`, () => streamsFrom(consumer, cluster.member(second).server.port));
     const consumerMs = (consumer.streaming?.atMs ?? performance.now()) - killedAtMs;
-    screen.say(`the consumer goes on from its slot there after ${Math.round(consumerMs)} ms`);
+    screen.say(`the consumer resumes from its slot there after ${Math.round(consumerMs)} ms`);
 
     screen.say(`starting the agent of ${first} again`);
     await cluster.member(first).agent.start();

@@ -86,7 +86,7 @@ export async function askEach(
     const { name } = member;
     const left = members.slice(at + 1).map((other) => other.name);
     const unasked = left.length === 0 ? '' : `; not asked: ${left.join(', ')}`;
-    const goesOn = `${name} goes on with it${unasked}; ${shell`slotkeeper list ${access.scope}`.text} shows the result`;
+    const goesOn = `${name} continues with the request${unasked}; ${shell`slotkeeper list ${access.scope}`.text} shows the result`;
     const words = await unlessInterrupted(told(member), terminal, goesOn).catch((error: unknown) => {
       if (!(error instanceof MemberError)) throw error;
       return `Failed: ${action} for member ${name} (${error.message})`;

@@ -207,7 +207,7 @@ async function untilPromoted(work: ManagedContext, signal: AbortSignal): Promise
     if (await isPrimaryNow(work, signal)) return;
     // The server may refuse the agent's login.
     const isPromoted = (await readIdentity(place.directory.root))?.role === 'primary';
-    if (signal.aborted) throw new ServerError('promote: given up; the server goes on with it', 'timeout', null);
+    if (signal.aborted) throw new ServerError('promote: stopped waiting; the promotion continues', 'timeout', null);
     if ((await postmasterPid(place.directory)) === null) {
       throw new ServerError('promote: the server has ended', 'not_running', null);
     }

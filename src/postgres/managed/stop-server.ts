@@ -27,7 +27,8 @@ export async function stopFast(
   sendSignal(pid, 'SIGINT');
   const isOnlyArchiving = superviseShutdown(directory, pid, awaited ?? everything, clock);
   while ((await postmasterPid(directory)) === pid) {
-    if (signal.aborted) throw new ServerError('stop the server: given up; it goes on ending', 'timeout', null);
+    if (signal.aborted)
+      throw new ServerError('stop the server: stopped waiting; the shutdown continues', 'timeout', null);
     if (isOnlyArchiving()) return stopImmediately(directory, clock);
     await pause(clock, pauseMs, signal);
   }

@@ -20,7 +20,7 @@ export function endOfWal(): Statement<Lsn> {
  */
 export function skipSegment(): Statement<Lsn> {
   return {
-    verb: 'go on in the next WAL segment',
+    verb: 'switch to the next WAL segment',
     text: `
 WITH marked AS (SELECT pg_catalog.pg_create_restore_point('slotkeeper: past the positions of consumers') AS at),
   switched AS (SELECT pg_catalog.pg_switch_wal() AS at FROM marked WHERE at IS NOT NULL)

@@ -104,14 +104,14 @@ function contentFindings(question: UpgradeQuestion): readonly Finding[] {
   if (!isCopy && freeBytes < sparedBytes)
     found.push(
       error(
-        `the new server needs ${sizeText(sparedBytes)} to go on with, and ${sizeText(freeBytes)} are free`,
+        `the new server needs ${sizeText(sparedBytes)} of working space, and ${sizeText(freeBytes)} are free`,
         'make room where the old data is: --clone works on one file system only',
       ),
     );
   if (isCopy && freeBytes < server.bytes * 1.05 + sparedBytes)
     found.push(
       error(
-        `the copy needs ${sizeText(server.bytes)} and ${sizeText(sparedBytes)} to go on with, and ${sizeText(freeBytes)} are free`,
+        `the copy needs ${sizeText(server.bytes)} and ${sizeText(sparedBytes)} of working space, and ${sizeText(freeBytes)} are free`,
         'name a larger place with --data-dir, or use --clone where the file system can',
       ),
     );
@@ -148,7 +148,8 @@ function slotFindings(slot: ConsumerSlot, { end }: UpgradeQuestion): readonly Fi
   const { name, isLost, isActive, confirmed } = slot;
   if (isTemplateName(name)) return [];
   const drop = `drop it: ${sql`SELECT pg_drop_replication_slot(${name})`.text}`;
-  if (isLost || confirmed === null) return [error(`slot ${name} is lost`, `${drop}, and let its consumer begin anew`)];
+  if (isLost || confirmed === null)
+    return [error(`slot ${name} is lost`, `${drop}, and restart its consumer from a new snapshot`)];
   const behind = Number(end - confirmed);
   if (!isActive)
     return [

@@ -70,7 +70,7 @@ export async function lookAtOriginal(old: ManagedContext, signal: AbortSignal): 
   // It may run with what its files said before somebody changed them. Once stopped it would stay down.
   const obstacle = await startObstacle(old, configOptions(old), signal);
   if (obstacle === null) return found;
-  throw new Error(`the server runs, and would not start again: mend its configuration first: ${obstacle}`);
+  throw new Error(`the server runs, and would not start again: fix its configuration first: ${obstacle}`);
 }
 
 export interface LookedAt extends Original {
@@ -200,7 +200,7 @@ export async function expectOldData({ place: { directory } }: ManagedContext, id
 /** Throws when the old server would not start. Checked before the new server is stopped. */
 export async function expectStart(old: ManagedContext, signal: AbortSignal): Promise<void> {
   const obstacle = await startObstacle(old, configOptions(old), signal);
-  if (obstacle !== null) throw new Error(`the old server would not start, so the new one goes on: ${obstacle}`);
+  if (obstacle !== null) throw new Error(`the old server would not start, so the new one keeps running: ${obstacle}`);
 }
 
 /**

@@ -7,7 +7,7 @@ import type { HeldWal } from '../sql/upgrade-facts.ts';
 export function onwardObstacle({ end, oldest, keepBytes }: HeldWal, beyond: Lsn, freeBytes: number): string | null {
   const needed = Number(beyond - end);
   if (needed > 0 && needed > freeBytes - sparedBytes)
-    return `its WAL has to go on by ${sizeText(needed)}, and ${sizeText(freeBytes)} are free. Make room where its pg_wal is`;
+    return `its WAL must advance by ${sizeText(needed)}, and ${sizeText(freeBytes)} are free. Make room where its pg_wal is`;
   const held = oldest === null ? 0 : Number(beyond - oldest);
   // The other half is for the WAL that is written until the consumers have connected.
   if (keepBytes === null || held <= keepBytes / 2) return null;

@@ -105,7 +105,7 @@ describe.each((await eachPostgresSince(17)).slice(0, 1))('a server before its up
     expect((await lookAtOriginal(work, never)).server.superuser).toBe('postgres');
     await appendFile(join(server.configDir, 'postgresql.conf'), "shared_bufers = '1GB'\n");
     await expect(lookAtOriginal(work, never)).rejects.toThrow(/would not start again: .*shared_bufers/s);
-    await expect(expectStart(work, never)).rejects.toThrow(/so the new one goes on: .*shared_bufers/s);
+    await expect(expectStart(work, never)).rejects.toThrow(/so the new one keeps running: .*shared_bufers/s);
   });
 
   test.runIf(canTell)('has crashed for good: no consumer has read further than its WAL files go', async () => {

@@ -56,7 +56,7 @@ describe('to the primary', () => {
 
   test('nobody while there is no leader; open connections stay, since an agent may only be starting again', () => {
     const none = [member('alpha', { role: 'primary' }), member('beta', { role: 'replica' })];
-    expect(shown(none)).toEqual({ to: [], why: 'nobody leads the cluster', stay: ['alpha', 'beta'] });
+    expect(shown(none)).toEqual({ to: [], why: 'the cluster has no leader', stay: ['alpha', 'beta'] });
   });
 
   test('nobody in a standby cluster', () => {

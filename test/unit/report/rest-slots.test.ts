@@ -69,7 +69,7 @@ test('?history says what consumers have read of a former primary in vain', async
   rest.server.show(turnWith(someKeys({ slotHistory: aKey([entry]) })));
   expect((await rest.get('/slots?history')).body['history']).toMatchObject([
     {
-      summary: '0 of 0 slots were ready, no gap, read in vain: orders',
+      summary: '0 of 0 slots were ready, no gap, consumers hold lost changes: orders',
       undone: [{ slot: 'orders', from: '0/3000', to: '0/3100', bytes: 256 }],
     },
   ]);

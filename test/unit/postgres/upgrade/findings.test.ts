@@ -64,7 +64,7 @@ test.each<[string, Partial<UpgradeQuestion>, string]>([
   ['prepared transactions', { server: { ...server, preparedTransactions: 2 } }, '2 prepared transactions wait'],
   ['tablespaces', { server: { ...server, tablespaces: ['fast'] } }, 'there are tablespaces (fast)'],
   ['subscriptions', { server: { ...server, subscriptions: 1 } }, '1 subscriptions get changes'],
-  ['a small disk', { freeBytes: 2 ** 30 }, 'the copy needs 1 GB and 1 GB to go on with, and 1 GB are free'],
+  ['a small disk', { freeBytes: 2 ** 30 }, 'the copy needs 1 GB and 1 GB of working space, and 1 GB are free'],
   ['a disk that the copy would fill', { freeBytes: 2 ** 31 }, 'and 2 GB are free'],
   ['a small disk for the WAL', { walDir: '/wal/18', walFreeBytes: 2 ** 24 }, 'the new pg_wal needs 1 GB, and 16 MB'],
   [
@@ -79,7 +79,7 @@ test.each<[string, Partial<UpgradeQuestion>, string]>([
 
 test('blocks that are shared need no room, and what the new server writes does', () => {
   expect(errorsOf({ freeBytes: 2 ** 30, isCopy: false })).toEqual([]);
-  expect(errorsOf({ freeBytes: 2 ** 29, isCopy: false }).join()).toContain('needs 1 GB to go on with, and 512 MB');
+  expect(errorsOf({ freeBytes: 2 ** 29, isCopy: false }).join()).toContain('needs 1 GB of working space, and 512 MB');
 });
 
 test('a consumer that is away or far behind is told: writers would wait for it', () => {
