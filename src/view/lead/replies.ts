@@ -91,12 +91,12 @@ function withSample(before: Replies | undefined, sample: Sample, nowMs: number):
   }
   const gapMs = nowMs - before.polledAtMs;
   const waitedMs = before.waitedMs + (before.silentUntil === null ? Math.min(gapMs, longestStepMs) : gapMs);
-  const isDue = waitedMs >= silentMs * patienceOf(before);
+  const isDue = waitedMs >= silentMs;
   const silentUntil = isDue ? sample.flushed + sample.unconfirmedBytes : before.silentUntil;
   return { ...fresh, waitedMs, silentUntil, falseAlarmsAtMs: recent };
 }
 
-/** A standby that stalls repeatedly gets more time, so that it does not leave and rejoin on every stall. */
+/** A standby that stalls repeatedly is replaced later, so that the standbys do not swap on every stall. It is never reported later. */
 function patienceOf({ falseAlarmsAtMs }: Replies): number {
   return Math.min(4, Math.max(1, falseAlarmsAtMs.length));
 }

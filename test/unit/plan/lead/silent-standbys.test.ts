@@ -58,6 +58,13 @@ test('a standby that stalls repeatedly gets more time', () => {
   expect(wanted(stalled(run(third, 310_000, idle)))).toEqual(['gamma']);
 });
 
+test('earlier outages do not delay the report of a cut, or keep commits waiting', () => {
+  const outage = (view: View): View => run(run(view, 8_000, cut), 1_000, idle);
+  const fourth = run(outage(outage(outage(start))), 7_500, cut);
+  expect(isSilent(fourth.memory.lead, 'beta')).toBe(true);
+  expect(wanted(fourth)).toEqual([]);
+});
+
 test('silence outlasts the connection, and ends when the standby has caught up', () => {
   const timedOut = run(run(start, 8_000, cut), 60_000, () => null);
   const states = [timedOut, run(timedOut, 4_000, slow), run(timedOut, 250, idle)];
