@@ -33,7 +33,8 @@ export async function promoteClosed(
   await closeForWrites(work, signal);
   // The postmaster reloads as soon as it is resumed, so the connections that were waiting can write.
   const beforeOpening = async (): Promise<void> => {
-    await work.alone(() => writeClosedFile(work, 'open'));
+    // Not through `alone`: its holder may be waiting for a connection, which the barrier blocks. No other work writes this file now.
+    await writeClosedFile(work, 'open');
     await signalReload(work);
   };
   const connection = await connectLocally(work, signal, { statementTimeoutMs: 0 });
