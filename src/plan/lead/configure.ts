@@ -10,8 +10,8 @@ import { act } from '../intent.ts';
 import { refusalOf } from '../refusal.ts';
 import { planRecheck } from './settings-review.ts';
 
-/** The wait after a change that had no effect. */
-const overruledForMs = 60_000;
+/** The wait after a change that had no effect. It is short, because somebody may have overruled the change before it was seen. */
+const overruledForMs = 10_000;
 
 /**
  * Writes PostgreSQL's configuration files when the wanted content has changed since this run last wrote them. It also writes them

@@ -247,7 +247,7 @@ describe('what PostgreSQL goes by counts, not what was written for it', () => {
     expect(kindsOf(overruled)).not.toContain('configure_server');
     expect(problemCodes(overruled)).toContain('synchronous_standby_names');
     expect(problemCodes(view)).not.toContain('synchronous_standby_names');
-    expect(kindsOf(triedAgo(60_000))).toContain('configure_server');
+    expect(kindsOf(triedAgo(10_000))).toContain('configure_server');
   });
 
   test('a standby has everything from the position of the look after the one that first shows it', () => {
