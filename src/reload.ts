@@ -57,12 +57,12 @@ async function checkChangedRoles(running: AgentConfig, read: AgentConfig): Promi
 }
 
 function refused({ path }: AgentFile, mistakes: readonly string[]): Reading {
-  const what = `${path} was read again and is wrong; all stays as it was: ${mistakes.join('; ')}`;
-  const fix = 'correct it, then `slotkeeper reload`';
+  const what = `${path} is invalid; the previous settings stay in effect: ${mistakes.join('; ')}`;
+  const fix = 'correct it, then run `slotkeeper reload`';
   return { adopted: null, problems: [{ code: 'agent_file', severity: 'error', what, fix }] };
 }
 
 function keptProblem({ path }: AgentFile, kept: readonly string[]): Problem {
-  const what = `${path} has changes that count only when the agent is started again: ${kept.join(', ')}`;
-  return { code: 'agent_file_kept', severity: 'warning', what, fix: 'take them back, or start the agent again' };
+  const what = `${path} has changes that take effect only after a restart of the agent: ${kept.join(', ')}`;
+  return { code: 'agent_file_kept', severity: 'warning', what, fix: 'revert them, or restart the agent' };
 }

@@ -108,7 +108,7 @@ type AgentFile = Omit<AgentConfig, 'unused' | 'notes'>;
 const agentFile: Field<AgentFile> = (file, place) => {
   const asked = isMap(file) ? ownValue(file, 'ha') : null;
   if (isMap(file) && isAbsent(asked) && !isAbsent(ownValue(file, 'bootstrap'))) {
-    const note = 'with ha: manage slotkeeper would use the section bootstrap, and promote';
+    const note = 'with ha: manage, slotkeeper would use the bootstrap section and promote servers';
     place.report({ kind: 'adjusted', path: ['ha'], found: null, allowed: 'observe', note });
   }
   const mode = ha(asked, child(place, 'ha'));
@@ -124,7 +124,7 @@ const consul: Field<ConsulConfig> = described((value, place) => {
   if (value !== undefined) return consulSection(value ?? {}, place);
   return refuse(place, 'missing', value, 'a section, e.g. consul: {host: "127.0.0.1:8500"}');
 }, consulSection.about ?? {});
-const anotherStore = unsupported('slotkeeper keeps its keys in Consul only');
+const anotherStore = unsupported('slotkeeper supports only Consul');
 
 const name: About = { allowed: '1 to 128 characters, without slashes', fallback: required };
 
@@ -149,20 +149,20 @@ const common = {
   ha: setting(
     '`manage`: slotkeeper elects and promotes the leader, and configures standbys; `observe`: another tool does; `beside`: Patroni does, in the same scope',
     anything,
-    { allowed: 'one of observe, manage, beside', fallback: '`observe`, or `beside` where a Patroni leads' },
+    { allowed: 'one of observe, manage, beside', fallback: '`observe`, or `beside` if Patroni manages the cluster' },
   ),
   consul,
   restapi: restSection,
   tags: tagsSection,
   log: logSection,
-  failover_slots: unsupported('this belongs into the cluster configuration: slotkeeper edit-config'),
+  failover_slots: unsupported('this belongs in the cluster configuration; use slotkeeper edit-config'),
   etcd: anotherStore,
   etcd3: anotherStore,
   zookeeper: anotherStore,
   exhibitor: anotherStore,
   raft: anotherStore,
   kubernetes: anotherStore,
-  citus: unsupported('slotkeeper does not know Citus'),
+  citus: unsupported('slotkeeper does not support Citus'),
 };
 
 const observed = object(

@@ -6,7 +6,7 @@ export function mistakeIn(name: string, value: unknown): string | null {
   const path = name.split('.');
   const findings: Finding[] = [];
   const read = fieldAt(path)(value, { path, secret: false, report: (finding) => findings.push(finding) });
-  return read === wrong ? (findings[0]?.allowed ?? 'something else') : null;
+  return read === wrong ? (findings[0]?.allowed ?? 'another value') : null;
 }
 
 function fieldAt(path: readonly string[]): Field<unknown> {

@@ -1,8 +1,7 @@
 import type { CommandLine } from '../postgres/settings.ts';
 import { described, isAbsent, refuse, type Field } from './field.ts';
 
-const allowed =
-  'a command: words as a shell separates them, with quotes and backslashes, but no variables and no pipes';
+const allowed = 'a command line with shell quoting, but without variables or pipes';
 
 /** A program with its arguments in one text, as Patroni takes scripts; no shell runs it. */
 export const commandLine: Field<CommandLine> = described<CommandLine>(

@@ -78,7 +78,7 @@ function merge(sources: readonly Source[]): Merged | Refused {
     const document = readYaml(text, fileTyping);
     if ('problems' in document) return { problems: named(document.problems) };
     const settings = document.value ?? {};
-    if (!isMap(settings)) return { problems: named([typeError('the file does not hold settings (name: value)')]) };
+    if (!isMap(settings)) return { problems: named([typeError('the file contains no settings (name: value)')]) };
     // In the first file, an empty `consul:` still selects the local Consul agent.
     value = parts.length === 0 ? settings : patchConfigDocument(value, settings);
     parts.push({ ...document, name, warnings: named(document.warnings) });

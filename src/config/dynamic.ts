@@ -184,7 +184,7 @@ function withLead(
 
 /** Patroni takes every empty value in a matcher for "any"; an unknown key would make it match far too much. */
 const anyText: Field<string | null> = (value, place) =>
-  value === '' ? null : optional(text('a text'), null)(value, place);
+  value === '' ? null : optional(text('a string'), null)(value, place);
 const ignoreSlots = list(
   object(
     { name: anyText, type: optional(choice('logical', 'physical'), null), database: anyText, plugin: anyText },
@@ -208,7 +208,7 @@ const pauseSetting = setting(
 const ignoreSlotsSetting = setting(
   'slots that slotkeeper ignores, unless they are declared',
   optional(ignoreSlots, []),
-  { allowed: 'a list of {name, type, database, plugin}; what is absent matches all' },
+  { allowed: 'a list of {name, type, database, plugin}; an omitted field matches any value' },
 );
 
 /** The settings of the key `config`, for people who write it. */
@@ -316,7 +316,7 @@ function isDeclarable(name: string, place: Place): boolean {
     kind: 'value',
     path: place.path,
     found: describeValue(name),
-    allowed: 'a slot name: 1 to 63 characters out of a-z, 0-9 and _',
+    allowed: 'a slot name: 1 to 63 lower-case letters, digits and underscores',
     ...(isReserved ? { note: reservedSlotName } : {}),
   });
   return false;

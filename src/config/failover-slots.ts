@@ -55,7 +55,7 @@ function distinct(
       seen.set(read(entry), entry);
       if (before === undefined) continue;
       flawed = true;
-      const note = before === entry ? 'it is there twice' : `it is the same as "${before}"`;
+      const note = before === entry ? 'it is listed twice' : `it is the same as "${before}"`;
       refuseWithNote(child(place, String(index)), entry, what, note);
     }
     return flawed ? wrong : given;
@@ -68,13 +68,12 @@ function refuseWithNote(place: Place, value: unknown, allowed: string, note: str
 }
 
 const templateDatabases = distinct(
-  list(catalogName('the name of a database'), 'a list of names of databases'),
+  list(catalogName('the name of a database'), 'a list of database names'),
   (name) => name,
   'each database once',
 );
 
-const standbyNames =
-  'all, or names of members or of their physical slots: a list, or one text with commas between them';
+const standbyNames = 'all, or names of members or of their physical slots, as a list or a comma-separated string';
 
 /** A member and its physical slot are the same to the gate: it waits for slots. */
 const namedStandbys = distinct(
@@ -89,7 +88,7 @@ const standbySlotNames: Field<FailoverSlotsConfig['standbySlotNames']> = (value,
   if (!Array.isArray(names)) return refuse(place, 'type', value, standbyNames);
   if (names.every((name) => name === '')) return null;
   if (!names.includes('all')) return namedStandbys(names, place);
-  return names.length === 1 ? 'all' : refuseWithNote(place, value, standbyNames, 'all stands alone');
+  return names.length === 1 ? 'all' : refuseWithNote(place, value, standbyNames, 'all cannot be combined with names');
 };
 
 const fields = object(

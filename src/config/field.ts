@@ -52,7 +52,7 @@ export interface About {
 }
 
 /** The fallback of what must be there. */
-export const required = 'must be given';
+export const required = 'required';
 
 /** Reads one value; undefined and null mean that it is absent. */
 export type Field<T> = ((value: unknown, place: Place) => T | typeof wrong) & { readonly about?: About };
@@ -220,7 +220,7 @@ export function integer(min: number, max: number): Field<number> {
       if (read === undefined) return refuse(place, 'type', value, allowed);
       return read >= min && read <= max ? read : refuse(place, 'value', value, allowed);
     },
-    { allowed: max === Number.MAX_SAFE_INTEGER ? `a whole number, ${min} at least` : allowed },
+    { allowed: max === Number.MAX_SAFE_INTEGER ? `a whole number, at least ${min}` : allowed },
   );
 }
 
@@ -274,7 +274,7 @@ export function object<T extends object>(shape: Shape<T>, unknownKeys: UnknownKe
 
 function nameType(value: unknown): string {
   if (Array.isArray(value)) return `a list of ${value.length}`;
-  if (typeof value === 'string') return 'a text';
+  if (typeof value === 'string') return 'a string';
   if (typeof value === 'number') return 'a number';
   return typeof value === 'boolean' ? 'true or false' : 'an object';
 }

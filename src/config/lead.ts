@@ -81,7 +81,7 @@ const standbyFields = object(
   {
     host: setting(
       'the remote primary that this standby cluster follows, or a comma-separated list of the servers that may be it',
-      unlessEmpty(text('the host of the primary that is followed')),
+      unlessEmpty(text('the host of the remote primary')),
     ),
     port: setting('the remote port, or a list with one for each host', unlessEmpty(ports)),
     primary_slot_name: setting(

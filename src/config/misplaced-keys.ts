@@ -33,7 +33,7 @@ export function misplacedKeys(
 /** Only a warning: Patroni ignores such keys, and working configurations have them. */
 export function misplacedFinding({ found, meant }: MisplacedKey): Finding {
   const name = meant.join('.');
-  const allowed = `${name}, which keeps its last good value meanwhile`;
+  const allowed = `${name}, which keeps its last valid value until this is corrected`;
   return { kind: 'unused', path: found, found: null, note: `did you mean ${name}?`, allowed };
 }
 

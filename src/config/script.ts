@@ -49,7 +49,7 @@ export function script<Flag extends string>(
 }
 
 function option(name: string, value: unknown, place: Place): ProgramOption | typeof wrong {
-  const allowed = 'an option for the command: a name and a text, a number, true or false';
+  const allowed = 'an option for the command: a name with a string, a number, true or false';
   if (!/^[A-Za-z][\w-]*$/.test(name)) return refuse(place, 'value', name, allowed);
   const isScalar = typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
   return isScalar ? { name, value: String(value) } : refuse({ ...place, secret: true }, 'type', value, allowed);

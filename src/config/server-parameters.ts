@@ -26,11 +26,11 @@ const ownParameters: Readonly<Record<string, string>> = {
   include: "postgresql.custom_conf in each agent's file",
   include_dir: "postgresql.custom_conf in each agent's file",
   include_if_exists: "postgresql.custom_conf in each agent's file",
-  hot_standby: 'nothing, it is always on',
-  primary_conninfo: 'nothing, slotkeeper says whom a standby follows',
-  primary_slot_name: 'nothing, slotkeeper says whom a standby follows',
-  wal_sender_shutdown_timeout: 'nothing, slotkeeper limits a shutdown itself',
-  promote_trigger_file: 'nothing, slotkeeper promotes',
+  hot_standby: 'no value, because it is always on',
+  primary_conninfo: 'no value, because slotkeeper sets the upstream of a standby',
+  primary_slot_name: 'no value, because slotkeeper sets the upstream of a standby',
+  wal_sender_shutdown_timeout: 'no value, because slotkeeper limits the shutdown time itself',
+  promote_trigger_file: 'no value, because slotkeeper promotes the server',
 };
 
 /** Settings that must agree on all members: they come from the cluster's configuration only. Value: Patroni's minimum and default. */
@@ -69,7 +69,7 @@ export const clusterParameters: Field<ServerParameters> = (value, place) => {
 /** `recovery_conf`: settings that only standbys have; who follows whom is not among them. */
 export const recoveryParameters: Field<ServerParameters> = parameters((name) => {
   const isTarget = name.startsWith('recovery_target') && name !== 'recovery_target_timeline';
-  return isTarget || name === 'standby_mode' ? 'nothing, a standby replays all that there is' : null;
+  return isTarget || name === 'standby_mode' ? 'no value, because a standby must replay all WAL' : null;
 });
 
 /** `recovery_conf` of a bootstrap method: it may stop somewhere. */
@@ -85,7 +85,7 @@ export const configLines: Field<readonly string[] | null> = (value, place) => {
 
 /** `elsewhere` returns where a setting belongs instead; null = it belongs here. */
 function parameters(elsewhere: (name: string) => string | null): Field<ServerParameters> {
-  const allowed = 'an object: setting of PostgreSQL → value';
+  const allowed = 'an object: PostgreSQL setting → value';
   return (value, place) => {
     if (isAbsent(value)) return {};
     if (!isMap(value)) return refuseSection(place, value, allowed);
@@ -112,12 +112,12 @@ function parameters(elsewhere: (name: string) => string | null): Field<ServerPar
 function parameterValue(name: string, value: unknown, place: Place): string | typeof wrong {
   // Names and values go into a file: neither may end its line there.
   if (!/^[a-z_][a-z0-9_$]*(?:\.[a-z_][a-z0-9_$]*)*$/.test(name)) {
-    return refuse(place, 'value', name, 'the name of a setting of PostgreSQL');
+    return refuse(place, 'value', name, 'the name of a PostgreSQL setting');
   }
   if (typeof value === 'boolean') return value ? 'on' : 'off';
   if (typeof value === 'number' && Number.isFinite(value)) return String(value);
-  if (typeof value !== 'string') return refuse(place, 'type', value, 'a text, a number, true or false');
-  return /[\0\r\n]/.test(value) ? refuse(place, 'value', value, 'a text of one line') : value;
+  if (typeof value !== 'string') return refuse(place, 'type', value, 'a string, a number, true or false');
+  return /[\0\r\n]/.test(value) ? refuse(place, 'value', value, 'a single-line string') : value;
 }
 
 /** Values below Patroni's minimum are raised to its default, as in Patroni; values that make no sense are refused. */

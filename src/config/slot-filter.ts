@@ -35,7 +35,7 @@ export function formatSlotFilter(terms: readonly SlotFilterTerm[]): string {
 }
 
 function readTerm(part: string): SlotFilterTerm | string {
-  if (part === '') return 'an empty term (two commas in a row, or one at an end)';
+  if (part === '') return 'an empty term (a doubled, leading or trailing comma)';
   const colon = part.indexOf(':');
   const word = colon < 0 ? 'name' : part.slice(0, colon).trim();
   const value = part.slice(colon + 1).trim();

@@ -33,7 +33,7 @@ export async function readSources(path: string): Promise<readonly Source[] | Unr
     }
     return sources;
   } catch (error) {
-    return unread(`the file cannot be read: ${describeError(error)}`, !exists && hasCode(error, 'ENOENT'));
+    return unread(`could not read the file: ${describeError(error)}`, !exists && hasCode(error, 'ENOENT'));
   }
 }
 
@@ -61,6 +61,6 @@ async function yamlFilesIn(directory: string): Promise<readonly string[]> {
 }
 
 function unread(what: string, isMissing = false): UnreadSource {
-  const fix = isMissing ? 'slotkeeper init writes one' : null;
+  const fix = isMissing ? 'run slotkeeper init to create one' : null;
   return { problems: [{ code: 'config_file', severity: 'error', what, fix }], isMissing };
 }

@@ -29,7 +29,12 @@ export function toolOptions(tool: string, taken: readonly string[]): Field<reado
 export function withoutReservedOptions(value: unknown, taken: readonly string[], place: Place): unknown {
   const isFree = ({ name, at }: Given): boolean => {
     if (name === null || !taken.includes(name)) return true;
-    place.report({ kind: 'unused', path: at.path, found: null, allowed: `nothing, slotkeeper sets --${name} itself` });
+    place.report({
+      kind: 'unused',
+      path: at.path,
+      found: null,
+      allowed: `no value, because slotkeeper sets --${name} itself`,
+    });
     return false;
   };
   if (Array.isArray(value)) {
@@ -78,7 +83,7 @@ function readOption(
   place: Place,
 ): ProgramOption | typeof wrong {
   if (!/^[a-z][a-z0-9_-]*$/.test(name)) return refuse(place, 'value', name, allowed);
-  if (taken.includes(name)) return refuse(place, 'unsupported', name, `slotkeeper gives ${tool} its --${name} itself`);
+  if (taken.includes(name)) return refuse(place, 'unsupported', name, `slotkeeper passes --${name} to ${tool} itself`);
   if (isAbsent(given)) return { name, value: null };
   if (typeof given === 'string') return { name, value: unquoted(given) };
   if (typeof given === 'number' || typeof given === 'boolean') return { name, value: String(given) };

@@ -50,7 +50,7 @@ describe("reading the agent's file again", () => {
     await rm(file.path);
     const { adopted, problems } = await readAgain(running, file);
     expect(adopted).toBeNull();
-    expect(problems[0]?.what).toContain('the file cannot be read');
+    expect(problems[0]?.what).toContain('could not read the file');
   });
 
   test('what needs another start is told by name', async () => {

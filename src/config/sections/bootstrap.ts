@@ -54,12 +54,12 @@ const dcs: Field<string | null> = (value, place) => {
 
 const user = object(
   {
-    password: optional(secret(text('a text')), null),
+    password: optional(secret(text('a string')), null),
     // They become part of a statement without quotes.
     options: optional(
       list(
-        text('words of CREATE ROLE', (it) => /^[A-Za-z][A-Za-z0-9_ ]*$/.test(it)),
-        'a list of words of CREATE ROLE',
+        text('options of CREATE ROLE', (it) => /^[A-Za-z][A-Za-z0-9_ ]*$/.test(it)),
+        'a list of CREATE ROLE options',
       ),
       [],
     ),
@@ -106,7 +106,7 @@ export const bootstrapSection: Field<BootstrapConfig> = described(
     const name = isMap(value) ? ownValue(value, 'method') : null;
     const method = typeof name === 'string' && name !== 'initdb' ? name : null;
     if (method !== null && Object.hasOwn(shape, method)) {
-      return refuse(child(place, 'method'), 'value', name, 'a name that bootstrap does not use itself');
+      return refuse(child(place, 'method'), 'value', name, 'a name that is not a bootstrap setting');
     }
     const read = object({ ...shape, ...(method === null ? {} : { [method]: () => null }) }, 'tell')(value, place);
     const made =

@@ -34,7 +34,7 @@ const declaration = object(
  */
 export const commandsSection: Field<ControlSettings | null> = optional(
   transform(declaration, ({ start, stop }, place) => {
-    const together = `${allowed}; start and stop are given together`;
+    const together = `${allowed}; start and stop must be set together`;
     if (start === null) return refuse(child(place, 'start'), 'missing', null, together);
     if (stop === null) return refuse(child(place, 'stop'), 'missing', null, together);
     return { kind: 'commands' as const, start, stop };

@@ -53,7 +53,7 @@ const duration: Field<number> = parsed('a duration such as 5s, 500ms or 1m', (ra
   return seconds > 0 ? seconds : undefined;
 });
 
-const name = text('a text');
+const name = text('a string');
 const file = text('a file name');
 
 const declaration = object(

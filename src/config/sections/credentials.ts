@@ -19,14 +19,14 @@ const file = optional(
   null,
 );
 /** `readSsl` validates these. */
-const option = optional(text('a text'), null);
+const option = optional(text('a string'), null);
 /** A service file, by which PostgreSQL's programs get it, cannot hold other values. */
 const keyPassword = text('one line without trailing spaces', (it) => !/[\n\0]|\s$/.test(it));
 
 const declaration = object(
   {
     username: setting('the user name', optional(text('the name of a database role'), null), { fallback: 'postgres' }),
-    password: setting('the password', optional(secret(text('a text')), null)),
+    password: setting('the password', optional(secret(text('a string')), null)),
     sslmode: setting("PostgreSQL's `sslmode`", optional(choice(...sslModes), null), { fallback: 'prefer' }),
     sslcert: setting('the client certificate', file, { fallback: '`postgresql.crt` in `~/.postgresql`' }),
     sslkey: setting('the private key of the client certificate', file, {

@@ -49,7 +49,7 @@ export const ctlSection = section(
       cacert: setting("the CA certificates for verifying the members' certificates", file, { fallback: asRest }),
       certfile: setting('the client certificate for those requests', file),
       keyfile: setting('the private key of the client certificate', file),
-      keyfile_password: setting("the key's password", optional(secret(text('a text')), null)),
+      keyfile_password: setting("the key's password", optional(secret(text('a string')), null)),
     },
     'tell',
   ),

@@ -86,7 +86,7 @@ const format: Field<string | readonly JsonField[]> = (value, place) => {
   // An environment variable holds a list as text.
   const isList = typeof value === 'string' && !value.includes('%') && /[[,:]/.test(value);
   const document = isList ? readYaml(value.includes('[') ? value : `[${value}]`) : { value };
-  if ('problems' in document || !Array.isArray(document.value)) return text('a text or a list')(value, place);
+  if ('problems' in document || !Array.isArray(document.value)) return text('a string or a list')(value, place);
   const fields = list(jsonField, 'a list of fields')(document.value, place);
   return fields === wrong ? wrong : fields.flat();
 };

@@ -51,7 +51,7 @@ export interface ManagedPostgresConfig extends LocalServerRules {
 
 const path = optional(filePath, null);
 const programName = optional(
-  text('the name of a program, without a folder', (raw) => /^[^/\0]+$/.test(raw)),
+  text('a program name without a directory', (raw) => /^[^/\0]+$/.test(raw)),
   null,
 );
 
@@ -77,7 +77,7 @@ const says = (what: string): Field<boolean | null> =>
   setting(what, optional(bool, null), { fallback: "the cluster's setting" });
 
 const lines = { allowed: 'a list of lines', fallback: "the cluster's setting" };
-const foundOut = 'found out';
+const foundOut = 'detected';
 
 /** The settings of the section `postgresql` that are read only if slotkeeper manages the server. */
 export const managedSettings = object(
@@ -106,7 +106,7 @@ export const managedSettings = object(
     }),
     user: setting(
       'the operating system user that runs the server, if the agent runs as root',
-      optional(text('the name of a user of the system'), null),
+      optional(text('the name of an operating system user'), null),
       { fallback: foundOut },
     ),
     custom_conf: setting(
@@ -118,7 +118,7 @@ export const managedSettings = object(
       fallback: null,
     }),
     pgpass: setting('the password file that the agent writes for the server and its programs', path, {
-      fallback: 'beside the data',
+      fallback: 'next to the data directory',
     }),
     authentication: described(rewindCredentials, {
       shape: {

@@ -89,7 +89,7 @@ const shape = {
   bin_dir: setting(
     "the directory of PostgreSQL's programs",
     optional(
-      text('an absolute path, or empty: on the PATH', (raw) => raw === '' || raw.startsWith('/')),
+      text('an absolute path, or empty to search the PATH', (raw) => raw === '' || raw.startsWith('/')),
       '',
     ),
     { fallback: 'on the `PATH`' },
@@ -140,7 +140,7 @@ const observed = object(
 const managed = object(
   {
     ...shape,
-    krbsrvname: unsupported('slotkeeper does not know Kerberos'),
+    krbsrvname: unsupported('slotkeeper does not support Kerberos'),
     pgpass: anything,
     commands: unsupported('with ha: manage slotkeeper starts and stops the server itself'),
     ...Object.fromEntries(managedNames.map((name) => [name, anything])),
@@ -185,7 +185,7 @@ interface ReadSection {
 function postgresConfig(section: unknown, read: ReadSection, place: Place): PostgresConfig | typeof wrong {
   const connectHost = read.connect_address?.host ?? read.listen.hosts.find((host) => host !== '' && !isWildcard(host));
   if (connectHost === undefined) {
-    const why = 'host:port, how others reach this server: postgresql.listen names no host';
+    const why = 'host:port at which other hosts reach this server, because postgresql.listen names no host';
     return refuse(child(place, 'connect_address'), 'missing', null, why);
   }
   const { superuser, replication } = read.authentication;

@@ -95,7 +95,7 @@ const declaration = object(
     ),
     certfile: setting('the server certificate; enables HTTPS', file),
     keyfile: setting('the private key, if `certfile` does not contain it', file),
-    keyfile_password: setting("the key's password", optional(secret(text('a text')), null)),
+    keyfile_password: setting("the key's password", optional(secret(text('a string')), null)),
     cafile: setting('the CA certificates for verifying client certificates', file),
     ciphers: setting('the allowed TLS ciphers', optional(text("OpenSSL's list of ciphers"), null)),
     verify_client: setting(
@@ -118,13 +118,13 @@ const declaration = object(
 /** The section `restapi`. Other machines use the address of `listen`, unless `connect_address` is set. */
 export const restSection: Field<RestConfig> = transform(section(declaration), (read, place) => {
   if (read.connect_address === null && isWildcard(read.listen.host)) {
-    const why = 'host:port, how others reach this server: restapi.listen names no host';
+    const why = 'host:port at which other hosts reach this agent, because restapi.listen names no host';
     return refuse(child(place, 'connect_address'), 'missing', null, why);
   }
   const { certfile, verify_client: verifyClient } = read;
   const isPlain = certfile === null;
   if (isPlain && (read.keyfile !== null || read.cafile !== null || verifyClient !== 'none'))
-    return refuse(child(place, 'certfile'), 'missing', null, 'a file name: without a certificate there is no HTTPS');
+    return refuse(child(place, 'certfile'), 'missing', null, 'a file name, because HTTPS requires a certificate');
   const connectAddress = read.connect_address ?? read.listen;
   return {
     listen: read.listen,

@@ -149,7 +149,7 @@ describe("an agent's configuration", () => {
       'ctl',
     ]);
     expect(config.notes).toEqual([
-      'ha is empty (with ha: manage slotkeeper would use the section bootstrap, and promote); used instead: observe',
+      'ha is empty (with ha: manage, slotkeeper would use the bootstrap section and promote servers); used instead: observe',
     ]);
   });
 
@@ -319,7 +319,7 @@ describe('the environment', () => {
     const problems = problemsOf(smallest, { PATRONI_CONSUL_PORT: 'x', PATRONI_ETCD3_HOSTS: 'a' });
     expect(problems).toEqual([
       'consul.port (PATRONI_CONSUL_PORT) is "x"; allowed: a whole number from 1 to 65535',
-      'etcd3 (PATRONI_ETCD3_HOSTS) is set; slotkeeper keeps its keys in Consul only',
+      'etcd3 (PATRONI_ETCD3_HOSTS) is set; slotkeeper supports only Consul',
     ]);
   });
 });

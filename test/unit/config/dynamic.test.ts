@@ -124,7 +124,7 @@ describe('the cluster configuration', () => {
       { slots: { slotkeeper_template_shop: { database: 'd', plugin: 'p' } } },
       'slots.slotkeeper_template_shop is "slotkeeper_template_shop" (names that begin with slotkeeper_template_ are',
     ],
-    [{ slots: { slotkeeper_template_x: { type: 'physical' } } }, "are slotkeeper's own); allowed: a slot name"],
+    [{ slots: { slotkeeper_template_x: { type: 'physical' } } }, 'are reserved for slotkeeper); allowed: a slot name'],
     [{ slots: { a: 'physical' } }, 'slots.a is "physical"; allowed: an object'],
     [{ slots: ['a'] }, 'slots is a list of 1; allowed: an object'],
     [{ slots: { a: { type: 'physical', cluster_type: 'x' } } }, 'slots.a.cluster_type is "x"'],

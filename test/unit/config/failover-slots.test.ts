@@ -23,13 +23,13 @@ describe('how slots get onto standbys', () => {
     [{ method: 'magic' }, 'method is "magic"; allowed: one of auto, file_copy, template, native'],
     [{ method: true }, 'method is true; allowed: one of auto'],
     [{ restart: 'maybe' }, 'restart is "maybe"; allowed: one of allow, never'],
-    [{ template_databases: 'shop' }, 'template_databases is "shop"; allowed: a list of names of databases'],
+    [{ template_databases: 'shop' }, 'template_databases is "shop"; allowed: a list of database names'],
     [{ template_databases: ['shop', ''] }, 'template_databases.1 is ""; allowed: the name of a database'],
     [{ template_databases: ['a\nb'] }, 'allowed: the name of a database'],
     [{ template_databases: [{}] }, 'template_databases.0 is an object; allowed: the name of a database'],
     [
       { template_databases: ['shop', 'crm', 'shop'] },
-      'template_databases.2 is "shop" (it is there twice); allowed: each database once',
+      'template_databases.2 is "shop" (it is listed twice); allowed: each database once',
     ],
     [{ template_database: ['shop'] }, 'template_database is unknown (did you mean template_databases?)'],
   ])('refuses %j', (given, message) => {
@@ -72,10 +72,13 @@ describe('the gate', () => {
     [{ standby_slot_names: ['a/b'] }, 'standby_slot_names.0 is "a/b"; allowed: a member or a physical slot'],
     [{ standby_slot_names: 'a,,b' }, 'standby_slot_names.1 is ""; allowed: a member or a physical slot'],
     [{ standby_slot_names: [['a']] }, 'standby_slot_names.0 is a list of 1; allowed: a member'],
-    [{ standby_slot_names: 'all, node1' }, 'standby_slot_names is "all, node1" (all stands alone); allowed: all, or'],
+    [
+      { standby_slot_names: 'all, node1' },
+      'standby_slot_names is "all, node1" (all cannot be combined with names); allowed: all, or',
+    ],
     [
       { standby_slot_names: ['node1', 'node2', 'node1'] },
-      'standby_slot_names.2 is "node1" (it is there twice); allowed: each standby once',
+      'standby_slot_names.2 is "node1" (it is listed twice); allowed: each standby once',
     ],
     [
       { standby_slot_names: ['Node-1', 'node_1'] },

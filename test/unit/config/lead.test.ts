@@ -177,11 +177,14 @@ describe('what counts where slotkeeper leads', () => {
     [{ member_slots_ttl: '3 weeks' }, 'member_slots_ttl is "3 weeks"; allowed: seconds, or a time with a unit'],
     [{ promotion_guard: 'on' }, 'promotion_guard is "on"; allowed: one of prefer, require, off'],
     [{ postgresql: [] }, 'postgresql is a list of 0; allowed: an object'],
-    [{ postgresql: { parameters: { 'a b': 1 } } }, 'postgresql.parameters.a b is ***; allowed: the name of a setting'],
+    [
+      { postgresql: { parameters: { 'a b': 1 } } },
+      'postgresql.parameters.a b is ***; allowed: the name of a PostgreSQL setting',
+    ],
     [{ postgresql: { parameters: { work_mem: {} } } }, 'postgresql.parameters.work_mem is ***'],
     [
       { postgresql: { parameters: { a: "1'\nfsync = off" } } },
-      'postgresql.parameters.a is ***; allowed: a text of one line',
+      'postgresql.parameters.a is ***; allowed: a single-line string',
     ],
     [{ postgresql: { parameters: { wal_level: 'minimal' } } }, 'postgresql.parameters.wal_level is ***'],
     [{ postgresql: { parameters: { max_connections: 'many' } } }, 'postgresql.parameters.max_connections is ***'],
@@ -191,7 +194,7 @@ describe('what counts where slotkeeper leads', () => {
     [{ standby_cluster: { host: 'a', primary_slot_name: 'A-b' } }, 'standby_cluster.primary_slot_name is ***'],
     [
       { standby_cluster: { host: 'a', recovery_min_apply_delay: [1] } },
-      'recovery_min_apply_delay is ***; allowed: a text',
+      'recovery_min_apply_delay is ***; allowed: a string',
     ],
   ])('refuses %j', (config, message) => {
     expect(decode(config).config).toBeNull();
@@ -207,7 +210,7 @@ describe('what counts where slotkeeper leads', () => {
     expect(problems.map(({ severity }) => severity)).toEqual(['warning', 'warning', 'warning', 'warning']);
     expect(whats(config)).toEqual([
       "postgresql.parameters.port is not used; allowed: postgresql.listen in each agent's file",
-      'postgresql.parameters.hot_standby is not used; allowed: nothing, it is always on',
+      'postgresql.parameters.hot_standby is not used; allowed: no value, because it is always on',
       'postgresql.parameters.max_wal_senders is *** (at least 3); used instead: 10',
       "postgresql.bin_dir is not used; allowed: postgresql.bin_dir in each agent's file",
     ]);

@@ -312,27 +312,27 @@ describe('a file for ha: manage', () => {
 
   it.each([
     ['postgresql', 'commands: {start: a, stop: b}', 'with ha: manage slotkeeper starts and stops the server itself'],
-    ['postgresql', 'krbsrvname: pg', 'slotkeeper does not know Kerberos'],
+    ['postgresql', 'krbsrvname: pg', 'slotkeeper does not support Kerberos'],
     ['postgresql', 'config_base_name: main', 'postgresql.config_base_name (line 7) is "main"; allowed: postgresql'],
     ['postgresql', 'use_pg_rewnd: true', 'postgresql.use_pg_rewnd (line 7) is unknown (did you mean use_pg_rewind?)'],
     ['postgresql', 'pre_promote: "a \'b"', 'postgresql.pre_promote (line 7) is "a \'b"; allowed: a command'],
     ['postgresql', 'callbacks: {on_rolechange: a}', 'did you mean on_role_change?'],
     ['postgresql', 'bin_name: {pg_ctl: /bin/x}', 'postgresql.bin_name.pg_ctl (line 7) is "/bin/x"'],
-    ['postgresql', 'basebackup: {pgdata: /x}', 'slotkeeper gives pg_basebackup its --pgdata itself'],
+    ['postgresql', 'basebackup: {pgdata: /x}', 'slotkeeper passes --pgdata to pg_basebackup itself'],
     ['postgresql', 'basebackup: [[a]]', 'postgresql.basebackup.0 (line 7) is a list of 1'],
     ['postgresql', 'create_replica_methods: basebackup', 'allowed: a list of replica methods'],
     ['postgresql', 'create_replica_methods: [a]\n  a: {command: 3}', 'postgresql.a.command (line 8) is 3'],
-    ['postgresql', 'parameters: {"a = 1\\nb": 2}', 'allowed: the name of a setting of PostgreSQL'],
+    ['postgresql', 'parameters: {"a = 1\\nb": 2}', 'allowed: the name of a PostgreSQL setting'],
     ['bootstrap', 'method: restore', 'bootstrap.restore.command (line 7) is missing'],
-    ['bootstrap', 'method: users', 'allowed: a name that bootstrap does not use itself'],
+    ['bootstrap', 'method: users', 'allowed: a name that is not a bootstrap setting'],
     ['bootstrap', 'initdb: [--data-checksums]', 'bootstrap.initdb.0 (line 7) is "--data-checksums"'],
-    ['bootstrap', 'initdb: [{pgdata: x}]', 'slotkeeper gives initdb its --pgdata itself'],
+    ['bootstrap', 'initdb: [{pgdata: x}]', 'slotkeeper passes --pgdata to initdb itself'],
     ['bootstrap', 'initdb: [{a: b, c: d}]', 'bootstrap.initdb.0 (line 7) is an object'],
     ['bootstrap', 'users: {a: {options: ["createdb; drop"]}}', 'bootstrap.users.a.options.0 (line 7)'],
     ['bootstrap', 'dcs: {synchronous_mode: majority}', 'or quorum'],
     ['bootstrap', 'dcs: {ttl: soon}', 'bootstrap.dcs.ttl (line 7) is "soon"'],
     ['', 'watchdog: {mode: perhaps}', 'watchdog.mode (line 6) is "perhaps"'],
-    ['', 'citus: {group: 0}', 'slotkeeper does not know Citus'],
+    ['', 'citus: {group: 0}', 'slotkeeper does not support Citus'],
   ])('refuses in %s: %s', (section, line, message) => {
     const problems = problemsOf(sourceWith(section, line));
     expect(problems.join('\n')).toContain(message);
