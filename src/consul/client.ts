@@ -172,7 +172,7 @@ export function createConsulClient(
       const first = await renew(id, signal);
       if (first === 'renewed') return first;
       // A server that has just started does not know its sessions for some milliseconds. It answers this read only when it does.
-      await send('look for the session', timeoutMs, signal, (common) =>
+      await send('look up the session', timeoutMs, signal, (common) =>
         client.session.info(Object.assign({ id, consistent: true }, common)),
       );
       return renew(id, signal);
@@ -209,7 +209,7 @@ export function createConsulClient(
     },
 
     async agentSetup(signal) {
-      const what = "ask for the agent's configuration";
+      const what = "read the Consul agent's configuration";
       const answer: unknown = await send(what, timeoutMs, signal, (common) => client.agent.self(common as object));
       return wire.agentSetup(answer as wire.Answer);
     },
@@ -251,7 +251,7 @@ function sender(keeper: SecretKeeper, place: { readonly dc?: string }) {
     request: (common: Common) => Promise<T>,
   ): Promise<T> => {
     const sendWith = async (secrets: ConsulSecrets): Promise<T> => {
-      if (signal.aborted) throw new ConsulError(`cannot ${what}: given up before it was sent`, null);
+      if (signal.aborted) throw new ConsulError(`cannot ${what}: canceled before the request was sent`, null);
       const ctx = Object.assign(new EventEmitter(), { includeResponse: true, secrets });
       const cancel = (): void => void ctx.emit('cancel');
       signal.addEventListener('abort', cancel, { once: true });
@@ -301,7 +301,8 @@ function failWhenCut(request: PapiRequest, next: () => void): void {
       const sent = transport.request(options);
       sent.once('response', (response) => {
         response.once('close', () => {
-          if (!response.complete) sent.emit('error', new Error('the connection was cut in the middle of the answer'));
+          if (!response.complete)
+            sent.emit('error', new Error('the connection was closed before the response was complete'));
         });
       });
       return sent;

@@ -16,7 +16,7 @@ export function toConsulError(what: string, error: unknown, token: string | null
   const why =
     statusCode === null
       ? withoutPrefix(describeError(error))
-      : `Consul answers ${statusCode} ${bodyText(response?.body)}`;
+      : `Consul returned ${statusCode} ${bodyText(response?.body)}`;
   return new ConsulError(`cannot ${what}: ${withoutToken(why, token).trim().slice(0, maxText)}`, statusCode);
 }
 
@@ -51,7 +51,9 @@ function bodyText(body: unknown): string {
 function reasonsOf(body: unknown): string[] {
   const errors = (body as { Errors?: unknown } | null)?.Errors;
   if (!Array.isArray(errors)) return [];
-  return errors.map((error: { What?: unknown } | null) => (typeof error?.What === 'string' ? error.What : 'no reason'));
+  return errors.map((error: { What?: unknown } | null) =>
+    typeof error?.What === 'string' ? error.What : 'no reason given',
+  );
 }
 
 /** The package puts its own name and that of its function in front of what the network said. */

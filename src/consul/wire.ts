@@ -28,11 +28,14 @@ interface KvItem {
 export function prefixRead([response, data]: Answer): PrefixRead {
   const index = Number(response.headers['x-consul-index']);
   if (!Number.isSafeInteger(index) || index < 0)
-    throw new ConsulError('cannot read the keys: the answer has no X-Consul-Index, so it is not from Consul', null);
+    throw new ConsulError(
+      'cannot read the keys: the response has no X-Consul-Index header, so it is not from Consul',
+      null,
+    );
   if (response.headers['x-consul-results-filtered-by-acls'] === 'true')
     throw new ConsulError('cannot read the keys: the token may not read all of them (key_prefix read)', 403);
   if (response.statusCode === 404) return { index, entries: [] };
-  if (!Array.isArray(data)) throw new ConsulError('cannot read the keys: the answer is not a list of keys', null);
+  if (!Array.isArray(data)) throw new ConsulError('cannot read the keys: the response is not a list of keys', null);
   return { index, entries: (data as readonly KvItem[]).map(kvEntry) };
 }
 
@@ -108,7 +111,7 @@ export function txnOperation(operation: TxnOperation): { readonly verb: string; 
 export function txnDone([, data]: Answer): TxnResult {
   const results = (data as { readonly Results?: readonly { readonly KV?: KvItem }[] | null } | undefined)?.Results;
   if (results === undefined)
-    throw new ConsulError('cannot write to Consul: the answer is not that of a transaction', null);
+    throw new ConsulError('cannot write to Consul: the response is not a transaction result', null);
   const items = (results ?? []).flatMap(({ KV }) => KV ?? []);
   return { kind: 'done', entries: items.map(kvEntry) };
 }
@@ -137,7 +140,8 @@ export function sessionBody(spec: SessionSpec): object {
 
 export function sessionId(response: IncomingMessage & { readonly body?: unknown }): string {
   const id = (response.body as { readonly ID?: unknown } | undefined)?.ID;
-  if (typeof id !== 'string' || id === '') throw new ConsulError('cannot create a session: the answer has no ID', null);
+  if (typeof id !== 'string' || id === '')
+    throw new ConsulError('cannot create a session: the response has no ID', null);
   return id;
 }
 

@@ -79,7 +79,8 @@ async function readRegularFile({ path, isPrivate = false }: CredentialFile): Pro
   const found = await stat(path);
   if (!found.isFile()) throw new Error(`${path} is not a regular file`);
   if (found.size > maxBytes) throw new Error(`${path} is larger than 4 MB`);
-  if (isPrivate && (found.mode & 0o077) !== 0) throw new Error(`${path} is open to group or others: chmod 0600 it`);
+  if (isPrivate && (found.mode & 0o077) !== 0)
+    throw new Error(`${path} has group or world access; run chmod 0600 on it`);
   return readFile(path, 'utf8');
 }
 

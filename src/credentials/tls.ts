@@ -85,7 +85,7 @@ function expectPair(cert: CredentialFile, key: CredentialFile, material: TlsMate
     createSecureContext(material);
   } catch (error) {
     const pair = `${cert.setting} (${cert.path}) and ${key.setting} (${key.path})`;
-    throw new CredentialError(`${pair} do not fit, or the key cannot be decoded: ${describeError(error)}`);
+    throw new CredentialError(`${pair} do not match, or the key cannot be decoded: ${describeError(error)}`);
   }
 }
 

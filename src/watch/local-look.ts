@@ -83,7 +83,7 @@ export async function lookOnce(
 ): Promise<ServerLook | null> {
   const { server, managed, clock } = place;
   const startedAtMs = clock.monotonicMs();
-  const seen = await answerOf(clock, stop, 'look at the server', (signal) => server.look(signal));
+  const seen = await answerOf(clock, stop, 'poll the server', (signal) => server.look(signal));
   if (!seen.ok) {
     const trouble = await troubleOf(server, clock, seen.error, stop);
     if (trouble.probed?.probe.identity != null) await readNotes(place, remembered, emit, stop);
@@ -131,7 +131,7 @@ export async function hasNews(
   followsConsumers: boolean,
   stop: AbortSignal,
 ): Promise<boolean> {
-  const asked = await answerOf(clock, stop, 'ask how far the server is', (signal) => server.glance(signal));
+  const asked = await answerOf(clock, stop, 'read the WAL position', (signal) => server.glance(signal));
   // If the question failed, a look shows what is wrong.
   if (!asked.ok || since === null) return true;
   const { currentLsn, readableSlots, confirmed } = asked.value;
@@ -160,7 +160,7 @@ async function readNotes(
   stop: AbortSignal,
 ): Promise<void> {
   if (managed === null || remembered.notesAreRead) return;
-  const read = await answerOf(clock, stop, 'read what is noted beside the data', (signal) => managed.recall(signal));
+  const read = await answerOf(clock, stop, "read the agent's state files", (signal) => managed.recall(signal));
   remembered.notesAreRead = read.ok;
   if (read.ok) emit(notesObservation(read.value, decodeConfig));
   const what = read.ok ? '' : describeError(read.error);
@@ -180,7 +180,7 @@ async function inspect(
   stop: AbortSignal,
 ): Promise<void> {
   const startedAtMs = clock.monotonicMs();
-  const read = await answerOf(clock, stop, 'look at the data directory', (signal) => managed.inspect(signal));
+  const read = await answerOf(clock, stop, 'inspect the data directory', (signal) => managed.inspect(signal));
   if (read.ok) emit({ kind: 'disk', startedAtMs, disk: read.value });
   if (!read.ok || remembered.diskIsUnreadable) {
     emit({ kind: 'problem', present: !read.ok, problem: inspectProblem(read.ok ? '' : describeError(read.error)) });
@@ -198,7 +198,7 @@ async function troubleOf(server: LocalServer, clock: Clock, error: unknown, stop
   const { trouble, sqlstate } = error instanceof ServerError ? error : { trouble: 'other' as const, sqlstate: null };
   const startedAtMs = clock.monotonicMs();
   const [interrupted, probed] = await Promise.all([
-    answerOf(clock, stop, 'look for an interrupted copy', () => server.copyWasInterrupted()),
+    answerOf(clock, stop, 'check for an interrupted copy', () => server.copyWasInterrupted()),
     stop.aborted ? undefined : server.monitor?.probe({ trouble, sqlstate }).catch(() => null),
   ]);
   return {
@@ -289,7 +289,7 @@ function ledgerProblem(error: LedgerError): Problem {
   return {
     code: 'ledger_unreadable',
     severity: 'warning',
-    what: `${describeError(error)}; slots that this agent made or proved before have to be proved again`,
+    what: `${describeError(error)}; the slots on this member must be verified again`,
     fix: null,
   };
 }
@@ -313,7 +313,7 @@ async function answerOf<T>(
   call: (signal: AbortSignal) => Promise<T>,
 ): Promise<Answer<T>> {
   const givenUp = (stopped: boolean): Error =>
-    new ServerError(`${verb}: ${stopped ? 'given up' : `no answer in ${timeoutMs} ms`}`, 'timeout', null);
+    new ServerError(`${verb}: ${stopped ? 'canceled' : `no answer in ${timeoutMs} ms`}`, 'timeout', null);
   try {
     return { ok: true, value: await within(clock, timeoutMs, stop, call, givenUp) };
   } catch (error) {

@@ -82,9 +82,9 @@ export function nodeProblem({ deniedNode }: HeldSession): Problem {
     code: 'session_node',
     severity: 'warning',
     what:
-      "Consul's ACLs allow the session no node of its own: when the Consul agent on this host is stopped it leaves its " +
-      'cluster, and the session ends with it',
-    fix: `give the token write for node and session "${deniedNode ?? ''}" (consul/policy.hcl), or at least set \`leave_on_terminate = false\` in the configuration of the Consul agent`,
+      "Consul's ACLs do not allow a dedicated node for the session, so the session ends whenever the Consul agent on this host " +
+      'is stopped and leaves its cluster',
+    fix: `grant the token write access to node and session "${deniedNode ?? ''}" (consul/policy.hcl), or at least set \`leave_on_terminate = false\` in the configuration of the Consul agent`,
   };
 }
 
@@ -97,7 +97,7 @@ export function clampProblem(session: HeldSession): Problem {
     code: 'session_ttl',
     severity: 'warning',
     what:
-      `Consul does not take a session TTL of ${wanted} s (${share} of the configured ttl): ` +
+      `Consul rejects a session TTL of ${wanted} s (${share} of the configured ttl): ` +
       `the session has ${session.ttlSeconds} s`,
     fix: `${typed(shell`slotkeeper edit-config --set ttl=${Math.ceil(session.ttlSeconds * times)}`)}, or set session_ttl_min on the Consul servers`,
   };

@@ -125,7 +125,7 @@ class Keeper {
     const createAtMs = spec === null || spec === held?.spec ? Infinity : this.#createAtMs;
 
     if (nowMs >= leaseEndMs) {
-      this.#show({ kind: 'none', why: 'the lease ran out: Consul has not renewed the session in time' });
+      this.#show({ kind: 'none', why: 'the lease expired: Consul did not renew the session in time' });
     } else if (held !== null && nowMs >= renewAtMs) {
       this.#renewAtMs = nowMs + Math.min(overlapMs, this.#renewEveryMs(held));
       if (guardsWrites(held)) void this.#renew(held).then(() => this.#wake.abort());
@@ -179,7 +179,7 @@ class Keeper {
       if (this.#renewFailures > 0) this.#report(renewalProblem(''), false);
       this.#held = null;
       this.#createAtMs = this.#nowMs();
-      this.#show({ kind: 'none', why: 'Consul does not know the session any more' });
+      this.#show({ kind: 'none', why: 'the session no longer exists in Consul' });
     } else {
       this.#renewFailures += 1;
       if (!guardsWrites(held))
@@ -241,5 +241,10 @@ function isSame(a: SessionSpec, b: SessionSpec | null): boolean {
 }
 
 function renewalProblem(why: string): Problem {
-  return { code: 'session_renewal', severity: 'warning', what: `the Consul session is not renewed: ${why}`, fix: null };
+  return {
+    code: 'session_renewal',
+    severity: 'warning',
+    what: `could not renew the Consul session: ${why}`,
+    fix: null,
+  };
 }

@@ -43,7 +43,7 @@ function isNameOfSlot(name: Json, complain: Complain, place: string): name is st
 
 function readReason(why: Json, complain: Complain, place: string): string | null {
   if (typeof why === 'string') return why;
-  complain(place, describe(why), 'a text');
+  complain(place, describe(why), 'a string');
   return null;
 }
 

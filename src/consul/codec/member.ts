@@ -227,7 +227,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
 function readProblems(object: JsonObject, complain: Complain): readonly string[] {
   return (arrayField(object, 'problems', complain, 'slotkeeper') ?? []).filter((problem, index): problem is string => {
     if (typeof problem === 'string') return true;
-    complain(`slotkeeper.problems[${index}]`, describe(problem), 'a text');
+    complain(`slotkeeper.problems[${index}]`, describe(problem), 'a string');
     return false;
   });
 }

@@ -30,7 +30,7 @@ export function readWith<T>(
   let left = 0;
   const complain: Complain = (place, found, allowed) => {
     if (complaints.length < maxComplaints)
-      complaints.push(`${place === '' ? '' : `${place} `}is ${found}, allowed is ${allowed}`);
+      complaints.push(`${place === '' ? '' : `${place} `}is ${found}, expected ${allowed}`);
     else left += 1;
   };
   let value: T | null = null;
@@ -41,7 +41,7 @@ export function readWith<T>(
     complain(
       '',
       `not readable (${error instanceof Error ? error.name : 'unknown error'})`,
-      'a value of the known form',
+      'a value in the documented format',
     );
   }
   if (complaints.length === 0) return { value, problem: null };
@@ -137,7 +137,7 @@ export function placeIn(place: string, name: string): string {
 }
 
 export function textField(object: JsonObject, name: string, complain: Complain, place = ''): string | null {
-  return optional(object, name, (value) => typeof value === 'string', 'a text', complain, place);
+  return optional(object, name, (value) => typeof value === 'string', 'a string', complain, place);
 }
 
 export function flagField(object: JsonObject, name: string, complain: Complain, place = ''): boolean | null {

@@ -21,7 +21,7 @@ const methods: readonly Method[] = ['file_copy', 'template', 'native'];
 /** Whether PostgreSQL could have a slot of this name; complains when not. */
 export function isSlotName(name: string, complain: Complain, place: string): boolean {
   if (slotNamePattern.test(name)) return true;
-  complain(place, `named ${describe(name)}`, 'a slot name: 1 to 63 of a-z, 0-9 and _');
+  complain(place, `named ${describe(name)}`, 'a slot name of 1 to 63 lower-case letters, digits and underscores');
   return false;
 }
 

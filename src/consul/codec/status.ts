@@ -82,7 +82,11 @@ export function encodeOptime(optime: Lsn): string {
 function unwrapped(object: JsonObject, name: string, complain: Complain): JsonObject {
   const value = fieldOf(object, name);
   if (typeof value !== 'string') return object;
-  const inner = parseJson(value, (place, found, what) => complain(name + place, found, what), 'JSON in a text');
+  const inner = parseJson(
+    value,
+    (place, found, what) => complain(name + place, found, what),
+    'a string that contains JSON',
+  );
   return inner === undefined ? {} : { [name]: inner };
 }
 

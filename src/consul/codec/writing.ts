@@ -8,7 +8,7 @@ import type { JsonObject, Json } from './reading.ts';
 export function lsnToJson(lsn: Lsn): number {
   if (lsn < 0n || lsn > BigInt(Number.MAX_SAFE_INTEGER))
     throw new RangeError(
-      `position ${lsn} cannot be written as a JSON number: allowed is 0 to 2^53-1 bytes (9 PB of WAL)`,
+      `position ${lsn} cannot be written as a JSON number: the range is 0 to 2^53-1 bytes (9 PB of WAL)`,
     );
   return Number(lsn);
 }

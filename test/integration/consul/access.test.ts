@@ -83,7 +83,7 @@ describe('the policy in consul/policy.hcl', () => {
     const client = clientOf(server.address, { token: (await newToken()).SecretID });
     const other = scopeKeys('service', 'other');
     await expect(client.transact([{ verb: 'set', key: other.leader, value: 'a' }], never)).rejects.toThrow(
-      /cannot write to Consul: Consul answers 40[39] .*Permission denied/,
+      /cannot write to Consul: Consul returned 40[39] .*Permission denied/,
     );
     const service = { id: 'x', name: 'other', tags: [], address: null, port: 1, checks: [] };
     await expect(client.registerService(service, never)).rejects.toMatchObject({ statusCode: 403 });

@@ -85,7 +85,7 @@ describe('reading', () => {
     await read();
     stop.abort();
     await blocked;
-    await expect(read(0, 0, stop.signal)).rejects.toThrow(/given up before it was sent/);
+    await expect(read(0, 0, stop.signal)).rejects.toThrow(/canceled before the request was sent/);
   });
 
   test.each(['consistent', 'stale'] as const)('in the mode %s', async (consistency) => {
@@ -98,7 +98,7 @@ describe('reading', () => {
   test('of a datacenter that is not there is an error in words', async () => {
     const other = clientOf(server.address, { dc: 'elsewhere' });
     await expect(other.readPrefix(keys.prefix, { index: 0, waitMs: 0, signal: never })).rejects.toThrow(
-      /cannot read the keys: Consul answers 500 No path to datacenter/,
+      /cannot read the keys: Consul returned 500 No path to datacenter/,
     );
     other.close();
   });
@@ -243,7 +243,7 @@ describe('sessions', () => {
 
   test('bound to a check that is not there is an error in words', async () => {
     await expect(client.createSession(sessionSpec({ serviceChecks: ['nope'] }), never)).rejects.toThrow(
-      /cannot create a session: Consul answers 500 .*Missing check 'nope'/,
+      /cannot create a session: Consul returned 500 .*Missing check 'nope'/,
     );
   });
 });

@@ -29,7 +29,7 @@ test.each([
 ])('status %d is an error with that status and the words', async (status, words) => {
   const consul = await against((_, response) => response.writeHead(status).end(words));
   await expect(reading(consul)).rejects.toMatchObject({ name: 'ConsulError', statusCode: status });
-  await expect(reading(consul)).rejects.toThrow(`cannot read the keys: Consul answers ${status} ${words}`.trim());
+  await expect(reading(consul)).rejects.toThrow(`cannot read the keys: Consul returned ${status} ${words}`.trim());
   await expect(consul.renewSession('s', never)).rejects.toMatchObject({ statusCode: status });
 });
 
@@ -54,7 +54,7 @@ test('a connection that is cut in the middle of an answer is an error at once', 
     response.writeHead(200, { 'x-consul-index': '5', 'content-length': '1000' });
     response.write('[', () => response.destroy());
   }, 60_000);
-  await expect(reading(consul)).rejects.toThrow(/cut in the middle of the answer/);
+  await expect(reading(consul)).rejects.toThrow(/closed before the response was complete/);
 });
 
 test('a request that hangs ends with its time limit', async () => {

@@ -210,7 +210,7 @@ describe('keeping a session', () => {
     beside.freeze();
     try {
       const { atMs, session } = await ranOut;
-      expect(session).toMatchObject({ why: expect.stringMatching(/the lease ran out/) as string });
+      expect(session).toMatchObject({ why: expect.stringMatching(/the lease expired/) as string });
       expect(atMs - first.renewedAtMs).toBeGreaterThanOrEqual(2000);
     } finally {
       beside.thaw();

@@ -67,7 +67,7 @@ describe('whatever is under the prefix', () => {
     for (const [raw, found] of [
       [deep, /status: is nested deeper than 32/],
       [deepObject, /status: is nested deeper than 32/],
-      [huge, /status: is 20000\d\d characters long, allowed is at most/],
+      [huge, /status: is 20000\d\d characters long, expected at most/],
       ['\uFFFD\u0000', /status: is not JSON/],
       ['', /status: is not JSON: ""/],
       ['NaN', /not JSON: "NaN"/],
@@ -108,7 +108,7 @@ describe('status', () => {
   ])('a slot at %s is left out and the others are kept', (_, bad) => {
     const { status } = decoded(entry('status', JSON.stringify({ optime, slots: { bad, good: 5 } })));
     expect(status?.value?.slots).toEqual(new Map([['good', 5n]]));
-    expect(status?.problem).toMatch(/^key service\/main\/status: slots\.bad is .*, allowed is a position in bytes/);
+    expect(status?.problem).toMatch(/^key service\/main\/status: slots\.bad is .*, expected a position in bytes/);
   });
 
   test('a slot that is called __proto__ is a slot, not a prototype', () => {
@@ -175,13 +175,13 @@ describe('the gate in status', () => {
   });
 
   test.each([
-    [{ enforced_by: 'hope' }, /slotkeeper\.gate\.enforced_by is "hope", allowed is one of synchronized_standby_slots/],
-    [{ slots: ['a', 'B C'] }, /slotkeeper\.gate\.slots\[1\] is named "B C", allowed is a slot name/],
-    [{ slots: ['a', 7] }, /slotkeeper\.gate\.slots\[1\] is 7, allowed is a slot name/],
-    [{ slots: { a: 1 } }, /slotkeeper\.gate\.slots is an object, allowed is an array/],
-    [{ left_out: { b: 1 } }, /slotkeeper\.gate\.left_out\.b is 1, allowed is a text/],
+    [{ enforced_by: 'hope' }, /slotkeeper\.gate\.enforced_by is "hope", expected one of synchronized_standby_slots/],
+    [{ slots: ['a', 'B C'] }, /slotkeeper\.gate\.slots\[1\] is named "B C", expected a slot name/],
+    [{ slots: ['a', 7] }, /slotkeeper\.gate\.slots\[1\] is 7, expected a slot name/],
+    [{ slots: { a: 1 } }, /slotkeeper\.gate\.slots is an object, expected an array/],
+    [{ left_out: { b: 1 } }, /slotkeeper\.gate\.left_out\.b is 1, expected a string/],
     [{ left_out: { 'B C': 'why' } }, /slotkeeper\.gate\.left_out\.B C is named "B C"/],
-    [[], /slotkeeper\.gate is an array of 0, allowed is an object/],
+    [[], /slotkeeper\.gate is an array of 0, expected an object/],
   ])('%j says what is wrong and keeps the rest', (gate, problem) => {
     const read = gateOf(gate);
     expect(read.problem).toMatch(problem);
@@ -193,7 +193,7 @@ describe('the gate in status', () => {
     const slotkeeper = { term: 1, timeline: 1, members_index: 1, template_lsn: -5 };
     const { status } = decoded(entry('status', JSON.stringify({ optime: 1, slotkeeper })));
     expect(status?.value?.extras?.templateLsn).toBeNull();
-    expect(status?.problem).toMatch(/slotkeeper\.template_lsn is -5, allowed is a position in bytes/);
+    expect(status?.problem).toMatch(/slotkeeper\.template_lsn is -5, expected a position in bytes/);
   });
 });
 
@@ -240,7 +240,7 @@ describe('members', () => {
   test.each([['king'], [7], [undefined], ['constructor']])('the role %j is nobody to follow', (role) => {
     const member = decoded(entry('members/a', JSON.stringify({ role }))).members.get('a');
     expect(member?.value?.role).toBe('uninitialized');
-    expect(member?.problem).toMatch(/role is .*, allowed is one of primary/);
+    expect(member?.problem).toMatch(/role is .*, expected one of primary/);
   });
 
   test('the oldest form, a connection URL, shows no password', () => {
@@ -273,9 +273,9 @@ describe('members', () => {
 
   test.each([
     [{ type: 'logical' }, /slots\.a\.verdict is missing/],
-    [{ type: 'logical', verdict: 'splendid' }, /slots\.a\.verdict is "splendid", allowed is one of ready/],
+    [{ type: 'logical', verdict: 'splendid' }, /slots\.a\.verdict is "splendid", expected one of ready/],
     [{ verdict: 'ready' }, /slots\.a\.type is missing/],
-    ['ready', /slots\.a is "ready", allowed is an object/],
+    ['ready', /slots\.a is "ready", expected an object/],
   ])('the verdict %j is left out', (a, problem) => {
     const slots = { a, b: { type: 'physical', verdict: 'ready', position: 3 } };
     const member = decoded(entry('members/m', JSON.stringify({ role: 'replica', slots }))).members.get('m');
@@ -292,7 +292,7 @@ describe('members', () => {
       verdict: { kind: 'ready' },
       position: 3n,
     });
-    expect(member?.problem).toMatch(/slots\.a\.method is "magic", allowed is one of file_copy, template, native/);
+    expect(member?.problem).toMatch(/slots\.a\.method is "magic", expected one of file_copy, template, native/);
   });
 });
 
@@ -309,9 +309,9 @@ describe("slotkeeper's own part of a member", () => {
   });
 
   test.each([
-    [{ templates: { shop: 'soon', crm: 5 } }, /slotkeeper\.templates\.shop is "soon", allowed is a position in bytes/],
-    [{ templates: [] }, /slotkeeper\.templates is an array of 0, allowed is an object/],
-    [{ wants_snapshot: 1 }, /slotkeeper\.wants_snapshot is 1, allowed is true or false/],
+    [{ templates: { shop: 'soon', crm: 5 } }, /slotkeeper\.templates\.shop is "soon", expected a position in bytes/],
+    [{ templates: [] }, /slotkeeper\.templates is an array of 0, expected an object/],
+    [{ wants_snapshot: 1 }, /slotkeeper\.wants_snapshot is 1, expected true or false/],
   ])('%j', (slotkeeper, found) => {
     const { extras, problem } = extrasOf(slotkeeper);
     expect(problem).toMatch(found);
@@ -322,7 +322,7 @@ describe("slotkeeper's own part of a member", () => {
   test.each([
     [{ receive_lsn: 'x' }, /receive_lsn is "x"/],
     [{ replay_lsn: -1 }, /replay_lsn is -1/],
-    [{ replication_state: 5 }, /replication_state is 5, allowed is a text/],
+    [{ replication_state: 5 }, /replication_state is 5, expected a string/],
   ])("Patroni's positions: %j", (fields, found) => {
     const key = decoded(entry('members/m', JSON.stringify({ role: 'replica', ...fields }))).members.get('m');
     expect(key?.problem).toMatch(found);
@@ -334,13 +334,13 @@ describe('the other keys', () => {
   test.each(['', 'a/b', 'a\u001b[2J', 'x'.repeat(256)])('a leader called %j is nobody', (name) => {
     const { leader } = decoded(entry('leader', name, { session: 's' }));
     expect(leader).toMatchObject({ value: null, session: 's' });
-    expect(leader?.problem).toMatch(/key service\/main\/leader: is ".*, allowed is a member's name/s);
+    expect(leader?.problem).toMatch(/key service\/main\/leader: is ".*, expected a member's name/s);
   });
 
   test('initialize is a system identifier, or empty while somebody bootstraps', () => {
     expect(decoded(entry('initialize', '7400000000000000001')).initialize?.value).toBe('7400000000000000001');
     expect(decoded(entry('initialize', null)).initialize).toMatchObject({ value: '', problem: null });
-    expect(decoded(entry('initialize', 'yes')).initialize?.problem).toMatch(/allowed is a system identifier/);
+    expect(decoded(entry('initialize', 'yes')).initialize?.problem).toMatch(/expected a system identifier/);
   });
 
   test('history lines that cannot be read are left out', () => {

@@ -37,14 +37,14 @@ describe('failover', () => {
     (at) => {
       const key = read(JSON.stringify({ leader: 'a', scheduled_at: at }));
       expect(key?.value).toBeNull();
-      expect(key?.problem).toMatch(/failover: scheduled_at is ".*", allowed is a time in ISO 8601 with its zone/);
+      expect(key?.problem).toMatch(/failover: scheduled_at is ".*", expected a time in ISO 8601 with its zone/);
     },
   );
 
   test.each([
-    ['[]', /failover: is an array of 0, allowed is an object/],
+    ['[]', /failover: is an array of 0, expected an object/],
     ['{"leader":', /is not JSON/],
-    ['"a"', /is "a", allowed is an object/],
+    ['"a"', /is "a", expected an object/],
   ])('%s is none', (raw, problem) => {
     const key = read(raw);
     expect(key?.value).toBeNull();
@@ -54,7 +54,7 @@ describe('failover', () => {
   test('a name that no member can have is nobody, and does not reach a terminal', () => {
     const key = read(JSON.stringify({ leader: 'a', member: '\u001b[2Jb' }));
     expect(key?.value).toEqual({ ...nobody, leader: 'a' });
-    expect(key?.problem).toMatch(/member is .*, allowed is a member's name/);
+    expect(key?.problem).toMatch(/member is .*, expected a member's name/);
     expect(key?.problem).not.toContain('\u001b');
   });
 });
@@ -92,7 +92,7 @@ describe('failsafe', () => {
       ['a', 'http://a:8008/patroni'],
       ['__proto__', 'http://p/'],
     ]);
-    expect(key?.problem).toMatch(/failsafe: b is 7, allowed is a URL/);
+    expect(key?.problem).toMatch(/failsafe: b is 7, expected a URL/);
   });
 });
 

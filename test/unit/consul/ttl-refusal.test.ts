@@ -8,7 +8,7 @@ const words = "Invalid Session TTL '3000000000', must be between [10s=24h0m0s]";
 test.each([
   [words, 10, 86_400],
   [`rpc error making call: rpc error making call: ${words}`, 10, 86_400],
-  [`cannot create a session: Consul answers 500 ${words}`, 10, 86_400],
+  [`cannot create a session: Consul returned 500 ${words}`, 10, 86_400],
   ["Invalid Session TTL '1', must be between [1m30s=24h0m0s]", 90, 86_400],
   ["Invalid Session TTL '1', must be between [500ms=1h]", 0.5, 3600],
   ["invalid session ttl '1', must be between [1.5s=2m]", 1.5, 120],

@@ -64,7 +64,7 @@ describe('TLS files', () => {
     ['empty', { ca: '' }, /x\.ca .* no PEM certificate/],
     ['half a certificate', { cert: second.cert.slice(0, 200) }, /x\.cert .* truncated/],
     ['half a bundle', { ca: authority.cert + authority.cert.slice(0, 200) }, /x\.ca .* truncated/],
-    ['half a key', { key: first.key.slice(0, 100) }, /do not fit/],
+    ['half a key', { key: first.key.slice(0, 100) }, /do not match/],
     ['a certificate without its key', { cert: second.cert }, /belongs to another certificate/],
     ['a key of another algorithm', { key: otherKind }, /belongs to another certificate/],
     ['expired', authority.issue('old', { from: -100, to: -10 }), /valid only from/],

@@ -126,7 +126,7 @@ describe('renewal', () => {
     await run.until(5000);
     expect(sessions()).toEqual([
       [0, held('s1', 0)],
-      [5000, { kind: 'none', why: 'Consul does not know the session any more' }],
+      [5000, { kind: 'none', why: 'the session no longer exists in Consul' }],
       [5000, held('s2', 5000)],
     ]);
   });
@@ -155,7 +155,7 @@ describe('renewal', () => {
     expect(sessions()).toEqual([[0, held('s1', 0)]]);
     await run.until(60_000);
     expect(sessions().slice(1, 3)).toEqual([
-      [15_000, { kind: 'none', why: 'the lease ran out: Consul has not renewed the session in time' }],
+      [15_000, { kind: 'none', why: 'the lease expired: Consul did not renew the session in time' }],
       [expect.any(Number), { ...(held('s1', 0) as object), renewedAtMs: expect.any(Number) as number }],
     ]);
     expect(calls.filter(([, verb]) => verb === 'create')).toHaveLength(1);
