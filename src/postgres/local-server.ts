@@ -231,7 +231,8 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     copyWasInterrupted: () => fileCopy.copyWasInterrupted(),
     startAfterCopy: (signal) => fileCopy.startAfterCopy(signal),
     readLedger: async () => {
-      if (systemIdentifier === null) throw new ServerError('read the ledger: no look has succeeded yet', 'other', null);
+      if (systemIdentifier === null)
+        throw new ServerError('read the ledger: the server has not been polled yet', 'other', null);
       const owner = { member, systemIdentifier };
       if (directory === null) return ledgerInMemory ?? emptyLedger(owner);
       await remember(fileCopy.inherited());

@@ -13,6 +13,6 @@ export type Ask = <Result>(statement: Statement<Result>, signal: AbortSignal) =>
 export async function requireMajor(ask: Ask, major: number, what: string, signal: AbortSignal): Promise<void> {
   const versionNum = await ask(serverVersion(), signal);
   if (majorOf(versionNum) >= major) return;
-  const why = `needs PostgreSQL ${major}, and this server is ${versionText(versionNum)}`;
+  const why = `requires PostgreSQL ${major}, but this server is ${versionText(versionNum)}`;
   throw new ServerError(`${what}: ${why}`, 'refused', sqlstate.featureNotSupported);
 }

@@ -28,7 +28,7 @@ export function settingActions(ask: Ask, connect: (signal: AbortSignal) => Promi
         if (databaseOf(conninfo) !== null) return;
         if (conninfo === '') {
           const state = sqlstate.objectNotInPrerequisiteState;
-          throw new ServerError('put dbname into primary_conninfo: it is empty', 'refused', state);
+          throw new ServerError('add dbname to primary_conninfo: it is empty', 'refused', state);
         }
         const value = withDatabase(conninfo, database);
         await connection.run(alterSystem({ name: 'primary_conninfo', value }), signal).catch(withoutValue);
@@ -44,6 +44,6 @@ export function settingActions(ask: Ask, connect: (signal: AbortSignal) => Promi
 function withoutValue(error: unknown): never {
   const { trouble, sqlstate: state } =
     error instanceof ServerError ? error : { trouble: 'other' as const, sqlstate: null };
-  const because = state === null ? 'the connection broke' : `SQLSTATE ${state}`;
-  throw new ServerError(`put dbname into primary_conninfo: ${because}`, trouble, state);
+  const because = state === null ? 'the connection was lost' : `SQLSTATE ${state}`;
+  throw new ServerError(`add dbname to primary_conninfo: ${because}`, trouble, state);
 }

@@ -47,7 +47,7 @@ export function steady(archive: Archive, known: string | null): Archive {
     get: async (name) => {
       const bytes = await archive.get(name);
       if (bytes === null && known !== null && (await archive.get(known)) === null)
-        throw new Error(`the archive does not give ${known} any more, which it has given before`);
+        throw new Error(`${known} could be fetched from the archive earlier, but no longer can`);
       return bytes;
     },
   };

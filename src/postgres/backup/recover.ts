@@ -122,7 +122,7 @@ export async function recover(
   const untilReady = async (postmaster: Postmaster): Promise<void> => {
     while (!(await isReady(directory))) {
       const ended = postmaster.ended();
-      if (ended !== null) throw new Error(`the server did not recover: it ${ended}: ${await postmaster.said()}`);
+      if (ended !== null) throw new Error(`recovery failed: the server ${ended}: ${await postmaster.said()}`);
       await pause(settings.clock, 20);
       // Without this file, only the last checkpoint is missing. If it is interrupted, the next recovery ignores the target.
       if ((await recoverySignalText(directory)) !== null) signal.throwIfAborted();

@@ -79,7 +79,7 @@ export async function restoreSlots(
   await refuseNewerFiles(directory);
   const walLevel = await settingOf(work, 'wal_level', signal);
   if (walLevel !== 'logical' && major < decodesAtReplicaSince)
-    throw new Error(`wal_level is ${walLevel}: with logical slots the server starts only with logical`);
+    throw new Error(`wal_level is ${walLevel}, but a server with logical slots requires logical`);
   const restoreCommand = await settingOf(work, 'restore_command', signal);
   const archive = archiveOf(work, restoreCommand, signal);
   const start = await backupStart(directory);
@@ -176,14 +176,14 @@ export async function restoreSlots(
 
 /** PostgreSQL takes that for the end of the archive, and becomes a primary that lacks all that followed the backup. */
 const silentArchive = (file: string): string =>
-  `restore_command does not give ${file}, with which the backup begins. Does it need variables that the server has, and this shell has not? ` +
-  'If only pg_wal has that file, copy it into the archive. If the WAL in pg_wal is all that there is, remove recovery.signal';
+  `restore_command could not fetch ${file}, the first WAL file of the backup. Check whether it needs environment variables that this shell lacks. ` +
+  'If that file is only in pg_wal, copy it to the archive. If pg_wal contains all the WAL, remove recovery.signal';
 
 const unknownEnd =
-  'the archive does not tell how far the original got: it does not answer, or lacks the WAL that followed the backup. What is ' +
-  'written here must come after all that consumers have read. ' +
-  'Say it by --beyond: what SELECT pg_current_wal_lsn() gives on the original, or, where that is gone, more than the furthest ' +
-  'position that a consumer has stored';
+  'could not determine where the WAL of the original server ends: the archive is unreachable, or lacks the WAL after the backup. ' +
+  'New WAL must start past every position that consumers have read. ' +
+  'Use --beyond with the result of SELECT pg_current_wal_lsn() on the original or, if that server is lost, with a position past the highest ' +
+  'one that a consumer has stored';
 
 /** From then on `wal_level` may be `replica` (FACTS 8). */
 const decodesAtReplicaSince = 19;
@@ -194,25 +194,27 @@ async function refuseOthers(directory: DataDirectory, major: number, isRecovered
   const { root } = directory;
   const has = async (name: string): Promise<boolean> => (await stat(join(root, name)).catch(() => null)) !== null;
   if (major < slotBackupsSince)
-    throw new Error(`${root} is of PostgreSQL ${major}: slots are restored from ${slotBackupsSince} on`);
-  if ((await postmasterPid(directory)) !== null) throw new Error(`a server runs on ${root}: stop it first`);
+    throw new Error(
+      `${root} belongs to PostgreSQL ${major}; restoring slots requires version ${slotBackupsSince} or later`,
+    );
+  if ((await postmasterPid(directory)) !== null) throw new Error(`a server is running on ${root}; stop it first`);
   if (isRecovered) return;
   const slots = await readdir(directory.slots);
   if (!(await has('backup_label')) && (await isMarkedRestored(directory)))
     throw new Error(
-      `slotkeeper restore-slots has done its work on ${root} already. The slots there are: ${slots.join(', ') || 'none'}`,
+      `slotkeeper restore-slots has already been run on ${root}. Its slots are: ${slots.join(', ') || 'none'}`,
     );
   if (await isStandbyOnDisk(directory, major))
-    throw new Error(`${root} is a standby's. If it is to become a primary, remove standby.signal there`);
+    throw new Error(`${root} belongs to a standby. To restore it as a primary, remove standby.signal there`);
   // An attempt that was given up has read the label, and taken its own signal away.
   const isBegun = (await has('backup_label.old')) && (await hasBeenStandby(root));
   if (!isBegun && !(await has('backup_label')) && !(await has('recovery.signal')))
     throw new Error(
-      `${root} is no restored backup, or was started since. Restore it again, and run this before the first start`,
+      `${root} is not a restored backup, or has been started since the restore. Restore it again, and run this command before the first start`,
     );
   if (slots.length > 0)
     throw new Error(
-      `the backup has brought slots along (${slots.join(', ')}): they are as old as the backup, and WAL that follows it spoils them. ` +
+      `the backup contains slots (${slots.join(', ')}); they are as old as the backup, and replaying later WAL makes them unusable. ` +
         `If this is a restored backup, empty ${directory.slots}`,
     );
 }
@@ -243,7 +245,9 @@ async function refuseTooFar(
   };
   const obstacle = onwardObstacle(held, maxLsn(end, consumersAt), await freeBytesAt(work.place.directory.wal));
   if (obstacle === null) return;
-  throw new Error(`consumers of the original may be far ahead: ${obstacle}. Or say by --beyond how far they are`);
+  throw new Error(
+    `consumers of the original may be far ahead: ${obstacle}. Alternatively, specify their position with --beyond`,
+  );
 }
 
 async function place(directory: DataDirectory, slots: readonly SavedSlot[]): Promise<void> {

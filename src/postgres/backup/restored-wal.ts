@@ -35,7 +35,7 @@ export async function restoredWal(
   const newestTimeline = Number.parseInt(newest.slice(0, 8), 16);
   const line: WalLine = { timeline: newestTimeline, switches: await historyOf(directory, newestTimeline) };
   const end = line.switches.at(-1)?.lsn;
-  if (end === undefined) throw new Error(`${directory.wal} does not say where the recovery has ended`);
+  if (end === undefined) throw new Error(`could not find the end of recovery in ${directory.wal}`);
   const { size: segmentBytes } = await stat(join(directory.wal, newest));
   const startOf = (lsn: Lsn): Lsn => lsn - (lsn % BigInt(segmentBytes));
   const fileAt = (start: Lsn): { readonly name: string; readonly path: string; readonly timeline: number } => {
@@ -64,7 +64,7 @@ export async function restoredWal(
         const { name, path } = fileAt(start);
         if ((await stat(path).catch(() => null)) !== null) continue;
         const bytes = await fetch(start);
-        if (bytes === null) return `the WAL from ${formatLsn(start)} on is neither here nor in the archive`;
+        if (bytes === null) return `the WAL from ${formatLsn(start)} on is neither in pg_wal nor in the archive`;
         // It is archived already, and an archive refuses a file that it already has.
         await writeSynced(join(directory.wal, 'archive_status', `${name}.done`), '', owner);
         const draft = join(directory.wal, `xlogtemp.slotkeeper.${name}`);

@@ -81,7 +81,7 @@ export function createSlotKeeper({ directory, clock, ask, report }: SlotKeeperAc
       } catch (error) {
         // A slot that is left out here would silently be missing after a restore.
         lost.push({ name, position, why: 'its files could not be read' });
-        troubles.push(`the files of slot ${name} cannot be read: ${describeError(error)}`);
+        troubles.push(`could not read the files of slot ${name}: ${describeError(error)}`);
       }
     }
     const inWal = row.privileges.superuser;
@@ -162,5 +162,5 @@ async function savedSlot(directory: DataDirectory, name: string, confirmed: Lsn,
     const bytes = withConfirmed(withoutSyncedMark(stateFile, major), major, confirmed);
     return { name, state: parseSlotFile(bytes, major), stateFile: bytes, snapshotFile };
   }
-  throw new Error('it moves each time');
+  throw new Error('it advanced during every attempt to read it');
 }

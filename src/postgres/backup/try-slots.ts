@@ -70,7 +70,7 @@ export async function trySlots(
     } catch (error) {
       signal.throwIfAborted();
       if (!(error instanceof ServerError) || troubleOfOthers.test(error.sqlstate ?? '')) throw error;
-      return lost(`it cannot be decoded from: ${describeError(error)}`);
+      return lost(`decoding from it failed: ${describeError(error)}`);
     }
   };
   const outcomes: SlotOutcome[] = [];

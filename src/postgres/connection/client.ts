@@ -148,8 +148,8 @@ function passwordOf(
   if (found !== null) return found;
   throw new NoPasswordError(
     passfile === null
-      ? `the server asks for the password of ${user}, and none is configured`
-      : `the server asks for the password of ${user}, and no line of ${passfile} gives it`,
+      ? `the server requires a password for ${user}, but none is configured`
+      : `the server requires a password for ${user}, but ${passfile} has no matching line`,
   );
 }
 

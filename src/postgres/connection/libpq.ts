@@ -31,11 +31,11 @@ const variables: Readonly<Record<string, string>> = {
  */
 export async function targetOf(text: string, env: Environment): Promise<Target> {
   if (hasPassword(text))
-    throw new Error('a password on a command line can be read by everybody here: put it into ~/.pgpass or PGPASSWORD');
+    throw new Error('a password on the command line is visible to all users of this host; use ~/.pgpass or PGPASSWORD');
   const isService = /^[^=\s/]+$/.test(text);
   const given = isService ? new Map([['service', text]]) : settingsOf(text);
   // The text is not shown, because it may contain a password.
-  if (given === undefined) throw new Error('this is neither a connection string nor a service');
+  if (given === undefined) throw new Error('expected a connection string or a service name');
   const fromEnvironment = new Map(
     Object.entries(variables).flatMap(([name, variable]) => {
       const value = env[variable] ?? '';
@@ -50,7 +50,8 @@ export async function targetOf(text: string, env: Environment): Promise<Target> 
 async function complete(settings: ReadonlyMap<string, string>): Promise<Target> {
   const setting = (name: string): string | null => settings.get(name) ?? null;
   const servers = serversIn(settings);
-  if (servers.some(({ port }) => Number.isNaN(port))) throw new Error(`port is ${JSON.stringify(setting('port'))}`);
+  if (servers.some(({ port }) => Number.isNaN(port)))
+    throw new Error(`invalid port ${JSON.stringify(setting('port'))}`);
   const names = settings.has('hostaddr') ? setting('host')?.split(',') : undefined;
   const usualPassfile = join(homedir(), '.pgpass');
   const hasPassfile = await stat(usualPassfile).then(

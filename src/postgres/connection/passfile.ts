@@ -8,7 +8,7 @@ import type { Address } from '../settings.ts';
  */
 export async function passwordFromFile(path: string, address: Address, user: string): Promise<string | null> {
   if (((await stat(path)).mode & 0o077) !== 0) {
-    throw new Error(`password file ${path} is open to group or others: chmod 0600 it`);
+    throw new Error(`password file ${path} has group or world access; run chmod 0600 on it`);
   }
   return passwordIn(await readFile(path, 'utf8'), address, user);
 }

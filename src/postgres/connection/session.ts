@@ -58,7 +58,7 @@ export function sessionOptions(
  */
 export function withoutNewerTimeouts(): Statement<null> {
   return {
-    verb: 'switch timeouts of the session off',
+    verb: "disable the session's timeouts",
     text: `
 SELECT pg_catalog.set_config(name, '0', false)
 FROM (VALUES ('idle_session_timeout'), ('transaction_timeout')) AS newer(name)

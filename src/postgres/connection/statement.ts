@@ -35,7 +35,5 @@ function readRow<T>(schema: z.ZodType<T>, row: unknown): T {
   const parsed = schema.safeParse(row);
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0];
-  throw new Error(
-    `the server's answer is not of the expected shape at ${issue?.path.join('.') ?? '?'}: ${issue?.message ?? '?'}`,
-  );
+  throw new Error(`unexpected result from the server at ${issue?.path.join('.') ?? '?'}: ${issue?.message ?? '?'}`);
 }

@@ -15,7 +15,7 @@ export function serverError(verb: string, error: unknown): ServerError {
 
 /** The signal was aborted: the caller has given up. */
 export function givenUp(verb: string): ServerError {
-  return new ServerError(`${verb}: given up`, 'timeout', null);
+  return new ServerError(`${verb}: canceled`, 'timeout', null);
 }
 
 /** The SQLSTATE of an error. Codes of Node.js such as `EPERM` can look like one, but they begin with an E. */

@@ -53,9 +53,11 @@ export async function runToEnd(
 
 function endingOf(child: ChildProcess): Promise<Ending> {
   return new Promise((resolve) => {
-    child.on('error', (error) => resolve(`cannot be run: ${describeError(error)}`));
+    child.on('error', (error) => resolve(`could not be run: ${describeError(error)}`));
     child.on('exit', (code, signal) => {
-      resolve(code === 0 ? null : signal === null ? `failed with ${code ?? '?'}` : `was ended by ${signal}`);
+      resolve(
+        code === 0 ? null : signal === null ? `failed with exit status ${code ?? '?'}` : `was terminated by ${signal}`,
+      );
     });
   });
 }
@@ -75,7 +77,7 @@ export async function runCommand(
     (child, exited) =>
       new Promise((resolve) => {
         child.unref();
-        const timer = clock.scheduler.schedule(() => resolve(`has not ended after ${timeoutMs} ms`), timeoutMs);
+        const timer = clock.scheduler.schedule(() => resolve(`did not finish within ${timeoutMs} ms`), timeoutMs);
         void exited.then((ending) => {
           timer.unsubscribe();
           resolve(ending);

@@ -31,7 +31,7 @@ export async function serverUserOf(dataDir: string, wanted: string | null): Prom
   const account = await accountNamed(name);
   if (account !== null) return account;
   throw new Error(
-    `this system has no user ${name} to run PostgreSQL as, which may not run as root: see postgresql.user`,
+    `the operating system user ${name} does not exist, and PostgreSQL cannot run as root; set postgresql.user`,
   );
 }
 

@@ -44,7 +44,7 @@ export async function fetchBacklog(
   const draft = join(directory.wal, 'xlogtemp.slotkeeper.backlog');
   try {
     for (const start of fitting ?? []) {
-      if (!hasTime()) return 'it takes more than one attempt';
+      if (!hasTime()) return 'the rest is fetched in the next attempt';
       const { files, why } = await fetchWal(primary, [start], { ...disk, replayedLsn: start }, origin, signal);
       if (why !== null) return why;
       for (const { name, contents } of files) {
@@ -58,5 +58,5 @@ export async function fetchBacklog(
     await syncDirectory(join(directory.wal, 'archive_status'));
     await syncDirectory(directory.wal);
   }
-  return fitting === lacking[0] ? null : 'the disk has no room for it';
+  return fitting === lacking[0] ? null : 'there is not enough disk space';
 }

@@ -39,7 +39,7 @@ export function checkSlots(
     const asked = wanted.find(({ name }) => name === slot.name);
     const why =
       asked === undefined
-        ? 'it was not asked for'
+        ? 'it was not requested'
         : (whyNotThisSlot(slot, asked, target) ?? whyNotHere(slot, replace, target, room));
     if (why !== null) {
       skipped.push({ name: slot.name, why });
@@ -57,14 +57,14 @@ export function whyNotThisSlot(
   asked: WantedSlot,
   target: Pick<CopyTarget, 'databaseOids'>,
 ): string | null {
-  if (state.name !== name) return `its file on the primary is of slot ${state.name}`;
+  if (state.name !== name) return `its state file on the primary belongs to slot ${state.name}`;
   if (state.databaseOid === 0) return 'it is a physical slot on the primary';
   if (state.persistency !== 'persistent') return `it is ${state.persistency} on the primary`;
   if (state.invalidated || state.restartLsn === 0n) return 'the primary has invalidated it';
   if (state.plugin !== asked.plugin) return `on the primary its plugin is ${state.plugin}, not ${asked.plugin}`;
   const oid = target.databaseOids.get(asked.database);
-  if (oid === undefined) return `there is no database ${asked.database} here (yet)`;
-  if (oid !== state.databaseOid) return `on the primary it is in another database than ${asked.database}`;
+  if (oid === undefined) return `database ${asked.database} does not exist here yet`;
+  if (oid !== state.databaseOid) return `on the primary its database is not ${asked.database}`;
   return null;
 }
 
@@ -74,15 +74,16 @@ function whyNotHere(
   target: CopyTarget,
   room: number,
 ): string | null {
-  if (target.walLevel !== 'logical') return `wal_level is ${target.walLevel} here: the server would not start`;
+  if (target.walLevel !== 'logical')
+    return `wal_level is ${target.walLevel} here, so the server would not start with it`;
   if (!target.hotStandby) return 'hot_standby is off here';
   const present = target.slots.get(name);
   if (present !== undefined) {
-    if (!replace.includes(name)) return 'a slot of this name is here already';
-    if (present.type === 'physical') return 'a physical slot of this name is here';
-    if (present.active) return 'the slot of this name here is in use';
+    if (!replace.includes(name)) return 'a slot with this name already exists here';
+    if (present.type === 'physical') return 'a physical slot with this name exists here';
+    if (present.active) return 'the slot with this name is in use here';
   } else if (room <= 0) {
-    return `there is no room: max_replication_slots is ${target.maxReplicationSlots} here`;
+    return `all replication slots are in use: max_replication_slots is ${target.maxReplicationSlots} here`;
   }
   if (target.replayedLsn === null || state.confirmedFlushLsn > target.replayedLsn) {
     const replayed = target.replayedLsn === null ? 'nothing' : `up to ${formatLsn(target.replayedLsn)}`;

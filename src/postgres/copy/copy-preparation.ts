@@ -103,7 +103,7 @@ async function refuseForeignTimeline(
   const place = { root: directory.root, user: await serverUserOf(directory.root, null), clock: settings.clock };
   const foreign = await foreignTimeline(await ask(recoveryTarget(), signal), place, signal);
   if (foreign !== null)
-    throw new ServerError(`copy slots: this server is not stopped, since ${foreign}`, 'other', null);
+    throw new ServerError(`copy slots: the server was not stopped, because ${foreign}`, 'other', null);
 }
 
 function isIdle(target: CopyTarget, name: string): boolean {
@@ -171,7 +171,7 @@ function lackingWal(slots: readonly FetchedSlot[], request: CopyRequest, target:
 async function targetOf({ directory, ask }: CopyPreparation, here: LookRow, signal: AbortSignal): Promise<CopyTarget> {
   const target = await ask(copyTarget(), signal);
   if (target.dataDirectory !== null && (await realpath(directory.root)) !== (await realpath(target.dataDirectory))) {
-    const what = `the server's data directory is ${target.dataDirectory}, the configured one ${directory.root}`;
+    const what = `the server's data directory is ${target.dataDirectory}, but postgresql.data_dir is ${directory.root}`;
     throw new ServerError(`copy slots: ${what}`, 'other', null);
   }
   return {

@@ -50,7 +50,7 @@ export async function connectToPrimary(
 ): Promise<Connection> {
   const address = parseUrl(url);
   if (address === undefined)
-    throw new ServerError("copy slots: the primary's connection URL is not one", 'other', null);
+    throw new ServerError("copy slots: the primary's connection URL is invalid", 'other', null);
   const limits = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs };
   const open = (server: UrlAddress): Promise<Connection> =>
     connect({ ...address, ...server }, credentials, limits, signal);
@@ -70,10 +70,10 @@ export async function verifyPrimary(
   const refuse = (why: string): never => {
     throw new ServerError(`copy slots: ${why}`, 'other', null);
   };
-  if (source.inRecovery) refuse('the server that is said to be the primary is a standby');
+  if (source.inRecovery) refuse('the server listed as the primary is a standby');
   if (source.systemIdentifier !== here.systemIdentifier) refuse('the primary belongs to another cluster');
   const major = majorOf(source.versionNum);
-  if (major !== here.major) refuse(`the primary is PostgreSQL ${major}, this server ${here.major}`);
+  if (major !== here.major) refuse(`the primary runs PostgreSQL ${major}, but this server runs ${here.major}`);
 }
 
 /** The primary's timeline and its history: they determine the names of its WAL files. */
@@ -116,7 +116,7 @@ async function fetchSlot(
 ): Promise<Fetched> {
   const skipped = (why: string): Fetched => ({ skipped: { name: wanted.name, why } });
   // The name becomes part of file paths on both servers.
-  if (!slotNamePattern.test(wanted.name)) return skipped('PostgreSQL would not take this name');
+  if (!slotNamePattern.test(wanted.name)) return skipped('the name is not a valid slot name');
   const marked = wanted.synced === true ? withSyncedMark : withoutSyncedMark;
   const readState = (): Promise<Buffer> => primary.run(readBinaryFile(`pg_replslot/${wanted.name}/state`), signal);
   try {
@@ -129,10 +129,10 @@ async function fetchSlot(
         return { slot: { name: wanted.name, state, stateFile: marked(stateFile, major), snapshotFile } };
       before = state;
     }
-    return skipped(`its restart position moved each of ${attempts} times that its files were read`);
+    return skipped(`its restart position moved during each of ${attempts} attempts to read its files`);
   } catch (error) {
     if (error instanceof BadSlotFile)
-      return skipped(`its file on the primary is not what this version reads: ${error.message}`);
+      return skipped(`its state file on the primary has an unsupported format: ${error.message}`);
     if (error instanceof ServerError && error.sqlstate === sqlstate.undefinedFile)
       return skipped('the primary has no such slot');
     if (error instanceof ServerError && error.sqlstate === sqlstate.insufficientPrivilege)

@@ -85,7 +85,7 @@ export async function fetchWal(
     disk,
   )) {
     if ((files.length + 1) * disk.walSegmentBytes > mostBytes)
-      return { files, why: `more than ${mostBytes / 1024 / 1024} MiB of it` };
+      return { files, why: `more than ${mostBytes / 1024 / 1024} MiB would have to be fetched` };
     const timeline = timelineOfFile(start, disk.walSegmentBytes, origin);
     const name = walFileName(timeline, start, disk.walSegmentBytes);
     try {
@@ -93,7 +93,7 @@ export async function fetchWal(
       if (origin.written !== undefined) clearUnwritten(contents, start, origin.written);
       // The primary may have recycled the file for future WAL.
       if (contents.length !== disk.walSegmentBytes || !isFileOf(contents, start, { ...origin, timeline }))
-        return { files, why: `${name} on the primary is not the WAL from ${formatLsn(start)} on` };
+        return { files, why: `${name} on the primary does not contain the WAL from ${formatLsn(start)} on` };
       files.push({ name, contents });
     } catch (error) {
       signal.throwIfAborted();

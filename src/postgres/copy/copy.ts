@@ -130,7 +130,7 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
         const walFiles = await walFileSuffixes(directory);
         const why = hasWal(slot.state.restartLsn, { ...work.target, walFiles })
           ? mappingsLacking
-          : 'the WAL from its restart position went when this server stopped';
+          : 'the WAL at its restart position was removed when this server stopped';
         if (why !== null) {
           progress.skipped.push({ name: slot.name, why });
           return;
@@ -205,12 +205,12 @@ async function startWith(place: CopyPlace, slots: readonly string[]): Promise<vo
   try {
     await startUnlessRunning(place);
   } catch (error) {
-    throw new Error(`${why}; without them it does not start either, and is down: ${describeError(error)}`, {
+    throw new Error(`${why}; it does not start without them either, and is down: ${describeError(error)}`, {
       cause: error,
     });
   }
   await clearStaging(directory);
-  throw new Error(`${why}; it runs again without them`, { cause: failure });
+  throw new Error(`${why}; it was restarted without them`, { cause: failure });
 }
 
 async function startUnlessRunning({ directory, control, untilReady }: CopyPlace): Promise<void> {
@@ -254,7 +254,8 @@ async function giveUp(place: CopyPlace, progress: Progress, cause: unknown): Pro
 function whileDown(directory: DataDirectory, work: () => Promise<void>): () => Promise<void> {
   return async () => {
     const pid = await postmasterPid(directory);
-    if (pid !== null) throw new Error(`the server runs (process ${pid}): it did not stop, or something started it`);
+    if (pid !== null)
+      throw new Error(`the server is running (process ${pid}): it did not stop, or another program started it`);
     await work();
   };
 }

@@ -57,9 +57,13 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
 
   const exclusively = async <T>(verb: string, work: (place: CopyPlace) => Promise<T>): Promise<T> => {
     if (place === null) {
-      throw new ServerError(`${verb}: needs the data directory and a way to stop and start the server`, 'other', null);
+      throw new ServerError(
+        `${verb}: requires the data directory and a way to stop and start the server`,
+        'other',
+        null,
+      );
     }
-    if (busy) throw new ServerError(`${verb}: another copy is at work`, 'other', null);
+    if (busy) throw new ServerError(`${verb}: another copy is in progress`, 'other', null);
     busy = true;
     try {
       await clearing;

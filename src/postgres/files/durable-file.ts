@@ -53,7 +53,7 @@ async function inFolderOf<T>(path: string, uid: number, work: (entry: string) =>
   try {
     const { uid: owner } = await held.stat();
     if (owner !== uid && !(owner === 0 && (await isRootsPath(folder))))
-      throw new Error(`${folder} is not a folder of the server's user: nothing is written there`);
+      throw new Error(`refusing to write to ${folder}: it is not a directory owned by the server's user`);
     return await work(`/proc/self/fd/${held.fd}/${basename(path)}`);
   } finally {
     await held.close();
@@ -83,7 +83,8 @@ export async function removeTree(path: string): Promise<void> {
   }
   if ((await lstat(path).catch(() => null)) === null) return;
   const { uid, gid } = folder;
-  if (uid === 0) throw new Error(`${path} is reached by a link, or in a folder of another user: it is not deleted`);
+  if (uid === 0)
+    throw new Error(`refusing to delete ${path}: its path contains a symbolic link or another user's directory`);
   await promisify(execFile)('rm', ['-rf', '--', path], { uid, gid, cwd: '/' });
 }
 

@@ -83,7 +83,7 @@ function layoutOf(major: number): Layout {
 export function parseSlotFile(bytes: Uint8Array, major: number): SlotState {
   const layout = layoutOf(major);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  if (bytes.length < headerBytes) throw new BadSlotFile(`it has ${bytes.length} bytes, not even a header`);
+  if (bytes.length < headerBytes) throw new BadSlotFile(`it is too short for a header (${bytes.length} bytes)`);
   expectEqual('magic number', view.getUint32(0, true), slotMagic);
   expectEqual('version', view.getUint32(8, true), layout.version);
   expectEqual('length of the contents', view.getUint32(12, true), layout.size - headerBytes);
@@ -146,7 +146,8 @@ export function withConfirmed(bytes: Buffer, major: number, confirmedFlushLsn: L
  * magic, length and checksum. Throws BadSlotFile.
  */
 export function checkSnapshotFile(bytes: Uint8Array): void {
-  if (bytes.length < headerBytes) throw new BadSlotFile(`the snapshot has ${bytes.length} bytes, not even a header`);
+  if (bytes.length < headerBytes)
+    throw new BadSlotFile(`the snapshot is too short for a header (${bytes.length} bytes)`);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   expectEqual("snapshot's magic number", view.getUint32(0, true), snapshotMagic);
   expectEqual("snapshot's length", view.getUint32(12, true), bytes.length);
@@ -172,6 +173,6 @@ function persistencyOf(value: number): SlotState['persistency'] {
 function nameAt(bytes: Uint8Array, start: number, what: string): string {
   const field = bytes.subarray(start, start + nameBytes);
   const end = field.indexOf(0);
-  if (end === -1) throw new BadSlotFile(`its ${what} has no end`);
+  if (end === -1) throw new BadSlotFile(`its ${what} is not terminated`);
   return Buffer.from(field.subarray(0, end)).toString('utf8');
 }

@@ -47,7 +47,7 @@ export async function bringSlots(work: ManagedContext, request: FirstSlots, sign
   const { directory } = place;
   const start = await backupStart(directory);
   if (start === null || !(await isUnstartedCopy(directory)) || (await postmasterPid(directory)) !== null)
-    throw new ServerError('copy slots: this is no copy that waits for its first start', 'other', null);
+    throw new ServerError('copy slots: the data directory is not a new clone', 'other', null);
   const untilMs = settings.clock.monotonicMs() + backlogMs;
   const hasTime = (): boolean => settings.clock.monotonicMs() < untilMs;
   const here = { systemIdentifier: await systemIdentifierIn(directory), major: await majorOf(work) };
@@ -91,7 +91,7 @@ export async function bringSlots(work: ManagedContext, request: FirstSlots, sign
       .filter((slot) => !slots.includes(slot))
       .map(({ name, state }) => ({
         name,
-        why: lackingFor(state.restartLsn) ?? 'it begins after the end of this copy',
+        why: lackingFor(state.restartLsn) ?? 'it starts after the end of this clone',
       }));
     return {
       copied: slots.map(({ name, state, snapshotFile }) => ({
@@ -133,15 +133,15 @@ async function find(
   const databaseOids = new Map(databases.map(({ name, oid }) => [name, oid]));
   const fetched = await fetchSlots(primary, wanted, copy.major, signal);
   const { lsn, segmentBytes, pageBytes } = await primary.run(walEnd(), signal);
-  if (lsn === null) throw new ServerError('copy slots: the primary was demoted just now', 'other', null);
+  if (lsn === null) throw new ServerError('copy slots: the primary has just been demoted', 'other', null);
   const skipped = [...fetched.skipped];
   const present = await readdir(copy.directory.slots);
   const slots = fetched.slots.filter((slot) => {
     const asked = wanted.find(({ name }) => name === slot.name);
     // A primary that crashed during a backup also looks like a copy, and has slots of its own.
-    const isHere = present.includes(slot.name) ? 'a slot of this name is here already' : null;
+    const isHere = present.includes(slot.name) ? 'a slot with this name already exists here' : null;
     const why =
-      asked === undefined ? 'it was not asked for' : (isHere ?? whyNotThisSlot(slot, asked, { databaseOids }));
+      asked === undefined ? 'it was not requested' : (isHere ?? whyNotThisSlot(slot, asked, { databaseOids }));
     if (why !== null) skipped.push({ name: slot.name, why });
     return why === null;
   });
@@ -172,8 +172,10 @@ async function find(
   const walFilesThen = new Set([...walFilesHere, ...files.map(({ name }) => name.slice(8))]);
   const whole = slots.filter((slot) => lackingFor(slot, walFilesThen).length === 0);
   for (const slot of slots.filter((each) => !whole.includes(each))) {
-    const cause = isNear(slot) ? (why ?? 'it went') : (stopped ?? `more than ${mostBytes / 1024 / 1024} MiB of it`);
-    skipped.push({ name: slot.name, why: `the copy lacks WAL that the slot needs: ${cause}` });
+    const cause = isNear(slot)
+      ? (why ?? 'it was removed')
+      : (stopped ?? `more than ${mostBytes / 1024 / 1024} MiB would have to be fetched`);
+    skipped.push({ name: slot.name, why: `the clone lacks WAL that the slot needs: ${cause}` });
   }
   const unfinished = walFileSuffix(lsn, segmentBytes);
   return {

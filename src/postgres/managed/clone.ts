@@ -215,6 +215,6 @@ function methodsNamed(
     if (method !== undefined) return method;
     const plain: ReplicaMethod = { kind: 'basebackup', options: [] };
     if (name === 'basebackup') return plain;
-    throw new ServerError(`copy the data: the file of this agent has no replica method ${name}`, 'other', null);
+    throw new ServerError(`copy the data: the agent's file defines no replica method ${name}`, 'other', null);
   });
 }

@@ -63,7 +63,7 @@ async function checkpointOf(
 ): Promise<Buffer | Exclude<CheckpointFound, 'held'>> {
   const end = await connection.run(walEnd(), signal);
   if (end.lsn === null || end.timeline === null)
-    throw new ServerError(`compare the WAL at ${formatLsn(lsn)}: the other server is no primary`, 'refused', null);
+    throw new ServerError(`compare the WAL at ${formatLsn(lsn)}: the other server is not a primary`, 'refused', null);
   if (lsn >= end.lsn) return 'missing';
   const history = `pg_wal/${historyFileName(end.timeline)}`;
   const text = end.timeline === 1 ? '' : (await connection.run(readBinaryFile(history), signal)).toString();

@@ -93,7 +93,10 @@ async function review(
   const pending = new Map([...((await askIfAdmitted(work, pendingRestart(), signal)) ?? []), ...raised]);
   const obstacle = await restartObstacle(work, signal);
   const reverted = await revertedBecause(work, signal);
-  const faults = [refused ?? [], obstacle === null ? [] : `it runs, and would not start again: ${obstacle}`].flat();
+  const faults = [
+    refused ?? [],
+    obstacle === null ? [] : `the server is running, but would fail to restart: ${obstacle}`,
+  ].flat();
   const objections: SettingsObjection[] = [];
   if (faults.length > 0) objections.push({ code: 'configuration_failed', what: faults.join('; ') });
   if (reverted !== null) objections.push({ code: 'settings_reverted', what: reverted });

@@ -30,7 +30,7 @@ export function parseControlData(text: string): ControlData {
     const value = as(lines.get(label) ?? '');
     if (value !== undefined) return value;
     throw new Error(
-      `pg_controldata says ${JSON.stringify(lines.get(label) ?? 'nothing')} for ${JSON.stringify(label)}`,
+      `pg_controldata reports ${JSON.stringify(lines.get(label) ?? 'nothing')} for ${JSON.stringify(label)}`,
     );
   };
   const minRecoveryEndTimeline = read("Min recovery ending loc's timeline", wholeNumber);

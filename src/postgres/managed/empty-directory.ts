@@ -80,7 +80,7 @@ export async function expectRemovable({ place, user }: ManagedContext): Promise<
 async function expectNoServer({ place, settings }: ManagedContext, unfinished: UnfinishedWork | null): Promise<void> {
   if (unfinished === 'bootstrap') await stopImmediately(place.directory, settings.clock);
   const pid = await postmasterPid(place.directory);
-  if (pid !== null) throw new ServerError(`remove the data: process ${pid} runs on it`, 'other', null);
+  if (pid !== null) throw new ServerError(`remove the data: process ${pid} is using it`, 'other', null);
 }
 
 /** Makes the data directory and missing folders above it, for the server's user. Resolves to whether the data directory was missing. */
@@ -131,7 +131,7 @@ export async function expectEmpty(work: ManagedContext): Promise<void> {
   const { place, user } = work;
   const { root } = place.directory;
   const [foreign] = await contentsOf(root);
-  if (foreign !== undefined) throw new Error(`${root} is not empty: it has ${shorten(foreign)}`);
+  if (foreign !== undefined) throw new Error(`${root} is not empty: it contains ${shorten(foreign)}`);
   for (const name of await namesIn(root)) if (name.startsWith(ownPrefix)) await removeTree(join(root, name));
   const { uid, gid, directoryMode } = privateOwnership(user);
   // Through the open directory, because its path may lead elsewhere a moment later.

@@ -14,7 +14,7 @@ const reloadIsEnoughSince = 13;
 export async function followUpstream(work: ManagedContext, plan: ServerPlan, signal: AbortSignal): Promise<void> {
   const major = await majorOf(work);
   if (!(await isStandbyOnDisk(work.place.directory, major))) {
-    throw new ServerError('follow: the server is no standby (any more)', 'refused', null);
+    throw new ServerError('follow: the server is not a standby', 'refused', null);
   }
   await giveTimelinesBack(work.place.directory);
   const changed = await writeUpstream(work, plan, major);

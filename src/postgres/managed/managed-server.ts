@@ -91,9 +91,9 @@ export function createManagedServer(
 
   return {
     witness: createWitness(latest),
-    inspect: (signal) => doing('look at the data directory', (work) => inspect(work, signal)),
+    inspect: (signal) => doing('inspect the data directory', (work) => inspect(work, signal)),
     recall: () =>
-      doing('read what is noted beside the data', async (work) => ({
+      doing("read the agent's state files", async (work) => ({
         ...((await hasPendingWal(work).catch(() => true)) ? { hasPendingWal: true as const } : {}),
         ...(await readLastTerm(place.directory, settings.member)),
         ledUnder: await readScope(place.directory),
@@ -146,10 +146,10 @@ export function createManagedServer(
     promote: (term, newestTimeline, beyond, signal, warn) =>
       fenced('promote', signal, (work, limited) => promoteServer(work, term, newestTimeline, beyond, limited, warn)),
     passPositions: (beyond, signal, warn) =>
-      fenced('open the server to writers', signal, (work, limited) => openForWrites(work, beyond, limited, warn)),
+      fenced('allow writes', signal, (work, limited) => openForWrites(work, beyond, limited, warn)),
     checkpoint: (signal) => doing('write a checkpoint', (work) => checkpointForHandover(work, signal)),
-    recordTerm: (term) => doing('write the term down', () => writeTerm(place.directory, settings.member, term)),
-    recordScope: (scope) => doing('write the scope down', () => writeScope(place.directory, scope)),
+    recordTerm: (term) => doing('record the term', () => writeTerm(place.directory, settings.member, term)),
+    recordScope: (scope) => doing('record the scope', () => writeScope(place.directory, scope)),
     follow: (plan, signal) => fenced('follow', signal, (work, limited) => followUpstream(work, plan, limited)),
     readLine: (source, identifier, signal) =>
       doing('read the timelines', async (work) =>
@@ -164,7 +164,7 @@ export function createManagedServer(
     configure: (plan, signal, mode) =>
       doing('configure the server', (work) => (mode === 'check' ? checkServer : configureServer)(work, plan, signal)),
     startObstacle: (signal) =>
-      doing('look at its configuration', (work) => startObstacle(work, configOptions(work), signal)),
+      doing('check the configuration', (work) => startObstacle(work, configOptions(work), signal)),
     restart: (plan, signal) =>
       fenced('restart the server', signal, (work, limited) => restartServer(work, plan, limited)),
   };

@@ -37,7 +37,7 @@ export async function refuseOtherServer({
   // The server may have been started in between.
   if (await isInUse()) return;
   throw new Error(
-    `the server at port ${address.port} does not run on ${dataDir}: correct postgresql.data_dir, or, if that is right, stop the other server`,
+    `the server on port ${address.port} does not use ${dataDir}; correct postgresql.data_dir, or stop the other server`,
   );
 }
 
@@ -45,5 +45,5 @@ export async function refuseOtherServer({
 export async function majorOf(work: ManagedContext): Promise<number> {
   const major = await majorOnDisk(work.place.directory);
   if (major !== null) return major;
-  throw new ServerError(`${work.place.directory.root} is no data directory of PostgreSQL`, 'other', null);
+  throw new ServerError(`${work.place.directory.root} is not a PostgreSQL data directory`, 'other', null);
 }

@@ -157,7 +157,7 @@ async function spool(work: ManagedContext, folder: string, signal: AbortSignal):
   if ((await freeBytesAt(walSpool)) < bytes + Math.min(bytes, sparedBytes))
     throw new Error(
       `${names.length} files in ${directory.wal} are not archived, and ${walSpool} has no room for them; ` +
-        'fix archive_command, or delete their .ready files to give them up',
+        'fix archive_command, or delete their .ready files to discard them',
     );
   if ((await stat(walSpool).catch(nullWhenMissing)) === null)
     await makeDirectory(walSpool, privateOwnership(work.user));
@@ -200,7 +200,9 @@ async function archiveFolder(work: ManagedContext, folder: string, signal: Abort
     }
   }
   if (failures[0] !== undefined)
-    throw new Error(`${(await readyIn(folder)).length} files wait in ${folder}; archive_command for ${failures[0]}`);
+    throw new Error(
+      `${(await readyIn(folder)).length} files are waiting in ${folder}; archive_command for ${failures[0]}`,
+    );
 }
 
 /** As the server runs it: in the data directory, and with the server's environment. */

@@ -42,16 +42,16 @@ export async function launch(
     signal.throwIfAborted();
     const child = spawnProgram({ file, args, user, environment: startedByAgent, like, outputFd: log.fd });
     let end: string | null = null;
-    child.on('error', (error) => (end = `cannot be run: ${describeError(error)}`));
+    child.on('error', (error) => (end = `could not be run: ${describeError(error)}`));
     child.on(
       'exit',
-      (code, signal) => (end = signal === null ? `ended with ${code ?? '?'}` : `was ended by ${signal}`),
+      (code, signal) => (end = signal === null ? `exited with status ${code ?? '?'}` : `was terminated by ${signal}`),
     );
     child.unref();
     const { pid } = child;
     if (pid === undefined) {
       const error = await new Promise((resolve) => child.once('error', resolve));
-      throw new Error(`${file} cannot be run: ${describeError(error)}`);
+      throw new Error(`could not run ${file}: ${describeError(error)}`);
     }
     return {
       pid,
@@ -77,7 +77,7 @@ async function openLog(path: string, user: ServerUser): Promise<FileHandle> {
     return log;
   }
   await log.close();
-  throw new Error(`${path} belongs to another user: the server cannot log there`);
+  throw new Error(`${path} belongs to another user, so the server cannot write its log there`);
 }
 
 async function textFrom(path: string, from: number): Promise<string> {

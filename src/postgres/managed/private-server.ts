@@ -95,7 +95,7 @@ async function untilPrimary(server: PrivateServer, work: ManagedContext, signal:
   const { settings, place } = work;
   for (let hasRecovered = false; ;) {
     signal.throwIfAborted();
-    if ((await postmasterPid(place.directory)) === null) throw new Error('the server ended while it recovered');
+    if ((await postmasterPid(place.directory)) === null) throw new Error('the server exited during recovery');
     const answer = await isPrimary(server, signal).catch((error: unknown) => error);
     if (answer === true) return;
     // During recovery the agent's role may not exist yet.

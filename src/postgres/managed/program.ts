@@ -34,7 +34,7 @@ export async function runProgram(run: ProgramRun, clock: Clock, signal: AbortSig
     signal.removeEventListener('abort', onAbort);
     if (!signal.aborted) return ending;
     await untilGroupIsGone(pid, clock);
-    return 'was given up';
+    return 'was canceled';
   });
 }
 

@@ -35,9 +35,9 @@ const markHeader = '# slotkeeper: this is the data of a primary.';
  * to people why a former primary does not accept writes.
  */
 const mark = `${markHeader}
-# Only its agent starts it as a primary, since another member may lead by now. Started in any other way it is a standby.
-# In a restored backup, remove this file before the first start, or the recovery never ends.
-# Where slotkeeper is not to run any more: pg_ctl promote, or remove this file while the server is stopped.
+# Only its agent starts it as a primary, because another member may be the leader by now. Otherwise it starts as a standby.
+# In a restored backup, remove this file before the first start, or recovery never ends.
+# To run it without slotkeeper, use pg_ctl promote, or remove this file while the server is stopped.
 standby_mode = 'on'
 `;
 

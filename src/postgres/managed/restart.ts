@@ -23,17 +23,22 @@ export async function restartServer(
 ): Promise<PendingRestart> {
   const obstacle = await restartObstacle(work, signal);
   if (obstacle !== null)
-    throw new ServerError(`restart: it is not stopped, since it would not start again: ${obstacle}`, 'refused', null);
+    throw new ServerError(
+      `restart: the server was not stopped, because it would fail to start: ${obstacle}`,
+      'refused',
+      null,
+    );
   // A standby whose signal file was deleted would come back as a second primary.
   const isStandby =
     (await isStandbyOnDisk(work.place.directory, await majorOf(work))) ||
     (await controlData(work, signal)).state === 'in archive recovery';
   const foreign = isStandby ? await foreignTimelineOf(work, signal) : null;
-  if (foreign !== null) throw new ServerError(`restart: it is not stopped, since ${foreign}`, 'refused', null);
+  if (foreign !== null)
+    throw new ServerError(`restart: the server was not stopped, because ${foreign}`, 'refused', null);
   const rejected = await rejectedPassword(work, isStandby ? plan.upstream : null, signal);
   if (rejected !== null) {
     const why: Reason = { code: 'password_rejected', message: rejected.message };
-    throw new ServerError(`restart: it is not stopped, since ${sentenceOf(why)}`, 'refused', null);
+    throw new ServerError(`restart: the server was not stopped, because ${sentenceOf(why)}`, 'refused', null);
   }
   if (!isStandby) await checkpointLocally(work, signal).catch(() => undefined);
   await stopServer(work, signal, []);

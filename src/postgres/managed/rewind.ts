@@ -82,7 +82,7 @@ async function rewind(
 ): Promise<void> {
   const { settings, place } = work;
   const running = await postmasterPid(place.directory);
-  if (running !== null) throw new Error(`process ${running} runs on the data`);
+  if (running !== null) throw new Error(`process ${running} is using the data directory`);
   await endLeftProgram(place, settings.clock);
   const major = await majorOf(work);
   const database = parseUrl(url)?.database ?? settings.address.database;

@@ -33,6 +33,6 @@ async function makeRole(connection: Connection, role: RoleToMake, signal: AbortS
   await connection.run(createOrAlterRole(role, exists), signal).catch((error: unknown) => {
     // PostgreSQL's message may quote the refused text, which could be a password here.
     const { trouble, sqlstate } = error instanceof ServerError ? error : { trouble: 'other' as const, sqlstate: null };
-    throw new ServerError(`make role ${role.name}: SQLSTATE ${sqlstate ?? 'unknown'}`, trouble, sqlstate);
+    throw new ServerError(`create role ${role.name}: SQLSTATE ${sqlstate ?? 'unknown'}`, trouble, sqlstate);
   });
 }

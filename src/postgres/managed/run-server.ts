@@ -47,7 +47,8 @@ export async function startServer(
 ): Promise<PendingRestart> {
   const { directory } = work.place;
   const running = await postmasterPid(directory);
-  if (running !== null) throw new ServerError(`start the server: process ${running} runs on its data`, 'other', null);
+  if (running !== null)
+    throw new ServerError(`start the server: process ${running} is using its data directory`, 'other', null);
   const major = await majorOf(work);
   const { plan, raised } =
     as === 'standby'
@@ -117,7 +118,7 @@ async function refuseStandbyData(work: ManagedContext, major: number, signal: Ab
   const wasStandby = state === 'in archive recovery' || state === 'shut down in recovery';
   if (!wasStandby && !(await isStandbyOnDisk(work.place.directory, major))) return;
   throw new ServerError(
-    'start the server as a primary: its data is that of a standby, which is promoted instead',
+    'start the server as a primary: the data directory belongs to a standby, which must be promoted instead',
     'refused',
     null,
   );
@@ -209,7 +210,7 @@ async function untilPromoted(work: ManagedContext, signal: AbortSignal): Promise
     const isPromoted = (await readIdentity(place.directory.root))?.role === 'primary';
     if (signal.aborted) throw new ServerError('promote: stopped waiting; the promotion continues', 'timeout', null);
     if ((await postmasterPid(place.directory)) === null) {
-      throw new ServerError('promote: the server has ended', 'not_running', null);
+      throw new ServerError('promote: the server has exited', 'not_running', null);
     }
     if (isPromoted) return;
     await pause(settings.clock, askEveryMs, signal);

@@ -24,7 +24,7 @@ export async function readSavedConfig({ root }: DataDirectory): Promise<string |
 /** Only while a server runs on the data: a directory that waits for a copy must stay empty. */
 export async function writeSavedConfig(directory: DataDirectory, text: string): Promise<void> {
   if ((await postmasterPid(directory)) === null)
-    throw new ServerError('save the cluster configuration: no server runs there', 'not_running', null);
+    throw new ServerError('save the cluster configuration: no server is running there', 'not_running', null);
   if ((await readSavedConfig(directory)) === text) return;
   await replaceFile(join(directory.root, savedConfigName), text, await ownershipOf(directory));
 }

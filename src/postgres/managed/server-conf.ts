@@ -98,8 +98,7 @@ async function writeFiles(
   const own = new Set([...settingsOfSafety].filter((name) => !isOthers(name)));
   changes.push(await write(mainName, text), await cleanAutoConf(work, own));
   const names = [...usable.refused, ...refused].join(', ');
-  const invalid =
-    names === '' ? null : `PostgreSQL ${major} does not take ${names}; the previous values stay in effect`;
+  const invalid = names === '' ? null : `PostgreSQL ${major} rejects ${names}; the previous values stay in effect`;
   const objection = isChecked ? invalid : 'the changed parameters could not be validated and were not applied';
   return { changed: changes.includes(true), objection };
 }

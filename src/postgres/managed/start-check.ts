@@ -20,7 +20,7 @@ export async function startObstacle(
     const read = (names: readonly string[]): Promise<ReadonlyMap<string, string>> =>
       configuredValues(work, options, names, signal);
     const values = await read(['ssl', 'hba_file', 'shared_preload_libraries', 'dynamic_library_path']);
-    if (!['on', 'off'].includes(values.get('ssl') ?? '')) return 'the output of postgres -C was not understood';
+    if (!['on', 'off'].includes(values.get('ssl') ?? '')) return 'could not parse the output of postgres -C';
     const tls = isTlsOn(values) ? await read(tlsSettings) : new Map<string, string>();
     for (const name of ['hba_file', ...tlsFiles]) {
       const path = values.get(name) ?? tls.get(name) ?? '';

@@ -36,7 +36,7 @@ export async function readLastTerm(
   if (text === null) return { term: null, isUnled: false };
   await refuseNewerFile('term', path);
   const file = parse(text);
-  if (file === null) throw new Error(`${path} is not what slotkeeper writes there`);
+  if (file === null) throw new Error(`${path} has an invalid format`);
   const { term, ...place } = file;
   const isOurs = file.member === member && file.systemIdentifier === (await systemIdentifierIn(directory));
   return { term: isOurs && term !== null ? { ...place, term } : null, isUnled: isOurs && term === null };
@@ -67,7 +67,7 @@ export async function readScope(directory: DataDirectory): Promise<string | null
 /** Only while a server runs on the data: a directory that waits for a copy must stay empty. */
 export async function writeScope(directory: DataDirectory, scope: string): Promise<void> {
   if ((await postmasterPid(directory)) === null)
-    throw new ServerError('write the scope down: no server runs there', 'not_running', null);
+    throw new ServerError('record the scope: no server is running there', 'not_running', null);
   if ((await readScope(directory).catch(() => null)) === scope) return;
   const contents = { systemIdentifier: await systemIdentifierIn(directory), scope };
   await replaceStored(

@@ -164,6 +164,6 @@ export async function endLeftProgram(place: Place, clock: Clock): Promise<void> 
   if (startedAtMs !== null && Math.abs(startedAtMs - writtenAtMs) > sameMomentMs) return;
   sendSignal(-group, 'SIGKILL');
   if (!(await untilGone(members, clock, 10_000))) {
-    throw new Error(`process ${group}, which an earlier agent began on ${place.directory.root}, cannot be ended`);
+    throw new Error(`could not terminate process ${group}, which an earlier agent started on ${place.directory.root}`);
   }
 }

@@ -20,7 +20,7 @@ export async function untilStarted(
 ): Promise<'accepting' | 'recovering'> {
   const startedAtMs = clock.monotonicMs();
   for (;;) {
-    if (signal.aborted) throw new ServerError('start the server: given up', 'timeout', null);
+    if (signal.aborted) throw new ServerError('start the server: canceled', 'timeout', null);
     const ended = postmaster.ended();
     if (ended !== null) throw await failedStart(postmaster, ended);
     const answer = await connect(signal).then(

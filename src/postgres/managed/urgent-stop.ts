@@ -23,7 +23,8 @@ interface Guarded {
 export function createUrgentStop(patienceMs = 3_000): UrgentStop {
   const running = new Set<Guarded>();
   const abandoned = new Set<Guarded>();
-  const stuck = (): Error => new ServerError('an aborted operation on the data directory has not ended', 'other', null);
+  const stuck = (): Error =>
+    new ServerError('an aborted operation on the data directory is still running', 'other', null);
   return {
     track: (signal, work) =>
       new Promise((resolve, reject) => {

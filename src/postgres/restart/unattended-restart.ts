@@ -48,5 +48,5 @@ export async function checkUnattendedRestart(
 }
 
 function refuse(why: string): never {
-  throw new ServerError(`the standby is not stopped, since it would not start again: ${why}`, 'other', null);
+  throw new ServerError(`the standby was not stopped, because it would fail to start: ${why}`, 'other', null);
 }

@@ -70,7 +70,7 @@ export function nativeActions({ ask, patient, replicationConnection }: NativeCon
       }
     },
     syncSlots: async (signal) => {
-      await requireMajor(ask, 17, 'synchronise the slots once', signal);
+      await requireMajor(ask, 17, 'synchronize the slots', signal);
       // From PostgreSQL 19 on the function waits until every slot can be used, which may never happen. The statement
       // timeout ends it; slots synchronised by then stay.
       await ask(syncSlots(), signal).catch(unless(sqlstate.queryCanceled, null));

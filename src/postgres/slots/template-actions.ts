@@ -10,9 +10,9 @@ import { sqlstate } from '../connection/sqlstate.ts';
 export type TemplateActions = Pick<LocalServer, 'copyFromTemplate' | 'logStandbySnapshot'>;
 
 const obstacles: Readonly<Record<CopyObstacle, string>> = {
-  not_a_standby: 'the server is not a standby any more',
-  template_gone: 'there is no such template, or it is still being made',
-  template_ahead: 'the template has passed the position that the copy is to have',
+  not_a_standby: 'the server is no longer a standby',
+  template_gone: 'the template slot does not exist, or is still being created',
+  template_ahead: 'the template slot is past the position that the copy needs',
 };
 
 /** What templates need: both came with PostgreSQL 16. `ask` goes to any database. */

@@ -8,7 +8,7 @@ import { identifier } from './quote.ts';
  */
 export function limitTransactions(milliseconds: number): Statement<null> {
   return {
-    verb: 'limit the time of transactions',
+    verb: 'set transaction_timeout',
     text: `SET transaction_timeout = ${milliseconds}`,
     values: [],
     read: nothing,

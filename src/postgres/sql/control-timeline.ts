@@ -7,7 +7,7 @@ import { type Statement, oneRow } from '../connection/statement.ts';
  */
 export function controlTimeline(): Statement<number> {
   return {
-    verb: 'ask the control file for the timeline',
+    verb: 'read the timeline from the control file',
     text: `
 SELECT greatest(c.timeline_id, r.min_recovery_end_timeline) AS timeline
 FROM pg_catalog.pg_control_checkpoint() c, pg_catalog.pg_control_recovery() r`,

@@ -6,7 +6,7 @@ const row = z.object({ inRecovery: z.boolean(), systemIdentifier: z.string(), ve
 /** What the server that slots are copied from must be: a primary of the same cluster and the same major version. */
 export function copySource(): Statement<z.infer<typeof row>> {
   return {
-    verb: 'ask who the primary is',
+    verb: 'identify the primary',
     text: `
 SELECT pg_catalog.pg_is_in_recovery() AS "inRecovery",
   (SELECT system_identifier::text FROM pg_catalog.pg_control_system()) AS "systemIdentifier",

@@ -10,7 +10,7 @@ const row = z.object({
 /** What a copy needs to know of the server that gets the slots, besides a look. `dataDirectory` null = this role may not see it. */
 export function copyTarget(): Statement<z.infer<typeof row>> {
   return {
-    verb: 'ask what a copy needs to know',
+    verb: 'read the state of the standby',
     text: `
 SELECT CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE')
     THEN pg_catalog.current_setting('data_directory') END AS "dataDirectory",

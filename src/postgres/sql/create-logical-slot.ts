@@ -23,7 +23,7 @@ WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = 
 /** PostgreSQL 14+: a statement ends soon after its client has gone. Without this, PostgreSQL notices only when it next sends something. */
 export function endWithClient(): Statement<null> {
   return {
-    verb: 'let statements end with their client',
+    verb: 'set client_connection_check_interval',
     text: `SET client_connection_check_interval = '2s'`,
     values: [],
     read: nothing,

@@ -8,7 +8,7 @@ import { type Statement, nothing, oneRow } from '../connection/statement.ts';
  */
 export function endClients(which: 'in_transaction' | 'all'): Statement<null> {
   return {
-    verb: 'end the sessions of clients',
+    verb: 'terminate client sessions',
     text: `
 SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity
 WHERE backend_type = 'client backend' AND pid <> pg_catalog.pg_backend_pid()${which === 'all' ? '' : ' AND xact_start IS NOT NULL'}`,
@@ -27,7 +27,7 @@ const mostLooked = 100;
  */
 export function hasChangesWaiting(slot: string, from: Lsn): Statement<boolean> {
   return {
-    verb: `look for changes that wait in slot ${slot}`,
+    verb: `check slot ${slot} for undelivered changes`,
     text: `
 WITH copy AS MATERIALIZED (
   SELECT c.slot_name, c.lsn FROM pg_catalog.pg_copy_logical_replication_slot(
@@ -52,7 +52,7 @@ FROM moved, LATERAL pg_catalog.pg_logical_slot_peek_changes(
  */
 export function moveToEnd(slot: string): Statement<null> {
   return {
-    verb: `move slot ${slot} past WAL that holds nothing for it`,
+    verb: `advance slot ${slot} past WAL that has no changes for it`,
     text: 'SELECT pg_catalog.pg_replication_slot_advance($1::name, pg_catalog.pg_current_wal_flush_lsn())',
     values: [slot],
     read: nothing,

@@ -3,7 +3,7 @@ import { type Statement, nothing } from '../connection/statement.ts';
 /** On a standby: ends the walsender that serves the logical slot. */
 export function endReader(slot: string): Statement<null> {
   return {
-    verb: `end the stream from slot ${slot}`,
+    verb: `terminate the walsender of slot ${slot}`,
     text: `
 SELECT pg_catalog.pg_terminate_backend(r.pid)
 FROM pg_catalog.pg_stat_replication r

@@ -14,7 +14,7 @@ const answer = oneRow(
 /** Reads a primary's progress between two looks, at a tenth of a look's cost. Fails on a standby. */
 export function glance(): Statement<Glance> {
   return {
-    verb: 'ask how far the server is',
+    verb: 'read the WAL position',
     text: `
 SELECT pg_catalog.pg_current_wal_lsn()::text AS "currentLsn", pg_catalog.count(*)::int AS "readableSlots",
   coalesce(pg_catalog.sum(pg_catalog.pg_wal_lsn_diff(confirmed_flush_lsn, '0/0')), 0)::text AS confirmed

@@ -15,7 +15,7 @@ export function identifySystem(): Statement<IdentifiedSystem> {
     timeline: z.coerce.number().int().positive(),
   });
   return {
-    verb: 'ask for the timeline',
+    verb: 'read the timeline',
     text: 'IDENTIFY_SYSTEM',
     values: [],
     read: (rows) => {

@@ -11,7 +11,7 @@ import { type Statement, oneRow, rowOrNone } from '../connection/statement.ts';
 export function idleSlotEnd(name: string): Statement<Lsn | null> {
   const row = rowOrNone(z.object({ end: z.string() }));
   return {
-    verb: `see where slot ${name} could be moved to`,
+    verb: `find the target position of slot ${name}`,
     text: `
 SELECT pg_catalog.pg_current_wal_flush_lsn()::text AS end
 FROM pg_catalog.pg_replication_slots s
@@ -32,7 +32,7 @@ WHERE s.slot_name = $1::name AND s.slot_type = 'logical' AND NOT s.active AND NO
  */
 export function changesWait(name: string, end: Lsn): Statement<boolean> {
   return {
-    verb: `see whether changes wait in slot ${name}`,
+    verb: `check slot ${name} for undelivered changes`,
     text: `
 WITH copy AS MATERIALIZED (
   SELECT slot_name FROM pg_catalog.pg_copy_logical_replication_slot(
@@ -55,7 +55,7 @@ SELECT EXISTS (
 export function moveIdleSlot(name: string, end: Lsn, from: Lsn | null): Statement<Lsn | null> {
   const row = rowOrNone(z.object({ position: z.string() }));
   return {
-    verb: `move idle slot ${name}`,
+    verb: `advance idle slot ${name}`,
     text: `
 SELECT (CASE WHEN s.confirmed_flush_lsn < $2::pg_lsn
   THEN (SELECT a.end_lsn FROM pg_catalog.pg_replication_slot_advance(s.slot_name, $2::pg_lsn) a)

@@ -53,7 +53,7 @@ const row: z.ZodType<Introduction> = z.object({
  */
 export function introduction(): Statement<Introduction> {
   return {
-    verb: 'ask the server about itself',
+    verb: 'identify the server',
     text: `
 SELECT current_setting('server_version_num')::int AS "versionNum",
   CASE WHEN pg_is_in_recovery() THEN 'standby' ELSE 'primary' END AS role,
@@ -85,7 +85,7 @@ SELECT current_setting('server_version_num')::int AS "versionNum",
 /** The folder of the programs that this server runs from. Needs a superuser. */
 export function programFolder(): Statement<string> {
   return {
-    verb: "ask for the folder of PostgreSQL's programs",
+    verb: "find the directory of PostgreSQL's programs",
     text: `SELECT setting AS folder FROM pg_config WHERE name = 'BINDIR'`,
     values: [],
     read: (rows) => oneRow(z.object({ folder: z.string() }))(rows).folder,

@@ -130,7 +130,7 @@ export function look(versionNum: number): Statement<LookRow> {
   // An idle server always gives the same text, which need not be parsed again.
   let last: { readonly text: string; readonly row: LookRow } | null = null;
   return {
-    verb: 'look at the server',
+    verb: 'poll the server',
     text: lookText(majorOf(versionNum)),
     values: [],
     prepareAs: 'slotkeeper_look',

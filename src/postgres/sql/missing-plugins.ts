@@ -8,7 +8,7 @@ import { type Statement, rowsOf } from '../connection/statement.ts';
  */
 export function missingPlugins(plugins: readonly string[]): Statement<readonly string[]> {
   return {
-    verb: 'look for the libraries of output plugins',
+    verb: 'check the libraries of output plugins',
     text: `
 WITH library AS (SELECT setting AS folder FROM pg_catalog.pg_config() WHERE name = 'PKGLIBDIR')
 SELECT plugin

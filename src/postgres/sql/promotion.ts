@@ -34,7 +34,7 @@ export function permanentLogicalSlots(): Statement<readonly string[]> {
 
 export function backendPid(): Statement<number> {
   return {
-    verb: 'ask for the process ID of the session',
+    verb: 'read the process ID of the session',
     text: 'SELECT pg_catalog.pg_backend_pid() AS pid',
     values: [],
     read: (rows) => oneRow(z.object({ pid: z.number() }))(rows).pid,

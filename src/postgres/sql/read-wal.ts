@@ -20,7 +20,7 @@ export function walEnd(): Statement<{
   readonly major: number;
 }> {
   return {
-    verb: 'ask for the end of the WAL',
+    verb: 'read the end of the WAL',
     text: `
 SELECT end_lsn::text AS lsn, pg_catalog.pg_walfile_name(end_lsn) AS "walFile",
   pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size')) AS "segmentBytes",

@@ -4,7 +4,7 @@ import { type Statement, nothing, oneRow, rowsOf } from '../connection/statement
 
 export function isInRecovery(): Statement<boolean> {
   return {
-    verb: 'ask whether it is in recovery',
+    verb: 'check whether the server is in recovery',
     text: 'SELECT pg_catalog.pg_is_in_recovery() AS standby',
     values: [],
     read: (rows) => oneRow(z.object({ standby: z.boolean() }))(rows).standby,
@@ -21,7 +21,7 @@ export function checkpoint(): Statement<null> {
  */
 export function isTimelineInControlFile(): Statement<boolean | null> {
   return {
-    verb: 'ask whether the control file says the timeline',
+    verb: 'check the timeline in the control file',
     text: `
 SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN
     pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8)
@@ -37,13 +37,13 @@ FROM pg_catalog.pg_control_checkpoint()`,
  * for synchronous standbys.
  */
 export function writeRecord(): Statement<null> {
-  return { verb: 'write a record', text: 'SELECT pg_catalog.txid_current()', values: [], read: nothing };
+  return { verb: 'write a WAL record', text: 'SELECT pg_catalog.txid_current()', values: [], read: nothing };
 }
 
 /** When the configuration was last read, as the backend knows from its postmaster. */
 export function configurationRead(): Statement<string> {
   return {
-    verb: 'ask when the configuration was read',
+    verb: 'read the configuration load time',
     text: 'SELECT pg_catalog.pg_conf_load_time()::text AS at',
     values: [],
     read: (rows) => oneRow(z.object({ at: z.string() }))(rows).at,
@@ -57,7 +57,7 @@ export function configurationRead(): Statement<string> {
  */
 export function pendingRestart(): Statement<PendingRestart> {
   return {
-    verb: 'ask which settings wait for a restart',
+    verb: 'list the settings with a pending restart',
     text: `
       SELECT name, now, next
       FROM (

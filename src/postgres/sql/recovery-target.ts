@@ -15,7 +15,7 @@ export type RecoveryTarget = z.infer<typeof row>;
 /** The target to which a standby would recover after its next start. */
 export function recoveryTarget(): Statement<RecoveryTarget> {
   return {
-    verb: 'ask where it recovers to',
+    verb: 'read the recovery target',
     text: `
 SELECT coalesce(pg_catalog.current_setting('restore_command', true), '') AS "restoreCommand",
   coalesce(pg_catalog.current_setting('recovery_target_timeline', true), '') = 'latest' AS "isLatest",

@@ -106,7 +106,7 @@ function lsnOf(text: string | null | undefined): Lsn | null {
  */
 export function mayLogSnapshot(): Statement<boolean> {
   return {
-    verb: 'ask for a privilege',
+    verb: 'check a privilege',
     text: `SELECT pg_catalog.has_function_privilege('pg_catalog.pg_log_standby_snapshot()', 'EXECUTE') AS allowed`,
     values: [],
     read: (rows) => oneRow(z.object({ allowed: z.boolean() }))(rows).allowed,

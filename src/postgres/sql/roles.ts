@@ -12,7 +12,7 @@ export interface RoleToMake {
 
 export function roleExists(name: string): Statement<boolean> {
   return {
-    verb: `look for role ${name}`,
+    verb: `look up role ${name}`,
     text: 'SELECT EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = $1) AS there',
     values: [name],
     read: (rows) => oneRow(z.object({ there: z.boolean() }))(rows).there,
@@ -28,7 +28,7 @@ export function createOrAlterRole(role: RoleToMake, exists: boolean): Statement<
     ...(role.password === null ? [] : [`PASSWORD ${literal(role.password)}`]),
   ];
   return {
-    verb: `make role ${role.name}`,
+    verb: `create role ${role.name}`,
     text: `${exists ? 'ALTER' : 'CREATE'} ROLE ${identifier(role.name)} ${words.join(' ')}`,
     values: [],
     read: nothing,
@@ -44,7 +44,7 @@ export function grantRewind(role: string): readonly Statement<null>[] {
     'pg_read_binary_file(text, bigint, bigint, boolean)',
   ];
   return functions.map((name) => ({
-    verb: `let ${role} rewind`,
+    verb: `grant the privileges for pg_rewind to ${role}`,
     text: `GRANT EXECUTE ON FUNCTION pg_catalog.${name} TO ${identifier(role)}`,
     values: [],
     read: nothing,

@@ -7,7 +7,7 @@ const end = z.object({ at: z.string().transform((text) => parseLsn(text) ?? 0n) 
 /** On a primary: the position of the next record. */
 export function endOfWal(): Statement<Lsn> {
   return {
-    verb: 'ask for the end of the WAL',
+    verb: 'read the end of the WAL',
     text: 'SELECT pg_catalog.pg_current_wal_insert_lsn() AS at',
     values: [],
     read: (rows) => oneRow(end)(rows).at,
@@ -32,7 +32,7 @@ SELECT pg_catalog.pg_current_wal_insert_lsn() AS at FROM switched WHERE at IS NO
 
 /** PostgreSQL 12+, superusers: segments that this session makes are written once, not twice. */
 export function withoutZeroedSegments(): Statement<null> {
-  return { verb: 'make WAL segments without zeros', text: 'SET wal_init_zero = off', values: [], read: nothing };
+  return { verb: 'disable wal_init_zero', text: 'SET wal_init_zero = off', values: [], read: nothing };
 }
 
 /** On a primary: the timeline on which it writes. */

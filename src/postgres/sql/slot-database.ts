@@ -9,7 +9,7 @@ export interface SlotPlace {
 /** Null = there is no such slot. Asked without touching the slot. */
 export function slotDatabase(name: string): Statement<SlotPlace | null> {
   return {
-    verb: `ask for the database of slot ${name}`,
+    verb: `read the database of slot ${name}`,
     text: 'SELECT database::text FROM pg_catalog.pg_replication_slots WHERE slot_name = $1::name',
     values: [name],
     read: rowOrNone(z.object({ database: z.string().nullable() })),

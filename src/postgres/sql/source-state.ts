@@ -19,7 +19,7 @@ export function sourceState(slot: string | null): Statement<SourceState> {
     primarySlotName: z.string().nullable(),
   });
   return {
-    verb: 'ask for its state',
+    verb: "read the server's state",
     text: `
 SELECT (SELECT system_identifier::text FROM pg_catalog.pg_control_system()) AS "systemIdentifier",
   pg_catalog.pg_is_in_recovery() AS "isStandby",

@@ -12,7 +12,7 @@ export type SubscriptionCommits = Readonly<z.infer<typeof row>>;
 /** How the subscriptions of all databases commit. Before PostgreSQL 14 this needs a superuser. */
 export function subscriptionCommits(): Statement<SubscriptionCommits> {
   return {
-    verb: 'read how subscriptions commit',
+    verb: 'read synchronous_commit of subscriptions',
     text: `
 SELECT pg_catalog.current_setting('synchronous_standby_names') <> '' AS "waitsForStandbys",
   coalesce(pg_catalog.json_agg(pg_catalog.json_build_object(

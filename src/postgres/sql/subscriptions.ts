@@ -28,7 +28,7 @@ const row: z.ZodType<Subscription> = z.object({
 /** The databases of this server with subscriptions; null = it is a standby, where no subscription runs. */
 export function subscribedDatabases(): Statement<readonly string[] | null> {
   return {
-    verb: 'look for subscriptions',
+    verb: 'list subscriptions',
     text: `
 SELECT pg_catalog.pg_is_in_recovery() AS standby, (
   SELECT coalesce(pg_catalog.json_agg(d.datname ORDER BY d.datname), '[]')

@@ -6,7 +6,7 @@ import { type Statement, nothing } from '../connection/statement.ts';
  */
 export function syncSlots(): Statement<null> {
   return {
-    verb: 'synchronise the slots once',
+    verb: 'synchronize the slots',
     text: `
 SELECT pg_catalog.pg_sync_replication_slots()
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE backend_type = 'slotsync worker')`,

@@ -9,7 +9,7 @@ const probe = `('slotkeeper_probe_' || pg_catalog.pg_backend_pid())::name`;
 /** Fails if slots cannot be tested at all, because PostgreSQL's contrib modules are missing. */
 export function loadPlugin(): Statement<null> {
   return {
-    verb: `load ${plugin}, of PostgreSQL's contrib modules, by which slots are tried`,
+    verb: `load the contrib module ${plugin} to test the slots`,
     text: `LOAD '${plugin}'`,
     values: [],
     read: nothing,
@@ -32,7 +32,7 @@ export function copyToTry(slot: string): Statement<null> {
  */
 export function tryDecoding(slot: string, upTo: Lsn): Statement<number> {
   return {
-    verb: `decode what waits in slot ${slot}`,
+    verb: `decode the pending changes of slot ${slot}`,
     text: `
 SELECT (count(*) FILTER (WHERE pg_catalog.left(data, 5) NOT IN ('BEGIN', 'COMMI')))::int AS changes
 FROM pg_catalog.pg_logical_slot_get_changes(${probe}, $1::pg_lsn, NULL, 'skip-empty-xacts', '1')`,

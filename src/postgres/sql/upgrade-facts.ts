@@ -64,7 +64,7 @@ const facts: z.ZodType<OldServer> = z.object({
 /** Needs a superuser. */
 export function upgradeFacts(): Statement<OldServer> {
   return {
-    verb: 'ask the server what an upgrade has to know',
+    verb: 'check the prerequisites of the upgrade',
     text: `
 SELECT pg_catalog.current_setting('server_version_num')::int AS "versionNum",
   pg_catalog.pg_is_in_recovery() AS "isStandby",
@@ -106,7 +106,7 @@ const slot: z.ZodType<ConsumerSlot> = z.object({
 /** All logical slots that outlive a session. Older versions lack some of the columns. */
 export function consumerSlots(): Statement<readonly ConsumerSlot[]> {
   return {
-    verb: 'look at the logical slots',
+    verb: 'list the logical slots',
     text: `
 SELECT slot_name::text AS name, plugin::text AS plugin, database::text AS database, active AS "isActive",
   confirmed_flush_lsn::text AS confirmed,
@@ -133,7 +133,7 @@ const lsn = z.string().transform((text) => parseLsn(text) ?? 0n);
 
 export function heldWal(): Statement<HeldWal> {
   return {
-    verb: 'ask what slots keep of the WAL',
+    verb: 'read the WAL retained by slots',
     text: `
 SELECT pg_catalog.pg_current_wal_insert_lsn()::text AS end,
   (SELECT min(restart_lsn)::text FROM pg_catalog.pg_replication_slots WHERE slot_type = 'logical') AS oldest,
@@ -156,7 +156,7 @@ export interface FileSetting {
 /** In the order in which PostgreSQL reads them: the last one of a name wins. */
 export function fileSettings(): Statement<readonly FileSetting[]> {
   return {
-    verb: 'read its configuration files',
+    verb: 'read the configuration files',
     text: `
 SELECT name, setting AS value, sourcefile AS file FROM pg_catalog.pg_file_settings
 WHERE name IS NOT NULL AND setting IS NOT NULL ORDER BY seqno`,

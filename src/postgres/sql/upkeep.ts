@@ -36,7 +36,7 @@ const row = z.object({
 
 export function upkeep(): Statement<Upkeep> {
   return {
-    verb: 'ask what the server keeps',
+    verb: 'check idle slots and archiving',
     text: `
 SELECT pg_catalog.json_build_object(
   'dataDir', CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE')

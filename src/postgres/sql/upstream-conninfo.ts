@@ -29,7 +29,7 @@ export function keepStatementsSecret(): Statement<null> {
   };
   const calls = Object.entries(settings).map(([name, value]) => `pg_catalog.set_config('${name}', '${value}', false)`);
   return {
-    verb: 'keep statements out of the log',
+    verb: 'disable statement logging',
     text: `SELECT ${calls.join(', ')}`,
     values: [],
     read: nothing,

@@ -23,7 +23,7 @@ export class NotDrained extends Error {
       const where = confirmed === null ? 'has no position' : `is at ${formatLsn(confirmed)}`;
       return `${name} ${where}, and its consumer is ${isActive ? 'connected' : 'not connected'}`;
     });
-    super(`changes still wait for consumers: ${each.join('; ')}`);
+    super(`consumers have not received all changes: ${each.join('; ')}`);
   }
 }
 

@@ -57,25 +57,28 @@ function versionFindings({ server, major, foundMajor }: UpgradeQuestion): readon
   const present = majorOf(server.versionNum);
   if (present >= major)
     return [
-      error(`the server is PostgreSQL ${versionText(server.versionNum)} already`, 'name a newer version with --to'),
+      error(
+        `the server already runs PostgreSQL ${versionText(server.versionNum)}`,
+        'specify a newer version with --to',
+      ),
     ];
   if (!upgradeTargets.includes(major))
     return [
       error(
-        `PostgreSQL ${major} is none of ${listed(upgradeTargets.map(String))}`,
-        'upgrade by hand, or to one of these',
+        `PostgreSQL ${major} is not a supported target (${listed(upgradeTargets.map(String))})`,
+        'choose a supported version, or upgrade manually',
       ),
     ];
   if (present < oldestOriginal)
     return [
       error(
-        `the server is PostgreSQL ${present}`,
-        `upgrade it by hand; from ${oldestOriginal} on this command does it`,
+        `the server runs PostgreSQL ${present}`,
+        `upgrade it manually; this command requires version ${oldestOriginal} or later`,
       ),
     ];
   if (foundMajor === major) return [];
   return [
-    error(`the programs are those of PostgreSQL ${foundMajor}, not ${major}`, 'name their folder with --bin-dir'),
+    error(`the programs belong to PostgreSQL ${foundMajor}, not ${major}`, 'specify their directory with --bin-dir'),
   ];
 }
 
@@ -84,20 +87,20 @@ function contentFindings(question: UpgradeQuestion): readonly Finding[] {
   const found: Finding[] = [];
   if (server.preparedTransactions > 0)
     found.push(
-      error(`${server.preparedTransactions} prepared transactions wait`, 'COMMIT PREPARED or ROLLBACK PREPARED'),
+      error(`${server.preparedTransactions} prepared transactions are open`, 'COMMIT PREPARED or ROLLBACK PREPARED'),
     );
   if (server.tablespaces.length > 0)
     found.push(
       error(
-        `there are tablespaces (${listed(server.tablespaces)}), which standbys could not copy beside the old ones`,
-        'move what is in them to pg_default and drop them, or upgrade by hand',
+        `the cluster has tablespaces (${listed(server.tablespaces)}), which standbys could not clone next to the old ones`,
+        'move their contents to pg_default and drop them, or upgrade manually',
       ),
     );
   if (server.subscriptions > 0)
     found.push(
       error(
-        `${server.subscriptions} subscriptions get changes from other servers, and would lose their places`,
-        'upgrade by hand, as the manual of PostgreSQL says for subscribers',
+        `${server.subscriptions} subscriptions receive changes from other servers, and would lose their positions`,
+        'upgrade manually, as the PostgreSQL manual describes for subscribers',
       ),
     );
   // Else the new server fills the disk with its first writes, and goes down. Shared blocks take no space, its writes do.
@@ -105,41 +108,41 @@ function contentFindings(question: UpgradeQuestion): readonly Finding[] {
     found.push(
       error(
         `the new server needs ${sizeText(sparedBytes)} of working space, and ${sizeText(freeBytes)} are free`,
-        'make room where the old data is: --clone works on one file system only',
+        'free space on the file system of the old data; --clone works only within one file system',
       ),
     );
   if (isCopy && freeBytes < server.bytes * 1.05 + sparedBytes)
     found.push(
       error(
         `the copy needs ${sizeText(server.bytes)} and ${sizeText(sparedBytes)} of working space, and ${sizeText(freeBytes)} are free`,
-        'name a larger place with --data-dir, or use --clone where the file system can',
+        'choose a larger file system with --data-dir, or use --clone if the file system supports it',
       ),
     );
   if (walDir !== null && walFreeBytes < sparedBytes)
     found.push(
       error(
         `the new pg_wal needs ${sizeText(sparedBytes)}, and ${sizeText(walFreeBytes)} are free`,
-        'name a larger place with --wal-dir',
+        'choose a larger file system with --wal-dir',
       ),
     );
   if (copyTrouble !== null)
     found.push(
       error(
-        `it could not be seen whether changes wait for consumers: ${copyTrouble}`,
-        'install the contrib modules for test_decoding, allow it in output_plugin_libraries, and leave a place in max_replication_slots',
+        `could not check the slots for undelivered changes: ${copyTrouble}`,
+        'install the contrib modules for test_decoding, allow it in output_plugin_libraries, and keep one of max_replication_slots free',
       ),
     );
   if (walElsewhere !== null && walDir === null)
     found.push({
       severity: 'warning',
-      what: `pg_wal is in ${walElsewhere}, and that of the new cluster would be with the data`,
-      fix: 'name an empty folder beside it with --wal-dir',
+      what: `pg_wal is in ${walElsewhere}, but the new cluster's would be inside its data directory`,
+      fix: 'specify an empty directory next to it with --wal-dir',
     });
   if (server.archivesWal)
     found.push({
       severity: 'warning',
-      what: 'WAL is archived: the new cluster begins at timeline 1 again, and standbys would take files of the old one for its own',
-      fix: 'unless a tool such as pgBackRest keeps them apart, name a new path in archive_command and restore_command first',
+      what: "WAL archiving is on; the new cluster starts at timeline 1 again, so standbys could restore the old cluster's files by mistake",
+      fix: 'unless a tool such as pgBackRest keeps them apart, set a new path in archive_command and restore_command first',
     });
   return found;
 }
@@ -156,11 +159,11 @@ function slotFindings(slot: ConsumerSlot, { end }: UpgradeQuestion): readonly Fi
       {
         severity: 'warning',
         what: `slot ${name} has no consumer connected, and is ${sizeText(behind)} behind`,
-        fix: `start its consumer; if it has none any more, ${drop}`,
+        fix: `start its consumer; if it is no longer needed, ${drop}`,
       },
     ];
   if (behind <= muchBytes) return [];
-  const what = `the consumer of slot ${name} is ${sizeText(behind)} behind: nobody could write until it has them`;
+  const what = `the consumer of slot ${name} is ${sizeText(behind)} behind; writes would be blocked until it catches up`;
   return [{ severity: 'warning', what, fix: 'wait until it has caught up' }];
 }
 

@@ -132,7 +132,7 @@ async function configure(
   const wanted = new Map([...all.main, ...all.generated, ...all.auto]);
   const write = async (taken: ReadonlyMap<string, string>): Promise<void> => {
     const carried = carriedSettings(settings, new Set([...wanted.keys()].filter((name) => !taken.has(name))));
-    const header = '# Taken over from the version before by slotkeeper upgrade';
+    const header = '# Copied from the previous version by slotkeeper upgrade';
     await replaceFile(
       join(root, 'postgresql.base.conf'),
       `${ofInitdb}\n${header}\n${settingsText(carried.main)}`,
@@ -188,7 +188,7 @@ async function expectPlugins(target: ManagedContext, plugins: readonly string[],
     try {
       const missing = await connection.run(missingPlugins(plugins), signal);
       if (missing.length === 0) return;
-      throw new Error(`slots need the output plugins ${missing.join(', ')}, which the new version lacks: install them`);
+      throw new Error(`slots need the output plugins ${missing.join(', ')}, which the new version lacks; install them`);
     } finally {
       await connection.close();
     }

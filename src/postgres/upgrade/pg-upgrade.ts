@@ -83,7 +83,10 @@ function optionsOf(settings: Readonly<Record<string, string>>): readonly string[
 /** pg_upgrade passes these options to a shell, within quotes of its own. */
 function serverOptions(words: readonly string[]): string {
   const strange = words.find((word) => !/^[\w./=+:@-]+$/.test(word));
-  if (strange !== undefined) throw new Error(`pg_upgrade can not be given ${strange}: use a path of plain characters`);
+  if (strange !== undefined)
+    throw new Error(
+      `the path ${strange} contains characters that pg_upgrade cannot handle; use a path without special characters`,
+    );
   return words.join(' ');
 }
 
@@ -103,7 +106,5 @@ async function explained(error: unknown, { place }: ManagedContext): Promise<unk
   const lists = names.filter((name) => name.endsWith('.txt')).sort();
   const texts = await Promise.all(lists.map((name) => readFile(join(output, name), 'utf8').catch(() => '')));
   const fatal = error.said.split('\n').filter((line) => !/ ok$|^-*$/.test(line.trim()));
-  return new Error(
-    ['pg_upgrade refuses', ...fatal.slice(-12), ...texts.map((text) => text.slice(0, 1_000))].join('\n'),
-  );
+  return new Error(['pg_upgrade failed', ...fatal.slice(-12), ...texts.map((text) => text.slice(0, 1_000))].join('\n'));
 }

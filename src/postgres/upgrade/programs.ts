@@ -17,11 +17,11 @@ export async function programsIn(given: string | null, major: number, signal: Ab
   const binDir = given === null ? packagedBinDir(major) : resolve(given);
   if (binDir === null)
     throw new Error(
-      `PostgreSQL ${major} is in none of ${packagedBinDirs(major).join(', ')}: install it, or name its folder with --bin-dir`,
+      `PostgreSQL ${major} was not found in ${packagedBinDirs(major).join(', ')}; install it, or specify its directory with --bin-dir`,
     );
   const missing = needed.filter((name) => !existsSync(join(binDir, name)));
   if (missing.length > 0)
-    throw new Error(`${binDir} has no ${missing.join(', no ')}: install the rest of PostgreSQL ${major}`);
+    throw new Error(`${binDir} has no ${missing.join(', no ')}; install the missing programs of PostgreSQL ${major}`);
   const { stdout } = await promisify(execFile)(join(binDir, 'postgres'), ['--version'], { signal });
   return { binDir, major: Number(/\(PostgreSQL\) (\d+)/.exec(stdout)?.[1]) };
 }

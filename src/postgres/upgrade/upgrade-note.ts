@@ -42,7 +42,7 @@ export async function readUpgradeNote(dataDir: string): Promise<UpgradeNote | nu
     const note = schema.parse(JSON.parse(text));
     return { ...note, new: { ...note.new, isOpen: await hasOwnData(note.new) } };
   } catch (error) {
-    throw new Error(`${await pathOf(dataDir)} is not what slotkeeper writes there`, { cause: error });
+    throw new Error(`${await pathOf(dataDir)} has an invalid format`, { cause: error });
   }
 }
 
@@ -68,7 +68,7 @@ export async function expectMadeFor({ new: made }: UpgradeNote, major: number): 
   const found = await majorOnDisk(dataDirectory(made.dataDir));
   if (found === null || found === major) return;
   throw new Error(
-    `the upgrade has led to PostgreSQL ${found} in ${made.dataDir}, not ${major}: name that in the agent's file, or go back by slotkeeper upgrade --undo`,
+    `the upgrade created PostgreSQL ${found} in ${made.dataDir}, not ${major}; set that directory in the agent's file, or run slotkeeper upgrade --undo`,
   );
 }
 

@@ -51,7 +51,7 @@ export async function lookAtOriginal(old: ManagedContext, signal: AbortSignal): 
   const { address } = old.settings;
   const { directory } = old.place;
   if ((await postmasterPid(directory)) === null)
-    throw new Error(`no server runs on ${directory.root}: start it, or correct postgresql.data_dir`);
+    throw new Error(`no server is running on ${directory.root}; start it, or correct postgresql.data_dir`);
   const look = async (connection: Connection): Promise<Omit<LookedAt, 'copyTrouble'>> => {
     const slots = await connection.run(consumerSlots(), signal);
     return {
@@ -66,11 +66,11 @@ export async function lookAtOriginal(old: ManagedContext, signal: AbortSignal): 
   const looked = await inDatabase(old, address, address.database, look, signal);
   const found = { ...looked, copyTrouble: await copyTroubleOf(old, looked.slots, signal) };
   if (found.server.systemIdentifier !== (await systemIdentifierIn(directory)))
-    throw new Error(`another server than that of ${directory.root} answers at port ${address.port}`);
+    throw new Error(`the server on port ${address.port} does not use ${directory.root}`);
   // It may run with what its files said before somebody changed them. Once stopped it would stay down.
   const obstacle = await startObstacle(old, configOptions(old), signal);
   if (obstacle === null) return found;
-  throw new Error(`the server runs, and would not start again: fix its configuration first: ${obstacle}`);
+  throw new Error(`the server is running, but would fail to restart; fix its configuration first: ${obstacle}`);
 }
 
 export interface LookedAt extends Original {
@@ -123,7 +123,7 @@ const lastRecordBytes = 1_024n;
 async function endOfStopped(work: ManagedContext, signal: AbortSignal): Promise<Lsn> {
   const { state, checkpointLsn } = await controlData(work, signal);
   if (state === 'shut down') return checkpointLsn + lastRecordBytes;
-  throw new Error(`the server on ${work.place.directory.root} was not stopped in order: it is "${state}"`);
+  throw new Error(`the server on ${work.place.directory.root} was not shut down cleanly: its state is "${state}"`);
 }
 
 /**
@@ -140,14 +140,14 @@ export async function upgradeData(
 ): Promise<string> {
   const major = majorOf(server.versionNum);
   const { directory } = old.place;
-  tell('keep writers out, and let consumers get what was written');
+  tell('block writes, and wait for consumers to catch up');
   const confirmed = await drain(old, drainMs, signal);
   tell('stop the old server');
   // If somebody started the server during the copy, what it wrote would be missing in the new cluster.
   await forbidStart(directory, 'upgrade');
   await stopServer(old, signal);
   await unmarkPrimary(directory);
-  tell('look again whether a consumer lacks anything');
+  tell('verify that consumers have received all changes');
   let slots: readonly ConsumerSlot[] = [];
   let origins: readonly ReplicationOrigin[] = [];
   const look = async (alone: Parameters<typeof expectDrained>[1]): Promise<void> => {
@@ -158,8 +158,8 @@ export async function upgradeData(
   const end = await endOfStopped(old, signal);
   tell('run pg_upgrade');
   const script = await watch(() => runPgUpgrade(old, target, { server, binDir, mode, does: 'upgrade', jobs }, signal));
-  if (script !== null) tell(`(extensions want to be brought up to date later: ${shell`psql -f ${script}`.text})`);
-  tell('make the slots in the new cluster');
+  if (script !== null) tell(`(update the extensions afterwards: ${shell`psql -f ${script}`.text})`);
+  tell('create the slots in the new cluster');
   await makeSuccessors(target, slots, end, signal);
   await carryOrigins(target, origins, signal);
   // A server that somebody starts on the old data by hand is a standby, and accepts no writes.
@@ -194,7 +194,7 @@ export async function expectOldData({ place: { directory } }: ManagedContext, id
   const found = await systemIdentifierIn(directory).catch(nullWhenMissing);
   if (found === identifier) return;
   const what = found === null ? 'no data' : `the data of another cluster (${found})`;
-  throw new Error(`the old cluster ${identifier} is no longer in ${directory.root}, which holds ${what}`);
+  throw new Error(`the old cluster ${identifier} is no longer in ${directory.root}, which contains ${what}`);
 }
 
 /** Throws when the old server would not start. Checked before the new server is stopped. */
@@ -216,7 +216,7 @@ export async function goBeyond(old: ManagedContext, end: Lsn, signal: AbortSigna
   const goOn = async (connection: Connection): Promise<void> => {
     const held = await connection.run(heldWal(), signal);
     const obstacle = onwardObstacle(held, end, await freeBytesAt(old.place.directory.wal));
-    if (obstacle !== null) throw new Error(`the old server can not take over: ${obstacle}`);
+    if (obstacle !== null) throw new Error(`the old server cannot take over: ${obstacle}`);
     await passPositions(connection, end, signal);
   };
   const pass = ({ address }: PrivateServer): Promise<void> => inDatabase(old, address, address.database, goOn, signal);

@@ -28,7 +28,7 @@ export async function missingInArchive(
     const program = { file: '/bin/sh', args: ['-c', command], user: null, environment: inEnglish };
     await runProgram(program, clock, limit);
     const found = await stat(path).catch(() => null);
-    return found === null || found.size === 0 ? 'the command ended well, and brought nothing' : null;
+    return found === null || found.size === 0 ? 'the command succeeded, but produced no file' : null;
   } catch (error) {
     signal.throwIfAborted();
     return limit.aborted ? `no answer within ${withinMs / 1_000} s` : describeError(error);

@@ -39,9 +39,9 @@ export async function foreignTimeline(
   const left = switchesIn(history).find((end) => end.timeline === timeline)?.lsn ?? 0n;
   if (left >= replayed) return null;
   return (
-    `it would not start again: the archive holds ${historyFileName(newest)}, a timeline that left this one at ${formatLsn(left)}, ` +
-    `and this server has replayed up to ${formatLsn(replayed)}. A copy of the cluster that was restored elsewhere may have put ` +
-    `it there: take that file, and the WAL of its timeline, out of the archive`
+    `it would fail to restart: the archive contains ${historyFileName(newest)}, a timeline that forked off this one at ${formatLsn(left)}, ` +
+    `and this server has replayed up to ${formatLsn(replayed)}. A copy of the cluster that was restored elsewhere may have archived ` +
+    `it. Remove that file and the WAL of its timeline from the archive`
   );
 }
 

@@ -228,10 +228,12 @@ describe.each(await eachPostgres())('a restore of PostgreSQL $version', (postgre
       recovery_target: 'immediate',
       ...faults,
     });
-    await expect(restoreSlots(server)).rejects.toThrow(/would be lost by max_slot_wal_keep_size = 300 MB/);
+    await expect(restoreSlots(server)).rejects.toThrow(/max_slot_wal_keep_size = 300 MB would invalidate them/);
     // `pg_ctl restart` would take what the server was started with for the moment.
     expect(await readdir(server.dataDir)).not.toContain('postmaster.opts');
-    await expect(restoreSlots(server, '--beyond', '0/9000000')).rejects.toThrow(/load test_decoding/);
+    await expect(restoreSlots(server, '--beyond', '0/9000000')).rejects.toThrow(
+      /load the contrib module test_decoding/,
+    );
     expect(await readdir(join(server.dataDir, 'pg_replslot'))).toEqual([]);
     await writeOwned(join(server.dataDir, 'postgresql.auto.conf'), "dynamic_library_path = '$libdir'\n");
     expect((await restoreSlots(server, '--beyond', '0/9000000')).slots).toEqual(withSlot);
@@ -295,7 +297,9 @@ describe.each(await eachPostgres())('a restore of PostgreSQL $version', (postgre
   test('without an archive somebody has to say how far consumers are', async ({ task }) => {
     const server = await unpack('alone', {});
     await copyOwned(whileWatched, join(server.dataDir, 'pg_wal'));
-    await expect(restoreSlots(server)).rejects.toThrow(/the archive does not tell how far the original got.*--beyond/s);
+    await expect(restoreSlots(server)).rejects.toThrow(
+      /could not determine where the WAL of the original server ends.*--beyond/s,
+    );
     expect((await restoreSlots(server, '--beyond', '0/9000000')).slots).toEqual(withSlot);
     expect(await goOn(server, atEnd, 'to the end, without an archive', task)).toEqual({
       inData: rowsWatched,

@@ -43,7 +43,7 @@ describe.each(await eachPostgres())('slots that are tried on PostgreSQL $version
       expect.objectContaining({
         slot: 'crashes',
         waiting: null,
-        why: expect.stringMatching(/^it cannot be decoded/) as string,
+        why: expect.stringMatching(/^decoding from it failed/) as string,
       }),
       expect.objectContaining({ slot: 'works', waiting: 1_000_000, why: null }),
     ]);

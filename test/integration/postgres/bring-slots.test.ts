@@ -103,9 +103,9 @@ describe.each(await completePostgres())('slots before the first start, PostgreSQ
 
   test('nothing is put into data on which a server has run', async () => {
     await two.server.start(two.plan(one), null, never);
-    await expect(two.server.bringSlots(request('busy'), never)).rejects.toThrow(/no copy that waits/);
+    await expect(two.server.bringSlots(request('busy'), never)).rejects.toThrow(/not a new clone/);
     await two.server.stop('fast', never);
-    await expect(two.server.bringSlots(request('busy'), never)).rejects.toThrow(/no copy that waits/);
+    await expect(two.server.bringSlots(request('busy'), never)).rejects.toThrow(/not a new clone/);
     expect(await readdir(join(two.dataDir, 'pg_replslot'))).toEqual([]);
   });
 });

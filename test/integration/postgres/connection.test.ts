@@ -160,7 +160,7 @@ describe.each(await postgresUnderTest())('connections to PostgreSQL $version', (
 
   test('the ledger belongs to the server that was seen', async () => {
     const server = connect(primary, { credentials: { ...superuser, password } });
-    await expect(server.readLedger()).rejects.toThrow(/no look/);
+    await expect(server.readLedger()).rejects.toThrow(/not been polled/);
     const { systemIdentifier } = await lookUntil(server, (look) => look);
     const empty = await server.readLedger();
     expect(empty).toEqual({ member: 'one', systemIdentifier, slots: new Map(), feedbackSet: false, settingsSet: [] });

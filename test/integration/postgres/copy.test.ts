@@ -140,10 +140,10 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
     const why = new Map(result.skipped.map((skipped) => [skipped.name, skipped.why]));
     expect(why.get('absent')).toMatch(/no such slot/);
     expect(why.get('a')).toMatch(/plugin is test_decoding, not pgoutput/);
-    expect(why.get('b')).toMatch(/another database/);
-    expect(why.get('c')).toMatch(/no database nowhere/);
+    expect(why.get('b')).toMatch(/its database is not/);
+    expect(why.get('c')).toMatch(/database nowhere does not exist/);
     expect(why.get('phys')).toMatch(/physical/);
-    expect(why.get('../../etc')).toMatch(/would not take this name/);
+    expect(why.get('../../etc')).toMatch(/not a valid slot name/);
     expect(await startedAt()).toBe(started);
   });
 
@@ -185,7 +185,7 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
       const result = await server.copySlots(request('torn'), never);
       expect(result.copied).toEqual([]);
       expect(result.skipped).toMatchObject([
-        { name: 'torn', why: expect.stringMatching(/not what this version reads/) as string },
+        { name: 'torn', why: expect.stringMatching(/has an unsupported format/) as string },
       ]);
     }
     await writeFile(file, whole);
@@ -200,7 +200,7 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
     const torn = work.slots.map((slot, index) =>
       index === 0 ? slot : { ...slot, stateFile: slot.stateFile.subarray(0, 120) },
     );
-    await expect(runCopy(place, { ...work, slots: torn }, never)).rejects.toThrow(/runs again without them/);
+    await expect(runCopy(place, { ...work, slots: torn }, never)).rejects.toThrow(/restarted without them/);
     expect(await slotNames()).toEqual([]);
     expect(await server.copyWasInterrupted()).toBe(false);
     expect(existsSync(join(standby.dataDir, 'slotkeeper.copy'))).toBe(false);
@@ -231,7 +231,9 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
     await expect(server.copySlots({ ...request('a'), primaryUrl: standby.connUrl() }, never)).rejects.toThrow(
       /is a standby/,
     );
-    await expect(server.copySlots({ ...request('a'), primaryUrl: 'http://x' }, never)).rejects.toThrow(/not one/);
+    await expect(server.copySlots({ ...request('a'), primaryUrl: 'http://x' }, never)).rejects.toThrow(
+      /URL is invalid/,
+    );
     await expect(source.copySlots(request('a'), never)).rejects.toThrow(/this server is a primary/);
     const elsewhere = localServer(standby, { dataDir: primary.dataDir });
     await expect(elsewhere.copySlots(request('a'), never)).rejects.toThrow(/data directory is/);

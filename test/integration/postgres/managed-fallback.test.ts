@@ -64,7 +64,7 @@ describe('invalid settings on servers that speak German', { timeout: 120_000 }, 
 
     test('keeps the former value of an invalid parameter, and applies the others', async () => {
       const plan = primary({ synchronous_commit: 'remote_aply', work_mem: '9MB', wal_keep_size: 'a\nb' });
-      await expect(one.server.configure(plan, never)).rejects.toThrow(/not take wal_keep_size, synchronous_commit;/);
+      await expect(one.server.configure(plan, never)).rejects.toThrow(/rejects wal_keep_size, synchronous_commit;/);
       await one.server.restart(plan, never);
       expect(await show(one, 'synchronous_commit')).toBe('remote_apply');
       expect(await show(one, 'wal_keep_size')).toBe('128MB');

@@ -96,7 +96,9 @@ describe.each(await completePostgres())('taking over a server of a package, Post
     await rename(hba, `${hba}.away`);
     try {
       expect(await ofPrimary.startObstacle(never)).toMatch(/^hba_file is .*pg_hba\.conf, which postgres cannot read$/);
-      await expect(ofPrimary.restart(planOf(primary), never)).rejects.toThrow(/not stopped, since it would not start/);
+      await expect(ofPrimary.restart(planOf(primary), never)).rejects.toThrow(
+        /not stopped, because it would fail to start/,
+      );
       expect(await primary.isInRecovery()).toBe(false);
     } finally {
       await rename(`${hba}.away`, hba);
@@ -106,7 +108,7 @@ describe.each(await completePostgres())('taking over a server of a package, Post
   test('a library and a file that are not there are left out, and told', async () => {
     const wrong = { shared_preload_libraries: 'pg_stat_statements, nowhere', hba_file: '/nowhere/hba' };
     await expect(ofPrimary.configure(planOf(primary, wrong), never)).rejects.toThrow(
-      /does not take hba_file \(the server cannot read \/nowhere\/hba\), shared_preload_libraries \(nowhere is not installed\)/,
+      /rejects hba_file \(the server cannot read \/nowhere\/hba\), shared_preload_libraries \(nowhere is not installed\)/,
     );
     await ofPrimary.restart(planOf(primary, wrong), never);
     expect(await setting(primary, 'shared_preload_libraries')).toBe('pg_stat_statements');

@@ -81,7 +81,7 @@ describe.each(await completePostgres())('a managed server, PostgreSQL $version',
     const disk = await two.server.inspect(never);
     expect(disk).toMatchObject({ kind: 'cluster', isStandby: true, term: null });
     expect(await two.server.recall(never)).toEqual({ term: null, isUnled: false, ledUnder: null, configText: null });
-    await expect(two.server.saveConfig('{}', never)).rejects.toThrow(/no server runs there/);
+    await expect(two.server.saveConfig('{}', never)).rejects.toThrow(/no server is running there/);
     await two.server.start(two.plan(one), null, never);
     await has(two, [1]);
     await one.query('insert into t values (2)');
@@ -219,7 +219,7 @@ describe.each(await completePostgres())('a managed server, PostgreSQL $version',
       maintenance_work_mem: 'lots',
       work_mem: '8MB',
     });
-    await expect(one.server.configure(slip, never)).rejects.toThrow(/does not take work_memm, maintenance_work_mem/);
+    await expect(one.server.configure(slip, never)).rejects.toThrow(/rejects work_memm, maintenance_work_mem/);
     expect(await one.query('show work_mem')).toEqual([{ work_mem: '8MB' }]);
     await one.server.restart(slip, never);
     expect(await one.query('show work_mem')).toEqual([{ work_mem: '8MB' }]);

@@ -103,7 +103,7 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
     const command = ['/bin/sh', '-c', `touch ${member.dataDir}/half; exit 1`] as const;
     const method = { name: 'failing', command, options: [], noParams: true, keepData: false, noLeader: true };
     const failing = createManagedServer({ ...member.settings, replicaMethods: [{ kind: 'command', ...method }] });
-    await expect(failing.restore(never)).rejects.toThrow(/failed with 1/);
+    await expect(failing.restore(never)).rejects.toThrow(/failed with exit status 1/);
     expect((await member.server.inspect(never)).kind).toBe('unfinished');
     await shell(member, 'rm -r data; mv backup data');
     expect((await member.server.inspect(never)).kind).toBe('cluster');

@@ -39,7 +39,7 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
     await writeFile(join(member.dataDir, 'letter.txt'), 'dear');
     expect(await member.server.inspect(never)).toEqual({ kind: 'foreign', what: 'letter.txt' });
     await expect(member.server.bootstrap(member.plan(), allowed, never)).rejects.toThrow(
-      /not empty: it has letter\.txt/,
+      /not empty: it contains letter\.txt/,
     );
     await expect(member.server.clone(upstreamOf(primary), primary.url, never)).rejects.toThrow(/not empty/);
     expect(await readdir(member.dataDir)).toEqual(['letter.txt']);
@@ -52,7 +52,7 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
     const copy = member.server.clone(upstreamOf(primary), primary.url, abort.signal);
     await eventually(() => existsSync(join(member.dataDir, 'base')), { what: 'the copy to be on its way' });
     abort.abort();
-    await expect(copy).rejects.toThrow(/given up/);
+    await expect(copy).rejects.toThrow(/canceled/);
     expect(await member.server.inspect(never)).toEqual({ kind: 'unfinished', what: 'clone' });
     await member.server.removeData(never);
     expect(await member.server.inspect(never)).toEqual({ kind: 'empty' });
@@ -69,7 +69,7 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
     // The next agent, while the program of the one before is still at work.
     const next = createManagedServer(member.settings);
     await next.removeData(never);
-    expect(await copy).toMatch(/was ended by SIGKILL/);
+    expect(await copy).toMatch(/was terminated by SIGKILL/);
     expect(await next.inspect(never)).toEqual({ kind: 'empty' });
   });
 
@@ -132,7 +132,7 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
     await Promise.race([bootstrap.catch(() => undefined), postmasterOf(member)]);
     await expect(member.query('select 1')).rejects.toThrow(/ECONNREFUSED/);
     expect(await member.server.inspect(never)).toEqual({ kind: 'unfinished', what: 'bootstrap' });
-    await expect(bootstrap).rejects.toThrow(/failed with 3: no luck/);
+    await expect(bootstrap).rejects.toThrow(/failed with exit status 3: no luck/);
     expect(await postmasterPid(dataDirectory(member.dataDir))).toBe(null);
     expect(await member.server.inspect(never)).toEqual({ kind: 'unfinished', what: 'bootstrap' });
   });
@@ -178,7 +178,7 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
         },
       },
     });
-    await expect(member.server.bootstrap(member.plan(), allowed, never)).rejects.toThrow(/failed with 3/);
+    await expect(member.server.bootstrap(member.plan(), allowed, never)).rejects.toThrow(/failed with exit status 3/);
     await member.server.removeData(never);
     await member.server.bootstrap(member.plan(), allowed, never);
     expect(await readFile(`${primary.home}/restore.args`, 'utf8')).toBe(

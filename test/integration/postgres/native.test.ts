@@ -44,7 +44,7 @@ describe.each(await eachPostgres())("PostgreSQL's own synchronisation, PostgreSQ
   });
 
   testWhere(!since17)('needs a newer version, and what needs it says so', async () => {
-    const refusal = { sqlstate: '0A000', message: expect.stringContaining('needs PostgreSQL 17') as string };
+    const refusal = { sqlstate: '0A000', message: expect.stringContaining('requires PostgreSQL 17') as string };
     await expect(above.setFailover({ name: 's', failover: true }, never)).rejects.toMatchObject(refusal);
     await expect(below.syncSlots(never)).rejects.toMatchObject(refusal);
   });

@@ -19,7 +19,7 @@ test('an agent does not take the server of another data directory for its own', 
   const here = { address, credentials: superuser, timeouts: defaultTimeouts };
   const elsewhere = { ...here, dataDir: server.home };
   await refuseOtherServer({ ...here, dataDir: server.dataDir });
-  await expect(refuseOtherServer(elsewhere)).rejects.toThrow(`does not run on ${server.home}`);
+  await expect(refuseOtherServer(elsewhere)).rejects.toThrow(`does not use ${server.home}`);
   await server.stop();
   await refuseOtherServer(elsewhere);
 });

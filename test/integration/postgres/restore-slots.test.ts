@@ -149,7 +149,7 @@ describe.each((await eachPostgresSince(13)).slice(-1))('a restored server, Postg
     await restoreSlots(restored, '--beyond', '0/9000000');
     expect(await restored.query('select id from orders')).toEqual([{ id: 1 }]);
     await restored.stop();
-    await expect(restoreSlots(restored)).rejects.toThrow(/has done its work on .* already. The slots there are: none/);
+    await expect(restoreSlots(restored)).rejects.toThrow(/has already been run on .*\. Its slots are: none/);
 
     const again = await unpackBackup(sandbox, backup, { name: 'cut', postgres, settings: restore });
     await rm(join(again.dataDir, 'recovery.signal'));
@@ -182,7 +182,7 @@ describe.each((await eachPostgresSince(13)).slice(-1))('a restored server, Postg
     const restore = { wal_level: 'logical', restore_command: hangs };
     const restored = await unpackBackup(sandbox, backup, { name: 'stopped', postgres, settings: restore });
     // PostgreSQL would take it for an archive that ends with the backup.
-    await expect(restoreSlots(restored, '--beyond', '0/9000000')).rejects.toThrow(/restore_command does not give 0/);
+    await expect(restoreSlots(restored, '--beyond', '0/9000000')).rejects.toThrow(/restore_command could not fetch 0/);
     await writeOwned(mounted, '');
     const untilAsked = async (): Promise<ChildProcess> => {
       const places = ['-D', restored.dataDir, '--bin-dir', restored.binDir];

@@ -137,7 +137,7 @@ describe.each(await eachPostgres())('slots on PostgreSQL $version', (postgres) =
     const wanted = { name: 'marked', database: 'other', plugin: 'pgoutput', failover: true };
     await expect(server.createLogicalSlot(wanted, never)).rejects.toMatchObject({
       sqlstate: '0A000',
-      message: `create failover slot marked: needs PostgreSQL 17, and this server is ${postgres.version}`,
+      message: `create failover slot marked: requires PostgreSQL 17, but this server is ${postgres.version}`,
     });
     expect(await slotNames()).not.toContain('marked');
   });

@@ -43,7 +43,7 @@ describe.each(await eachPostgres())('template slots on PostgreSQL $version', (po
   });
 
   testWhere(!since16)('need a newer version, and what needs it says so', async () => {
-    const refusal = { sqlstate: '0A000', message: expect.stringContaining('needs PostgreSQL 16') as string };
+    const refusal = { sqlstate: '0A000', message: expect.stringContaining('requires PostgreSQL 16') as string };
     await expect(above.logStandbySnapshot(never)).rejects.toMatchObject(refusal);
     await expect(below.copyFromTemplate({ ...wanted, target: everything }, never)).rejects.toMatchObject(refusal);
     await expect(below.createLogicalSlot(template, never)).rejects.toMatchObject({ sqlstate: '0A000' });
@@ -134,7 +134,7 @@ describe.each(await eachPostgres())('template slots on PostgreSQL $version', (po
     // It would skip changes: the template is past what the consumer has.
     await expect(below.copyFromTemplate({ ...absent, target: 1n }, never)).rejects.toMatchObject({
       sqlstate: '55000',
-      message: expect.stringContaining('has passed the position') as string,
+      message: expect.stringContaining('is past the position') as string,
     });
     // The server says what is wrong before it has tidied up.
     await lookUntil(below, ({ slots }) => !slots.some(({ name }) => name === 'none'));
@@ -167,7 +167,7 @@ describe.each(await eachPostgres())('template slots on PostgreSQL $version', (po
     await expect(below.copyFromTemplate({ ...wanted, name: 'after', target: everything }, never)).rejects.toMatchObject(
       {
         sqlstate: '55000',
-        message: expect.stringContaining('not a standby any more') as string,
+        message: expect.stringContaining('no longer a standby') as string,
       },
     );
     expect(await slotNames()).toEqual(names);

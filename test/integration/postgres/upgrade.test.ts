@@ -98,13 +98,15 @@ describe.each((await eachPostgresSince(17)).slice(0, 1))('a server before its up
     await expectOldData(work, systemIdentifier);
     await expectStart(work, never);
     await expect(expectOldData(work, '1')).rejects.toThrow('holds the data of another cluster');
-    await expect(expectOldData(await made('deleted'), systemIdentifier)).rejects.toThrow('holds no data');
+    await expect(expectOldData(await made('deleted'), systemIdentifier)).rejects.toThrow('contains no data');
   });
 
   test('is not touched where a slip in its files would keep it from starting again', async () => {
     expect((await lookAtOriginal(work, never)).server.superuser).toBe('postgres');
     await appendFile(join(server.configDir, 'postgresql.conf'), "shared_bufers = '1GB'\n");
-    await expect(lookAtOriginal(work, never)).rejects.toThrow(/would not start again: .*shared_bufers/s);
+    await expect(lookAtOriginal(work, never)).rejects.toThrow(
+      /would fail to restart; fix its configuration first: .*shared_bufers/s,
+    );
     await expect(expectStart(work, never)).rejects.toThrow(/so the new one keeps running: .*shared_bufers/s);
   });
 

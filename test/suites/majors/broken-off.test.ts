@@ -30,12 +30,12 @@ const named = process.env['SLOTKEEPER_TEST_PG_MAJORS']?.split(',').map(Number) ?
 /** What the command says before each step, and how it is gone on from there. */
 const steps = [
   ['create an empty cluster', 'undo'],
-  ['keep writers out', 'agent'],
-  ['keep writers out', 'undo'],
+  ['block writes', 'agent'],
+  ['block writes', 'undo'],
   ['stop the old server', 'agent'],
-  ['look again', 'undo'],
+  ['verify that consumers', 'undo'],
   ['run pg_upgrade', 'undo'],
-  ['make the slots', 'undo'],
+  ['create the slots', 'undo'],
   ['assign the scope', 'undo'],
 ] as const;
 
@@ -115,7 +115,7 @@ describe.each(await upgradableMajors(named))('an upgrade from PostgreSQL %i that
     await rows.untilMore(10);
     await withoutAgent();
     await expect(slotkeeper(member(), ...words(), '--drain-timeout=1')).rejects.toThrow(
-      /changes still wait for consumers: late is at .*, and its consumer is not connected/,
+      /consumers have not received all changes: late is at .*, and its consumer is not connected/,
     );
     await member().server.query(`select pg_drop_replication_slot('late')`);
     await withAgent();
@@ -186,7 +186,7 @@ describe.each(await upgradableMajors(named))('an upgrade from PostgreSQL %i that
   });
 
   test.each([
-    ['has gone', 'global/pg_control', /holds no data/],
+    ['has gone', 'global/pg_control', /contains no data/],
     ['lacks its settings', 'postgresql.conf', /would not start/],
   ])('no way back where the old data %s: the new server is not stopped', async (_what, file, why) => {
     const path = join(member().server.dataDir, file);
@@ -239,10 +239,10 @@ describe.each(await upgradableMajors(named))('an upgrade from PostgreSQL %i that
     });
     expect(await slotkeeper(member(), ...words())).toContain('Success: the new server accepts writes');
     await expect(slotkeeper(member(), 'upgrade', '--to=17', `--bin-dir=${binDir}`, '--force')).rejects.toThrow(
-      'has led to PostgreSQL 18',
+      'created PostgreSQL 18',
     );
     // A service manager or Puppet may start it before its file was changed.
-    await expect(member().agent.start()).rejects.toThrow('does not run on');
+    await expect(member().agent.start()).rejects.toThrow('does not use');
     await nameNewServer(member(), binDir);
     await member().agent.start();
     await rows.untilMore(20);

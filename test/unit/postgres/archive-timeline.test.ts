@@ -26,7 +26,7 @@ const obstacle = (over: object = {}): Promise<string | null> => {
 test('a standby would not start with a timeline in the archive that left its own before its end', async () => {
   expect(await obstacle()).toBeNull();
   await writeFile(join(folder, '00000002.history'), '1\t0/6000000\tno recovery target specified\n');
-  expect(await obstacle()).toMatch(/00000002\.history, a timeline that left this one at 0\/6000000/);
+  expect(await obstacle()).toMatch(/00000002\.history, a timeline that forked off this one at 0\/6000000/);
   // PostgreSQL goes for the newest one.
   await writeFile(join(folder, '00000003.history'), '1\t0/7000000\tafter a failover\n\n2\t0/8000000\tafter another\n');
   expect(await obstacle()).toBeNull();

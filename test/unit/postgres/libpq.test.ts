@@ -41,9 +41,9 @@ describe('a server that is named as for psql', () => {
     ['host=db1 password=secret', /password.*pgpass/],
     ['postgres://me:secret@db1', /password.*pgpass/],
     ['nowhere', /no service "nowhere" in/],
-    ['host=db1 port=many', /port is "many"/],
+    ['host=db1 port=many', /invalid port "many"/],
     ['host=db1 sslmode=maybe', /sslmode is "maybe"; disable, /],
-    ["host='db1 password=secret", /neither a connection string nor a service/],
+    ["host='db1 password=secret", /expected a connection string or a service/],
   ])('%s is refused', async (text, why) => {
     const refusal = targetOf(text, env);
     await expect(refusal).rejects.toThrow(why);

@@ -51,7 +51,7 @@ describe.runIf(process.geteuid?.() === 0)('a root agent in the folder of another
   test('puts nothing into a folder that a link leads to', async () => {
     await symlink(roots, join(data, 'pg_replslot'));
     await writeSynced(join(data, 'staged'), 'ours', owner);
-    const refusal = /not a folder of the server's user/;
+    const refusal = /not a directory owned by the server's user/;
     await expect(writeSynced(join(data, 'pg_replslot', 'state'), 'ours', owner)).rejects.toThrow(refusal);
     await expect(makeDirectory(join(data, 'pg_replslot', 'slot'), owner)).rejects.toThrow(refusal);
     await expect(renameDurably(join(data, 'staged'), join(data, 'pg_replslot', 'slot'))).rejects.toThrow(refusal);

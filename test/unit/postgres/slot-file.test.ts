@@ -73,7 +73,7 @@ describe('the state file of a slot', () => {
 
   test('says what is wrong with it', () => {
     const file = realSlotFiles[15];
-    expect(() => parseSlotFile(Buffer.alloc(0), 15)).toThrow(/not even a header/);
+    expect(() => parseSlotFile(Buffer.alloc(0), 15)).toThrow(/too short for a header/);
     expect(() =>
       parseSlotFile(
         forged(file, (copy) => copy.swap32()),
@@ -91,7 +91,7 @@ describe('the state file of a slot', () => {
         forged(file, (copy) => copy.fill(0x61, 16, 80)),
         15,
       ),
-    ).toThrow(/name has no end/);
+    ).toThrow(/name is not terminated/);
     expect(() =>
       parseSlotFile(
         forged(file, (copy) => copy.writeUInt32LE(3, 84)),

@@ -16,5 +16,5 @@ test('comes as bytes from 13 and as text from 14', () => {
   const expected = [{ timeline: 1, lsn: 0x3000060n, reason: 'x' }];
   expect(read([{ filename: '00000002.history', content: Buffer.from('1\t0/3000060\tx\n') }])).toEqual(expected);
   expect(read([{ filename: '00000002.history', content: '1\t0/3000060\tx\n' }])).toEqual(expected);
-  expect(() => read([])).toThrow(/not of the expected shape/);
+  expect(() => read([])).toThrow(/unexpected result from the server/);
 });

@@ -7,8 +7,8 @@ test('work that is stuck on the disk does not block an urgent stop, and blocks l
   let recover = (): void => undefined;
   const disk = new Promise<void>((resolve) => (recover = resolve));
   const start = urgent.track(new AbortController().signal, () => disk);
-  await Promise.all([urgent.stopWith(() => Promise.resolve()), expect(start).rejects.toThrow('has not ended')]);
-  expect(() => urgent.expectNoneAbandoned()).toThrow('has not ended');
+  await Promise.all([urgent.stopWith(() => Promise.resolve()), expect(start).rejects.toThrow('is still running')]);
+  expect(() => urgent.expectNoneAbandoned()).toThrow('is still running');
   recover();
   await nextTurn();
   expect(() => urgent.expectNoneAbandoned()).not.toThrow();

@@ -134,7 +134,7 @@ describe('the slots of a server', () => {
     refusal = null;
     await look([slot('s1')], 60, 10_000);
     for (let time = 0; time < 6; time += 1) await look([slot('s3')], 60, 10_000);
-    expect(told[1]).toMatch(/^the files of slot s3 cannot be read: ENOENT/);
+    expect(told[1]).toMatch(/^could not read the files of slot s3: ENOENT/);
   });
 
   it('are at least named where they do not fit into the WAL', async () => {

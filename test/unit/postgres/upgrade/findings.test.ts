@@ -57,13 +57,17 @@ test('nothing speaks against a cluster whose consumers are there', () => {
 });
 
 test.each<[string, Partial<UpgradeQuestion>, string]>([
-  ['the version is there already', { major: 15, foundMajor: 15 }, 'the server is PostgreSQL 15.18 already'],
-  ['a version that was not tried', { major: 19, foundMajor: 19 }, 'PostgreSQL 19 is none of 17 and 18'],
-  ['the data is too old', { server: { ...server, versionNum: 120022 } }, 'the server is PostgreSQL 12'],
-  ['other programs', { foundMajor: 17 }, 'the programs are those of PostgreSQL 17, not 18'],
-  ['prepared transactions', { server: { ...server, preparedTransactions: 2 } }, '2 prepared transactions wait'],
-  ['tablespaces', { server: { ...server, tablespaces: ['fast'] } }, 'there are tablespaces (fast)'],
-  ['subscriptions', { server: { ...server, subscriptions: 1 } }, '1 subscriptions get changes'],
+  ['the version is there already', { major: 15, foundMajor: 15 }, 'the server already runs PostgreSQL 15.18'],
+  [
+    'a version that was not tried',
+    { major: 19, foundMajor: 19 },
+    'PostgreSQL 19 is not a supported target (17 and 18)',
+  ],
+  ['the data is too old', { server: { ...server, versionNum: 120022 } }, 'the server runs PostgreSQL 12'],
+  ['other programs', { foundMajor: 17 }, 'the programs belong to PostgreSQL 17, not 18'],
+  ['prepared transactions', { server: { ...server, preparedTransactions: 2 } }, '2 prepared transactions are open'],
+  ['tablespaces', { server: { ...server, tablespaces: ['fast'] } }, 'the cluster has tablespaces (fast)'],
+  ['subscriptions', { server: { ...server, subscriptions: 1 } }, '1 subscriptions receive changes'],
   ['a small disk', { freeBytes: 2 ** 30 }, 'the copy needs 1 GB and 1 GB of working space, and 1 GB are free'],
   ['a disk that the copy would fill', { freeBytes: 2 ** 31 }, 'and 2 GB are free'],
   ['a small disk for the WAL', { walDir: '/wal/18', walFreeBytes: 2 ** 24 }, 'the new pg_wal needs 1 GB, and 16 MB'],
@@ -84,7 +88,7 @@ test('blocks that are shared need no room, and what the new server writes does',
 
 test('a consumer that is away or far behind is told: writers would wait for it', () => {
   expect(warningsOf({ slots: [{ ...slot, isActive: false }] }).join()).toContain('no consumer connected');
-  expect(warningsOf({ end: 2n ** 30n }).join()).toContain('nobody could write until');
+  expect(warningsOf({ end: 2n ** 30n }).join()).toContain('writes would be blocked until');
 });
 
 test('WAL on a disk of its own is told, unless the new one has a place, too', () => {

@@ -56,7 +56,7 @@ test('an upgrade to 18 is not ended by a command that asks for 17', async () => 
   await makeData(18, { PG_VERSION: '18\n' });
   const note = noteOf(15, 18, null);
   await expectMadeFor(note, 18);
-  await expect(expectMadeFor(note, 17)).rejects.toThrow('has led to PostgreSQL 18');
+  await expect(expectMadeFor(note, 17)).rejects.toThrow('created PostgreSQL 18');
 });
 
 test('what an upgrade of a former cluster has left on the same path does not count', async () => {
