@@ -134,7 +134,7 @@ export function runCallbacks(
           return defer(() => userNow?.() ?? of(null)).pipe(
             switchMap((user) => runCallback(callback, command, scope, user)),
             catchError((error: unknown) =>
-              of({ callback, trouble: `cannot be run: ${describeError(error)}`, output: '' }),
+              of({ callback, trouble: `could not be run: ${describeError(error)}`, output: '' }),
             ),
           );
         }),
@@ -170,10 +170,11 @@ function runCallback(
     for (const pipe of [child.stdout, child.stderr]) {
       pipe.setEncoding('utf8').on('data', (text: string) => (output = (output + text).slice(-outputCharacters)));
     }
-    child.once('error', (error) => end(`cannot be run: ${describeError(error)}`));
+    child.once('error', (error) => end(`could not be run: ${describeError(error)}`));
     let reading: NodeJS.Timeout | undefined;
     child.once('exit', (code, signal) => {
-      const trouble = code === 0 ? null : signal === null ? `failed with ${code ?? '?'}` : `was ended by ${signal}`;
+      const trouble =
+        code === 0 ? null : signal === null ? `failed with exit status ${code ?? '?'}` : `was terminated by ${signal}`;
       child.once('close', () => end(trouble));
       // A background process of the command may keep the pipe open forever.
       reading = setTimeout(() => end(trouble), lastOutputMs);

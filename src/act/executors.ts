@@ -274,7 +274,7 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
     },
     remove_data: async (action, signal) => {
       const obstacle = action.source === undefined ? null : await owned().copyObstacle(action.source, signal);
-      if (obstacle !== null) throw new Error(`the data is kept: ${obstacle}`);
+      if (obstacle !== null) throw new Error(`the data was not removed: ${obstacle}`);
       return done(owned().removeData(signal, action));
     },
     archive_wal: (_action, signal) => done(owned().archiveWal(signal)),

@@ -98,7 +98,7 @@ async function isStopped(
   clock: Clock,
 ): Promise<boolean> {
   const never = new AbortController().signal;
-  const givenUp = (): Error => new Error('the server takes too long to stop');
+  const givenUp = (): Error => new Error('timed out waiting for the server to stop');
   const stop = (signal: AbortSignal): Promise<void> => managed.stop('fast', signal, successors);
   return within(clock, stopMs(view, clock), never, stop, givenUp)
     .catch(() => managed.stop('immediate', never))

@@ -21,8 +21,8 @@ export class SharedDataError extends Error {
 
   constructor({ root, member, agent }: Holder) {
     super(
-      `the agent of ${member}, process ${agent.pid}, works on the data directory ${root}: ` +
-        `each agent needs one of its own (postgresql.data_dir)`,
+      `the agent of ${member} (process ${agent.pid}) already uses the data directory ${root}; ` +
+        `each agent needs its own postgresql.data_dir`,
     );
   }
 }

@@ -37,21 +37,24 @@ const timeoutMs = 30_000;
 /** What a lifeline does next (L1). */
 export function nextStep(now: Situation): Step {
   const isAgentGone = now.agentGoneAtMs !== null;
-  if (isAgentGone && now.hasNewerLifeline) return { kind: 'end', why: 'the lifeline of a later agent has taken over' };
+  if (isAgentGone && now.hasNewerLifeline) return { kind: 'end', why: 'the lifeline of a newer agent has taken over' };
   if (now.guard === null) return isAgentGone ? { kind: 'end', why: null } : wait;
   if (now.isFenced) return whenFenced(now, now.guard.deadlineMs);
-  if (now.nowMs >= now.guard.deadlineMs) return { kind: 'fence', why: `the lease of term ${now.guard.term} is over` };
+  if (now.nowMs >= now.guard.deadlineMs)
+    return { kind: 'fence', why: `the lease of term ${now.guard.term} has expired` };
   if (now.agentGoneAtMs === null) return now.isFromFormerLifeline && now.server === 'none' ? { kind: 'drop' } : wait;
-  if (now.server === 'none') return { kind: 'fence', why: 'agent and server are gone' };
+  if (now.server === 'none') return { kind: 'fence', why: 'the agent and the server have exited' };
   const isAbsent = now.nowMs - now.agentGoneAtMs >= agentAbsenceMs;
-  return now.fastFailover && isAbsent ? { kind: 'fence', why: `the agent is gone for ${agentAbsenceMs} ms` } : wait;
+  return now.fastFailover && isAbsent
+    ? { kind: 'fence', why: `the agent has been gone for ${agentAbsenceMs} ms` }
+    : wait;
 }
 
 const wait: Step = { kind: 'wait' };
 
 /** A start that was on its way when the server was stopped may bring up another one. */
 function whenFenced(now: Situation, deadlineMs: number): Step {
-  if (now.server === 'primary') return { kind: 'fence', why: 'a server was started after its lease' };
+  if (now.server === 'primary') return { kind: 'fence', why: 'a server was started after its lease had expired' };
   const overMs = now.nowMs - deadlineMs;
   const isOver = overMs >= afterglowMs && (now.areKeysReturned || overMs >= timeoutMs);
   if (now.agentGoneAtMs !== null) return isOver || now.isDataRemoved ? { kind: 'end', why: null } : wait;

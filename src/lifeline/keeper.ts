@@ -46,7 +46,7 @@ export interface KeeperOutlets {
 export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutlets): Promise<Keeper> {
   const say = onChange(reply);
   const file = guardFile((why) =>
-    say('file', why === null ? null : `the guard cannot be written: ${describeError(why)}`),
+    say('file', why === null ? null : `could not write the guard file: ${describeError(why)}`),
   );
   const watchdog = watchdogOf(order.watchdog, (text) => say('watchdog', text));
   let { consul, fastFailover } = order;
@@ -96,11 +96,11 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     isFenced = true;
     if (held !== null) watchdog.guardUntil(held.deadlineMs);
     const { pid, killed, trouble } = await fence(machine.root, machine.postmaster);
-    const how = killed ? 'killed' : 'stopped at once';
-    say('fence', `${why}: ${pid === null ? 'no server runs' : `the server, process ${pid}, was ${how}`}`, {
+    const how = killed ? 'killed' : 'stopped in immediate mode';
+    say('fence', `${why}: ${pid === null ? 'no server is running' : `the server (process ${pid}) was ${how}`}`, {
       wasDown: pid === null,
     });
-    say('trouble', trouble === null ? null : `the server cannot be stopped: ${trouble}`);
+    say('trouble', trouble === null ? null : `could not stop the server: ${trouble}`);
     if (trouble === null && held !== null) keys.giveBack(held);
     // A newer guard may have arrived meanwhile.
     if (trouble === null && !isCalm()) watchdog.guardUntil(Infinity);
@@ -157,7 +157,9 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
   };
   const watchNow = (): void => {
     watching ??= watch()
-      .catch((error: unknown) => say('bug', `the lifeline failed, please report: ${describeError(error)}`))
+      .catch((error: unknown) =>
+        say('bug', `internal error in the lifeline, please report it: ${describeError(error)}`),
+      )
       .finally(() => {
         watching = null;
         watchSoon();
@@ -194,7 +196,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
       const rival = machine.record?.agent;
       const refuse = (why: string): void => reply({ kind: 'refused', number, why });
       if (anotherAlive(rival, order.agent)) {
-        refuse(`another agent, process ${rival?.pid ?? '?'}, guards the server in ${machine.root}`);
+        refuse(`another agent (process ${rival?.pid ?? '?'}) already guards the server in ${machine.root}`);
         return;
       }
       if (guard.kind === 'leader') {

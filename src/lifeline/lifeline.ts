@@ -100,12 +100,12 @@ export function createLifeline(
       if (isClosed) return;
       for (const { reject } of waiting.values()) reject(new Error(`the lifeline ${how}`));
       waiting.clear();
-      report(`the lifeline ${how}; another one is started`);
+      report(`the lifeline ${how}; starting a new one`);
       clock.scheduler.schedule(restart, Math.max(0, restartedAtMs + restartMs - machineMs()));
     };
-    started.once('error', (error) => lose(`cannot be started: ${error.message}`));
+    started.once('error', (error) => lose(`could not be started: ${error.message}`));
     started.once('exit', (code, signal) =>
-      lose(signal === null ? `ended with ${code ?? '?'}` : `was ended by ${signal}`),
+      lose(signal === null ? `exited with status ${code ?? '?'}` : `was terminated by ${signal}`),
     );
     send({ kind: 'begin', order: { ...order, consul, agent } });
   };
@@ -115,13 +115,13 @@ export function createLifeline(
     start();
     // The agent was told that the guard is not in force, and will ask again. Until then it is safer to have it in force.
     if (newest.kind === 'leader')
-      ask(newest).catch((error: unknown) => report(`the lifeline refuses: ${String(error)}`));
+      ask(newest).catch((error: unknown) => report(`the lifeline refused the request: ${String(error)}`));
   };
   const ask = (guard: Guard): Promise<void> => {
     const number = (lastNumber += 1);
     return new Promise((resolve, reject) => {
       if (child === null) {
-        reject(new Error('there is no lifeline at the moment'));
+        reject(new Error('the lifeline is not running'));
         return;
       }
       const asked = child;

@@ -33,7 +33,7 @@ const take = (request: Request): void => {
   if (request.kind === 'begin') {
     kept = keeper(request.order, { reply, finish });
     kept.catch((error: unknown) => {
-      reply({ kind: 'said', text: `the lifeline cannot begin: ${describeError(error)}` });
+      reply({ kind: 'said', text: `could not start the lifeline: ${describeError(error)}` });
       process.exitCode = 1;
       finish();
     });

@@ -47,7 +47,7 @@ async function releaseWith(
   if (status === 200) return 'released';
   const isRefusal = status === 409 || (status === 500 && /invalid session/i.test(text));
   if (isRefusal && !isDenied(reply)) return 'not_ours';
-  throw new Error(`Consul answered ${status}: ${text.slice(0, 200)}`);
+  throw new Error(`Consul returned ${status}: ${text.slice(0, 200)}`);
 }
 
 /** For a file that is unreadable or empty, the agent's copy stands in. Throws if there is none. */

@@ -58,7 +58,7 @@ export function watchdogOf(
     try {
       if (opened !== null) writeSync(opened.fd, text);
     } catch (error) {
-      onTrouble(`the watchdog ${device} cannot be fed: ${describeError(error)}`);
+      onTrouble(`could not send a keepalive to the watchdog ${device}: ${describeError(error)}`);
     }
   };
   const feed = (): void => {

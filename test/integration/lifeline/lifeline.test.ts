@@ -188,7 +188,7 @@ describe.each(await postgresUnderTest())('the lifeline of PostgreSQL $version', 
       intervalMs: 5,
     });
     await eventually(
-      async () => (await readFile(agent.logFile, 'utf8')).includes('the lifeline was ended by SIGKILL'),
+      async () => (await readFile(agent.logFile, 'utf8')).includes('the lifeline was terminated by SIGKILL'),
       {
         what: 'the agent to tell',
       },
@@ -250,7 +250,7 @@ describe.each(await postgresUnderTest())('the lifeline of PostgreSQL $version', 
       logFile: `${sandbox.folder}/second.log`,
     });
     agents.push(second);
-    await eventually(async () => /another agent, process \d+, guards/.test(await second.logTail()), {
+    await eventually(async () => /another agent \(process \d+\) already guards/.test(await second.logTail()), {
       what: 'the second to be refused',
     });
     expect(isRunning(await lifelineOf(agent, server))).toBe(true);

@@ -98,7 +98,7 @@ test('whatever keeps it from that is an error, without the token in it', async (
   expect(await message({ port: 1 })).toMatch(/ECONNREFUSED/);
   const wrongToken = 'canary-token';
   const denied = await message({ token: wrongToken });
-  expect(denied).toMatch(/Consul answered 40[39]/);
+  expect(denied).toMatch(/Consul returned 40[39]/);
   expect(denied).not.toContain(wrongToken);
   expect(await message({ cacert: '/nonexistent' })).toMatch(/ENOENT/);
 });

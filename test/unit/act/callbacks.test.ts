@@ -130,7 +130,7 @@ describe('running them', () => {
 
   test('one that fails says how, one that is not there says so, one that is not wanted is nothing', async () => {
     expect(await run([start], { on_start: shell('echo no >&2; exit 3') })).toMatchObject([
-      { trouble: 'failed with 3', output: 'no' },
+      { trouble: 'failed with exit status 3', output: 'no' },
     ]);
     expect((await run([start], { on_start: ['/nonexistent'] }))[0]?.trouble).toContain('ENOENT');
     expect(await run([start], {})).toEqual([]);

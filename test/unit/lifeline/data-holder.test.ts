@@ -35,7 +35,7 @@ test('a second agent is refused while the first one lives, by whatever path it c
   for (const path of [dataDir, `${dataDir}/`, link]) {
     await expect(holdData(path, 'beta')).rejects.toThrow(SharedDataError);
     await expect(refuseSharedData(path)).rejects.toThrow(
-      /the agent of alpha, process \d+, works on the data directory/,
+      /the agent of alpha \(process \d+\) already uses the data directory/,
     );
   }
   await end();

@@ -40,7 +40,7 @@ async function endsAfter(happens: () => void): Promise<number> {
   await kept.guard(1, { kind: 'leader', term: 7, session: 's', deadlineMs: machineMs() + 30_000 });
   happens();
   const fromMs = performance.now();
-  await vi.waitFor(() => expect(said.join()).toContain('the lease of term 7 is over'), { timeout: 8_000 });
+  await vi.waitFor(() => expect(said.join()).toContain('the lease of term 7 has expired'), { timeout: 8_000 });
   const tookMs = performance.now() - fromMs;
   await kept.guard(2, { kind: 'none' });
   return tookMs;
