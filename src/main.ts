@@ -13,7 +13,9 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   process.on(signal, () => {
     // During an upgrade the servers are down, so it must not be interrupted.
     if (stop.signal.aborted && command === 'upgrade') {
-      terminal.err(`It ends once a server accepts writes again. kill -9 ${process.pid} ends it at once.`);
+      terminal.err(
+        `The upgrade stops as soon as a server accepts writes again. To stop it immediately, run kill -9 ${process.pid}.`,
+      );
       return;
     }
     // The first signal asks the program to stop, the second one forces it.

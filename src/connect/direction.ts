@@ -63,7 +63,7 @@ function toPrimary(keys: ClusterKeys): Direction {
   if (leader === null) return { to: [], stays: () => true, why: 'the cluster has no leader' };
   const destination = destinationOf(keys, leader);
   const why =
-    destination === null ? `${leader} leads, but its key does not say where its server is` : closed(keys, leader);
+    destination === null ? `${leader} is the leader, but its key contains no server address` : closed(keys, leader);
   const stays = (open: Destination): boolean =>
     open.member === leader && (destination === null || isSame(open, destination));
   return { to: destination === null || why !== null ? [] : [destination], stays, why };
@@ -72,13 +72,13 @@ function toPrimary(keys: ClusterKeys): Direction {
 /** Why the leader does not accept writes yet; null = it does. */
 function closed(keys: ClusterKeys, leader: string): string | null {
   const { role, extras } = keys.members.get(leader)?.value ?? { role: null, extras: null };
-  if (role === 'standby_leader') return `${leader} leads a standby cluster, which has no primary`;
-  if (role !== 'primary') return `${leader} leads, but is not promoted yet`;
+  if (role === 'standby_leader') return `${leader} is the leader of a standby cluster, which has no primary`;
+  if (role !== 'primary') return `${leader} is the leader, but has not been promoted yet`;
   // A new leader writes `status` as soon as it lets clients in (S9). Patroni does not say under which term it wrote it.
   const term = extras === null ? null : (keys.status?.value?.extras?.term ?? null);
   return term === null || term === keys.leader?.modifyIndex
     ? null
-    : `${leader} was promoted, and is not open to clients yet`;
+    : `${leader} was promoted, but does not accept clients yet`;
 }
 
 function inSilence(keys: ClusterKeys, { why, isLong, answers }: Silence): Direction {
@@ -87,7 +87,7 @@ function inSilence(keys: ClusterKeys, { why, isLong, answers }: Silence): Direct
   if (destination !== null) return { to: [destination], stays: (open) => isSame(open, destination), why: null };
   const leader = leaderName(keys);
   const isDenied = leader !== null && answers.get(leader) === false;
-  return isLong || isDenied ? nowhere(`${why}, and no member says that it is the primary`) : toPrimary(keys);
+  return isLong || isDenied ? nowhere(`${why}, and no member reports that it is the primary`) : toPrimary(keys);
 }
 
 /** Standbys that clients may read from, by the rules of `/replica`. */
@@ -98,7 +98,11 @@ function toReplicas(keys: ClusterKeys): Direction {
     const destination = isFit && value.tags.raw['noloadbalance'] !== true ? destinationOf(keys, name) : null;
     return destination === null ? [] : [destination];
   });
-  return { to, stays: ({ member }) => member !== leader, why: to.length === 0 ? 'no standby can be read from' : null };
+  return {
+    to,
+    stays: ({ member }) => member !== leader,
+    why: to.length === 0 ? 'no standby is available for reads' : null,
+  };
 }
 
 function destinationOf(keys: ClusterKeys, member: string): Destination | null {

@@ -59,7 +59,7 @@ class Forwarding implements Forwarder {
   readonly #options: ForwarderOptions;
   readonly #links = new Set<Link>();
   readonly #waiting = new Set<Caller>();
-  #direction: Direction = { to: [], stays: () => true, why: 'nothing is known of the cluster yet' };
+  #direction: Direction = { to: [], stays: () => true, why: 'the state of the cluster is not known yet' };
   /** Aborted when the direction changes. */
   #change = new AbortController();
   #turn = 0;
@@ -73,7 +73,7 @@ class Forwarding implements Forwarder {
     this.address = { host: options.listen.host, port };
     server.on('connection', (client) => void this.#serve(new Caller(client)));
     // For example, too many files are open: this connection is lost, the others continue.
-    server.on('error', (error) => options.say('warn', `a connection could not be taken: ${describeError(error)}`));
+    server.on('error', (error) => options.say('warn', `could not accept a connection: ${describeError(error)}`));
   }
 
   direct(direction: Direction): void {
@@ -87,7 +87,7 @@ class Forwarding implements Forwarder {
     }
     if (cut.length > 0) {
       const members = [...new Set(cut.map(({ to }) => to.member))].join(', ');
-      this.#options.say('info', `${count(cut.length)} to ${members} cut`, { listen: formatAddress(this.address) });
+      this.#options.say('info', `closed ${count(cut.length)} to ${members}`, { listen: formatAddress(this.address) });
     }
     if (!isNew) return;
     this.#tell();
@@ -104,7 +104,7 @@ class Forwarding implements Forwarder {
       server.destroy();
     }
     for (const caller of this.#waiting) caller.leave();
-    if (open > 0) this.#options.say('info', `${count(open)} closed: slotkeeper connect ends`);
+    if (open > 0) this.#options.say('info', `closed ${count(open)}: slotkeeper connect is shutting down`);
     await closed;
   }
 
@@ -117,7 +117,7 @@ class Forwarding implements Forwarder {
       ...(this.#turnedAway === 0 ? {} : { turned_away: this.#turnedAway }),
     };
     const places = to.map((one) => `${one.member} (${formatAddress(one)})`).join(', ');
-    if (why === null) say('info', `connections go to the ${purpose} ${places}`, fields);
+    if (why === null) say('info', `routing connections to the ${purpose} ${places}`, fields);
     else say('warn', `new connections wait for up to ${Math.round(waitMs / 1_000)} s: ${why}`, fields);
   }
 
@@ -126,7 +126,7 @@ class Forwarding implements Forwarder {
     const { clock, waitMs } = this.#options;
     if (this.#waiting.size >= mostWaiting) {
       caller.leave();
-      this.#turnAway(`more than ${mostWaiting} connections wait`);
+      this.#turnAway(`more than ${mostWaiting} connections are waiting`);
       return;
     }
     this.#waiting.add(caller);
@@ -136,7 +136,7 @@ class Forwarding implements Forwarder {
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0) {
         caller.leave();
-        this.#turnAway(trouble ?? this.#direction.why ?? 'it had waited too long');
+        this.#turnAway(trouble ?? this.#direction.why ?? 'it timed out waiting for a server');
         break;
       }
       const change = this.#change.signal;

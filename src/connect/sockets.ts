@@ -72,7 +72,7 @@ export function reach(
       socket.destroy();
       settle(why);
     };
-    const stopped = (): void => giveUp('given up');
+    const stopped = (): void => giveUp('canceled');
     const settle = (result: Socket | string): void => {
       clearTimeout(timer);
       for (const signal of signals) signal.removeEventListener('abort', stopped);

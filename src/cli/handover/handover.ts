@@ -61,7 +61,7 @@ export function handOver(action: Action, options: HandoverOptions, terminal: Ter
     const request = { leader, candidate, scheduledAt, force: options.unreadySlots, ...(site === null ? {} : { site }) };
     refuse(action, request, keys);
 
-    const from = present === null ? '' : `, demoting the present leader ${present}`;
+    const from = present === null ? '' : `, demoting the current leader ${present}`;
     const when = scheduledAt === null ? '' : ` at ${scheduledAt}`;
     const to = candidate !== null ? ` to ${candidate}` : site === null ? '' : ` to the site ${site}`;
     const question = `Are you sure you want to ${action} the cluster ${access.scope}${to}${when}${from}?`;
@@ -91,7 +91,7 @@ function refuse(action: Action, request: FailoverRequest, keys: ClusterKeys): vo
   const config = configIn(keys);
   if (action === 'failover' && candidate === null)
     throw new UsageError('Failover could be performed only to a specific candidate (--candidate)');
-  if (candidate !== null && site !== null) throw new UsageError('give --candidate or --site, not both');
+  if (candidate !== null && site !== null) throw new UsageError('specify --candidate or --site, not both');
   if (action === 'switchover' && leader === null) throw new Error('This cluster has no leader');
   if (candidate !== null && candidate === leaderName(keys))
     throw new Error(`Member ${candidate} is already the leader of the cluster`);

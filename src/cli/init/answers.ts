@@ -78,7 +78,8 @@ export async function answersFor(
   const scope = await answer(
     {
       ...{ option: '--scope', setting: 'scope', words: 'the name of the cluster', suggestion: suggestedScope(found) },
-      objection: (name) => (isTaken(name, found) ? `${name} is another cluster in Consul, with other data` : null),
+      objection: (name) =>
+        isTaken(name, found) ? `${name} is the name of another cluster in Consul, with different data` : null,
     },
     options.scope,
   );
@@ -92,7 +93,11 @@ export async function answersFor(
     ),
     says.port,
   );
-  const haWords = { option: '--ha', setting: 'ha', words: 'who promotes: slotkeeper (manage), or not (observe)' };
+  const haWords = {
+    option: '--ha',
+    setting: 'ha',
+    words: 'whether slotkeeper promotes (manage) or another tool does (observe)',
+  };
   const wanted =
     options.ha === null && says.manager !== null
       ? null

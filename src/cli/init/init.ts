@@ -50,7 +50,7 @@ export async function init(options: InitOptions, terminal: Terminal): Promise<Ex
     if ('problems' in read)
       throw new ConfigurationError('no file was written, because it would be invalid', read.problems);
     await writeConfigFile(configFile, text, server.account);
-    terminal.out(`\n${configFile} is written.`);
+    terminal.out(`\nWrote ${configFile}.`);
     for (const note of notes) terminal.out(`  ! ${note}`);
     return await conclude(read.config, configFile, terminal);
   } finally {
@@ -96,7 +96,7 @@ async function conclude(config: AgentConfig, configFile: string, terminal: Termi
     !runs && ((isOwn(one) && one.subject === 'agent') || (isPrimary && one.subject === 'leader'));
   const open = findings.filter((one) => one.state !== 'ok' && !isExpected(one));
   if (open.length > 0) {
-    terminal.out('\nslotkeeper doctor finds:');
+    terminal.out('\nResult of slotkeeper doctor:');
     for (const line of findingLines(open, config.scope, config.name, terminal)) terminal.out(line);
   }
   terminal.out(`\nNext: ${runs ? shell`slotkeeper slots -c ${configFile}`.text : startCommand(config, configFile)}`);

@@ -27,7 +27,7 @@ export function summaryLines(found: Found): readonly string[] {
       return `  ${isGiven(name) ? `${name} (${host})` : host} streams from it ${through(slot)}`;
     }),
     ...(manager === null ? [] : [managerWords[manager]]),
-    ...(scope === null ? [] : [`Found the cluster in Consul: ${scope}${leader === null ? '' : `, led by ${leader}`}`]),
+    ...(scope === null ? [] : [`Found the cluster in Consul: ${scope}${leader === null ? '' : `, leader ${leader}`}`]),
   ];
 }
 

@@ -15,11 +15,11 @@ export function serverOf(
   keys: ClusterKeys,
   { role, member }: WhichServer,
 ): ChosenMember & { readonly address: Address } {
-  if (role !== null && member !== null) throw new UsageError('give --role or --member, not both');
+  if (role !== null && member !== null) throw new UsageError('specify --role or --member, not both');
   const chosen = chooseMembers(keys, member === null ? [] : [member], member === null ? (role ?? 'leader') : 'any');
   const best = chosen.find((one) => one.member.state === 'running') ?? chosen[0];
   const address = best?.member.connUrl == null ? undefined : parseUrl(best.member.connUrl);
   if (best === undefined || address === undefined)
-    throw new Error(`the key of ${best?.name ?? 'the member'} does not say where its server is`);
+    throw new Error(`the key of ${best?.name ?? 'the member'} contains no server address`);
   return { ...best, address };
 }

@@ -27,7 +27,7 @@ export function chooseMembers(keys: ClusterKeys, names: readonly string[], role:
     const member = keys.members.get(name)?.value ?? null;
     return member !== null && hasRole(keys, name, member, role) ? [{ name, member }] : [];
   });
-  if (chosen.length === 0) throw new UsageError(`no member ${role === 'any' ? 'can be asked' : `is a ${role}`}`);
+  if (chosen.length === 0) throw new UsageError(`no member ${role === 'any' ? 'is available' : `is a ${role}`}`);
   return chosen;
 }
 
@@ -98,7 +98,7 @@ export async function askEach(
 
   async function told(chosen: ChosenMember): Promise<string> {
     const { apiUrl } = chosen.member;
-    if (apiUrl === null) throw new MemberError('its key does not say where its REST interface is');
+    if (apiUrl === null) throw new MemberError('its key contains no REST address');
     const reply = await askMember(access.rest, apiUrl, { ...request(chosen), member: chosen.name }, terminal.stop);
     return (
       success(reply, chosen.name) ??

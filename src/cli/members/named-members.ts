@@ -22,7 +22,7 @@ export async function withNamedMembers<T>(
   if (first === undefined || options.scope !== null || (await isMember(first, options, terminal)))
     return withCluster(options, terminal, (reading) => use(reading, options.members));
   return withCluster({ ...options, scope: first }, terminal, (reading) => {
-    if (reading.isNew) throw new UsageError(`${JSON.stringify(first)} is no cluster in Consul, and no member either`);
+    if (reading.isNew) throw new UsageError(`${JSON.stringify(first)} is neither a cluster in Consul nor a member`);
     return use(reading, others);
   });
 }
@@ -38,7 +38,7 @@ async function isMember(word: string, options: AccessOptions, terminal: Terminal
   const named = { ...options, scope: word };
   if (word === usual.scope || !(await withCluster(named, terminal, ({ isNew }) => isNew))) {
     const name = JSON.stringify(word);
-    throw new UsageError(`${name} is a cluster, and a member of ${usual.scope} as well: name the cluster by --scope`);
+    throw new UsageError(`${name} is both a cluster and a member of ${usual.scope}; specify the cluster with --scope`);
   }
   return true;
 }

@@ -44,9 +44,9 @@ export function explain({ code, json, markdown }: ExplainOptions, terminal: Term
   for (const { code: one, means, byItself, toDo = 'Nothing.', over } of found) {
     const parts: readonly (readonly [mark: string, text: string | undefined])[] = [
       [`${one}: `, means],
-      ['  By itself: ', byItself],
-      ['  To do:     ', toDo],
-      ['  Over when: ', over],
+      ['  Automatic:     ', byItself],
+      ['  Action:        ', toDo],
+      ['  Resolved when: ', over],
     ];
     for (const [mark, text] of parts)
       if (text !== undefined) for (const line of noteLines(mark, text, terminal)) terminal.out(line);

@@ -44,15 +44,17 @@ async function checkReadiness(options: AgentFileOptions, terminal: Terminal): Pr
     const note = join(postgresql.dataDir, noteName);
     const slots = missing.join(', ');
     if (better === null) {
-      terminal.out(missing.length === 0 ? 'every slot is ready here' : `not ready here, and nowhere else: ${slots}`);
+      terminal.out(
+        missing.length === 0 ? 'every slot is ready here' : `not ready here or on any other standby: ${slots}`,
+      );
       return exitCodes.ok;
     }
     const { loopWait } = timesIn(keys);
     if (!(await mayRefuse(note, Date.now(), 2_000 * loopWait))) {
-      terminal.err(`slotkeeper: ${better} has more slots ready, but does not lead either; not ready here: ${slots}`);
+      terminal.err(`slotkeeper: ${better} has more slots ready, but has not taken over; not ready here: ${slots}`);
       return exitCodes.ok;
     }
-    terminal.err(`slotkeeper: not ready here: ${slots}; ${better} has more`);
+    terminal.err(`slotkeeper: not ready here: ${slots}; ${better} has more slots ready`);
     return exitCodes.failure;
   });
 }

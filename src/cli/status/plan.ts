@@ -25,9 +25,7 @@ export async function plan(
     ? [toJson({ ...forMachines(turn.plan), findings: wrong })]
     : [
         ...planLines(turn.plan),
-        ...(wrong.length === 0
-          ? []
-          : ['What doctor finds:', ...findingLines(wrong, config.scope, config.name, terminal)]),
+        ...(wrong.length === 0 ? [] : ['Problems:', ...findingLines(wrong, config.scope, config.name, terminal)]),
       ];
   for (const line of lines) terminal.out(line);
   return exitCodes.ok;
@@ -48,7 +46,7 @@ export function planLines({ actions, holds, member }: Plan): readonly string[] {
     ...section(
       'Would not do now:',
       holds.map(saidHold).map(({ subject, why }) => `${subject}: ${why}`),
-      'nothing is held back',
+      'nothing is postponed',
     ),
     ...section('Slots on this member:', [...member.slots.values()].map(describeVerdict), 'none'),
   ];

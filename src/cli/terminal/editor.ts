@@ -44,7 +44,7 @@ export async function editText<T>(
     isKept = latest !== original;
     if (isKept) {
       await write(latest);
-      terminal.err(`Your text is kept: ${shell`slotkeeper edit-config --replace ${file}`.text}`);
+      terminal.err(`Your changes were saved. To apply them: ${shell`slotkeeper edit-config --replace ${file}`.text}`);
     }
     throw error;
   } finally {
@@ -58,7 +58,7 @@ const mark = '#! ';
 function commentsOn({ message, problems }: ConfigurationError): string {
   const lines = [
     ...[message, ...problemLines(problems)].flatMap((line) => line.split('\n')),
-    'Mend it, or leave it as it is to give up. Line 1 is the next one.',
+    'Correct the text, or leave it unchanged to cancel. Line numbers start after this comment.',
   ];
   return lines.map((line) => mark + line).join('\n');
 }

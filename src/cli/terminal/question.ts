@@ -23,7 +23,7 @@ export async function askPerson(
   } catch (error) {
     if (!stop.aborted && !ended.signal.aborted) throw error;
     stdout.write('\n');
-    throw new Interrupted('given up; nothing more was done');
+    throw new Interrupted('canceled; no further changes were made');
   } finally {
     if (secret) stdout.write('\n');
     lines.close();

@@ -20,7 +20,7 @@ export async function watched(
   look: (terminal: Terminal) => Promise<ExitCode>,
 ): Promise<ExitCode> {
   if (everySeconds === null) return look(terminal);
-  if (!(everySeconds > 0 && everySeconds <= 86_400)) throw new UsageError('--watch takes seconds, more than 0');
+  if (!(everySeconds > 0 && everySeconds <= 86_400)) throw new UsageError('--watch takes a positive number of seconds');
   const unheard = new AbortController();
   terminal.onUnheard?.(() => unheard.abort());
   const stop = AbortSignal.any([terminal.stop, unheard.signal]);
@@ -33,7 +33,7 @@ export async function watched(
     } catch (error) {
       if (isOver()) break;
       if (isFirst || !(error instanceof ConsulError || error instanceof CredentialError)) throw error;
-      say(`slotkeeper: ${error.message}; it is asked again`);
+      say(`slotkeeper: ${error.message}; retrying`);
     }
     if (terminal.columns === null) for (const line of lines) terminal.out(line);
     else terminal.out((isFirst ? clearAll : '') + screenOf(lines, terminal.rows ?? null));

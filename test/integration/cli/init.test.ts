@@ -131,7 +131,7 @@ describe('init on real servers', () => {
     const { code, out } = await slotkeeper('init', '-c', path, '--yes', ...optionsFor(primary, { scope: 'shop' }));
     expect(out).toContain(`configuration: ${primary.configDir}/postgresql.conf`);
     expect(out).toContain('second (127.0.0.1) streams from it through the slot second');
-    expect(out).toContain(`${path} is written.`);
+    expect(out).toContain(`Wrote ${path}.`);
     expect(out.trimEnd().split('\n').at(-1)).toMatch(/^Next: .*slotkeeper agent .*first\.yml$/);
     expect(out).not.toContain('there is no leader');
     expect(out).not.toMatch(/\berror\b {3}(?!restapi)/);

@@ -40,7 +40,7 @@ describe('the words before and among members', () => {
 
   it('name the cluster where nothing else does', async () => {
     expect(await meant('crm node1', { file: null })).toBe('crm: node1');
-    await expect(meant('node1', { file: null })).rejects.toThrow('"node1" is no cluster in Consul');
+    await expect(meant('node1', { file: null })).rejects.toThrow('"node1" is neither a cluster in Consul');
   });
 
   it('are members only, with --scope', async () => {
@@ -49,9 +49,9 @@ describe('the words before and among members', () => {
   });
 
   it.each([
-    ['both', 'shop', '"both" is a cluster, and a member of shop as well: name the cluster by --scope'],
-    ['same node1', 'same', '"same" is a cluster, and a member of same as well: name the cluster by --scope'],
-    ['node7', 'shop', '"node7" is no cluster in Consul, and no member either'],
+    ['both', 'shop', '"both" is both a cluster and a member of shop; specify the cluster with --scope'],
+    ['same node1', 'same', '"same" is both a cluster and a member of same; specify the cluster with --scope'],
+    ['node7', 'shop', '"node7" is neither a cluster in Consul nor a member'],
   ])('%j in %s is a mistake: nothing is done to the wrong one', async (words, file, why) => {
     await expect(meant(words, { file })).rejects.toThrow(new UsageError(why));
   });

@@ -65,7 +65,7 @@ describe('the commands of operators', () => {
     await lock('leader', 'beta');
     expect(await ended).toBe(exitCodes.ok);
     expect(asked).toEqual([
-      `Are you sure you want to switchover the cluster ${scope} to beta, demoting the present leader alpha?`,
+      `Are you sure you want to switchover the cluster ${scope} to beta, demoting the current leader alpha?`,
     ]);
     expect(person.said).toContain('Successfully switched over to "beta"');
   });
@@ -88,7 +88,7 @@ describe('the commands of operators', () => {
       'Leader [alpha]: ',
       'Candidate (beta) [the best one]: ',
       'When, e.g. 2030-01-02T03:04 [now]: ',
-      `Are you sure you want to switchover the cluster ${scope} to beta at 2100-01-01T00:00:00+00:00, demoting the present leader alpha?`,
+      `Are you sure you want to switchover the cluster ${scope} to beta at 2100-01-01T00:00:00+00:00, demoting the current leader alpha?`,
     ]);
     expect(person.said.join('\n')).toMatch(/Slots at risk[^]*\| beta +\| streaming \| +\S+ \| +1 of 1 \| none/);
     expect(JSON.parse((await stored('failover')) ?? '')).toMatchObject({ leader: 'alpha', member: 'beta' });
@@ -130,7 +130,7 @@ describe('the commands of operators', () => {
     ['to the leader', { candidate: 'alpha' }, /Member alpha is already the leader/],
     ['to nobody', { candidate: 'omega' }, /candidate does not exists/],
     ['in the past', { scheduled: '2020-01-01T00:00Z' }, /in the past/],
-    ['nobody to confirm', { force: false }, /nobody is there to confirm/],
+    ['nobody to confirm', { force: false }, /cannot ask for confirmation/],
   ])('switchover: %s is refused, and nothing is written', async (_what, over, why) => {
     await expect(switchover(handover(over), terminal())).rejects.toThrow(why);
     expect(await stored('failover')).toBeNull();

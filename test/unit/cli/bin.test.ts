@@ -149,7 +149,7 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
     expect(err).toContain('scope is missing');
     const missing = await slotkeeper(['list'], { PATRONICTL_CONFIG_FILE: join(folder, 'absent.yml') });
     expect(missing.code).toBe(3);
-    expect(missing.err).toContain('the file cannot be read');
+    expect(missing.err).toContain('could not read the file');
   });
 
   it.each(['list', 'slots', 'history', 'show-config', 'edit-config'])(
@@ -208,7 +208,7 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
 
   it('leads to init where there is no file', async () => {
     const { code, err } = await slotkeeper(['doctor', join(folder, 'absent.yml')]);
-    expect(err).toContain('[slotkeeper init writes one]');
+    expect(err).toContain('[run slotkeeper init to create one]');
     expect(code).toBe(3);
     const empty = await slotkeeper(['doctor', await file('empty.yml', '# nothing yet\n')]);
     expect(empty.err).toMatch(/^slotkeeper: .*empty\.yml has no settings yet; run slotkeeper init to write them\n$/);

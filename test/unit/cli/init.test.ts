@@ -108,7 +108,7 @@ describe('what init finds out', () => {
       '  db2 (10.0.0.2) streams from it through the slot db2',
       '  10.0.0.3 streams from it through the slot db3',
       'repmgr manages this cluster. slotkeeper follows whichever server it promotes.',
-      'Found the cluster in Consul: shop, led by db1',
+      'Found the cluster in Consul: shop, leader db1',
     ]);
   });
 });
@@ -236,7 +236,7 @@ postgresql:
 
 it('an answer is held against the rules of its setting', () => {
   expect(mistakeIn('scope', 'shop')).toBeNull();
-  expect(mistakeIn('scope', 'a/')).toContain('without slashes');
+  expect(mistakeIn('scope', 'a/')).toContain('leading or trailing slashes');
   expect(mistakeIn('postgresql.connect_address', '10.0.0.1')).toBeNull();
   expect(mistakeIn('postgresql.connect_address', '10.0.0.1:x')).toBe('host:port');
 });

@@ -111,12 +111,12 @@ describe('the gate', () => {
     const status = keys.status!.value!;
     return { ...keys, status: key({ ...status, extras: { ...status.extras!, gate } }) };
   };
-  const leftOut = new Map([['pg3', 'nobody streams through it']]);
+  const leftOut = new Map([['pg3', 'no standby streams through it']]);
 
   it('names what enforces it, who is waited for, and who is left out and why', () => {
     const gate = withGate({ enforcedBy: 'synchronized_standby_slots', slots: ['pg2', 'pg4'], leftOut });
     expect(gateLines(gate, plain)).toEqual([
-      ' Gate: enforced by synchronized_standby_slots: consumers wait for pg2, pg4; left out: pg3 (nobody streams through it)',
+      ' Gate: enforced by synchronized_standby_slots: consumers wait for pg2, pg4; left out: pg3 (no standby streams through it)',
     ]);
   });
 

@@ -64,7 +64,7 @@ describe('--watch', () => {
     const look = count();
     const lost = new ConsulError('connection refused', null);
     await watched(0.001, terminal, (screen) => (written.length === 1 ? Promise.reject(lost) : look(screen)));
-    expect(written).toEqual(['look 1', 'slotkeeper: connection refused; it is asked again', 'look 2']);
+    expect(written).toEqual(['look 1', 'slotkeeper: connection refused; retrying', 'look 2']);
     await expect(watched(1, watcher(1, null).terminal, () => Promise.reject(lost))).rejects.toThrow(lost);
   });
 

@@ -139,7 +139,7 @@ test('a failover: the connection is cut, and the next one waits until the new le
   await ended;
   let answer: string | null = null;
   const led = answerOn(await dial()).then((name) => (answer = name));
-  await eventually(() => said.some((line) => line.includes('beta leads, but is not promoted yet')), {
+  await eventually(() => said.some((line) => line.includes('beta is the leader, but has not been promoted yet')), {
     what: 'the wait',
   });
   expect(answer).toBeNull();

@@ -39,13 +39,17 @@ describe('to the primary', () => {
 
   test('nobody who is elected and not promoted yet, and the former primary loses its connections at once', () => {
     const elected = [leader('beta', 30), member('alpha', { role: 'primary' }), member('beta', { role: 'replica' })];
-    expect(shown(elected)).toEqual({ to: [], why: 'beta leads, but is not promoted yet', stay: ['beta'] });
+    expect(shown(elected)).toEqual({
+      to: [],
+      why: 'beta is the leader, but has not been promoted yet',
+      stay: ['beta'],
+    });
   });
 
   test('nobody who was promoted and keeps clients out until its WAL is past what consumers have read', () => {
     const beta = member('beta', { role: 'primary', slotkeeper: { agent_version: '1' } });
     const closed = [leader('beta', 30), beta, status(20)];
-    expect(shown(closed)).toMatchObject({ to: [], why: 'beta was promoted, and is not open to clients yet' });
+    expect(shown(closed)).toMatchObject({ to: [], why: 'beta was promoted, but does not accept clients yet' });
     expect(shown([leader('beta', 30), beta, status(30)]).to).toEqual([at('beta')]);
   });
 
@@ -61,7 +65,7 @@ describe('to the primary', () => {
 
   test('nobody in a standby cluster', () => {
     const { to, why } = shown([leader('alpha'), member('alpha', { role: 'standby_leader' })]);
-    expect({ to, why }).toEqual({ to: [], why: 'alpha leads a standby cluster, which has no primary' });
+    expect({ to, why }).toEqual({ to: [], why: 'alpha is the leader of a standby cluster, which has no primary' });
   });
 
   test('the same member under another address is another server', () => {
@@ -102,7 +106,7 @@ describe('while Consul is silent', () => {
   test('where no member answers either, what Consul told last counts for a while, and then for nothing', () => {
     const unheard = { alpha: null, beta: null };
     expect(shown(alphaLeads, silence(false, unheard))).toMatchObject({ to: [at('alpha')], stay: ['alpha'] });
-    const why = 'Consul does not answer, and no member says that it is the primary';
+    const why = 'Consul does not answer, and no member reports that it is the primary';
     expect(shown(alphaLeads, silence(true, unheard))).toEqual({ to: [], why, stay: [] });
   });
 });
@@ -117,7 +121,7 @@ describe('to a standby', () => {
       leader('alpha'),
       member('beta', { role: 'replica', tags: { noloadbalance: true } }),
     ]);
-    expect({ to, why }).toEqual({ to: [], why: 'no standby can be read from' });
+    expect({ to, why }).toEqual({ to: [], why: 'no standby is available for reads' });
   });
 
   test('one that leads now is none any more', () => {

@@ -97,7 +97,7 @@ test('a change of the primary cuts the connections to the former one, and the ne
   await Promise.all([ended, left]);
   expect(await firstWords(await dial(through))).toBe('beta');
   expect(alpha.sockets).toHaveLength(1);
-  expect(through.said).toContain('info 1 connection to alpha cut');
+  expect(through.said).toContain('info closed 1 connection to alpha');
 });
 
 test('a connection that waits in vain is closed when its time is up, and the reason is told', async () => {
