@@ -107,7 +107,7 @@ function wouldNotStart(obstacle: string): Problem {
   return {
     code: 'server_start',
     severity: 'error',
-    what: `the server runs, and would not start again with its configuration: ${obstacle}`,
+    what: `the server is running, but would fail to restart with its configuration: ${obstacle}`,
     fix: "fix the reported error, or correct postgresql.config_dir in the agent's file, before slotkeeper manages this server",
   };
 }

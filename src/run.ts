@@ -92,7 +92,7 @@ export async function runAgent(
     user: ownName(),
   } as const;
   logEvent(started, logger, name);
-  for (const mistake of mistakes) logger.warn({ mistake }, `An environment variable is not understood: ${mistake}`);
+  for (const mistake of mistakes) logger.warn({ mistake }, `Invalid environment variable: ${mistake}`);
   const logUnused = ({ unused }: AgentConfig): void => {
     // In the other modes the file is often shared with the program that uses these settings.
     const level = ha === 'manage' ? 'warn' : 'info';
@@ -100,14 +100,14 @@ export async function runAgent(
       logger[level]({ ha, settings: unused }, `These settings have no effect with ha: ${ha}: ${unused.join(', ')}`);
   };
   logUnused(config);
-  for (const note of config.notes) logger.warn({ note }, `A setting was put right, or left out: ${note}`);
+  for (const note of config.notes) logger.warn({ note }, `A setting was adjusted or ignored: ${note}`);
 
   const manager = serviceManager(env['NOTIFY_SOCKET'], (why) =>
-    logger.warn({ why }, `The service manager cannot be told how the agent is: ${why}`),
+    logger.warn({ why }, `Could not notify the service manager: ${why}`),
   );
 
   const slotNotes = (why: string): void =>
-    logger.warn({ why }, `A restored backup would lack slots, since they cannot all be written down: ${why}`);
+    logger.warn({ why }, `Could not record all slots in the WAL, so a restored backup would lack some: ${why}`);
   let cluster: LeadConfig | null = null;
   const outside = openPorts(
     config,
@@ -123,7 +123,7 @@ export async function runAgent(
     await holdManagedData(config);
   };
   await own().catch((error: unknown) => {
-    logger.fatal(`slotkeeper does not start, and leaves PostgreSQL as it is: ${describeError(error)}`);
+    logger.fatal(`slotkeeper could not start; PostgreSQL is not affected: ${describeError(error)}`);
     throw error;
   });
   const requests$ = new Subject<AgentRequest>();
@@ -236,9 +236,9 @@ export async function runAgent(
   await lastValueFrom(merge(turns$, records$, logEvents(events$, logger, name, log.format)), { defaultValue: null })
     .catch((error: unknown) => {
       const left =
-        config.managed === null ? 'runs on' : 'runs on as a standby, and is stopped by its lifeline as the primary';
+        config.managed === null ? 'keeps running' : 'keeps running if it is a standby; the lifeline stops a primary';
       logger.fatal(
-        `slotkeeper ends by a bug of its own, please report it: ${describeError(error)}; PostgreSQL ${left}`,
+        `slotkeeper is exiting after an internal error, please report it: ${describeError(error)}; PostgreSQL ${left}`,
       );
       throw error;
     })

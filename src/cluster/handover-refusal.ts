@@ -26,9 +26,9 @@ export function impossibleBecause(
   if (candidate !== null && !keys.members.has(candidate)) return 'candidate does not exists';
   if (scheduledAt !== null) return null;
   const impossible = `${occasion.kind} is not possible`;
-  if (candidate !== null && candidate === leaderName(keys)) return `${impossible}: ${candidate} is the leader already`;
+  if (candidate !== null && candidate === leaderName(keys)) return `${impossible}: ${candidate} is already the leader`;
   if (others.length === 0) {
-    if (site !== undefined) return `${impossible}: nobody at the site ${site} could take over`;
+    if (site !== undefined) return `${impossible}: no member at the site ${site} can take over`;
     return `${impossible}: ${onlySync ? 'can not find sync_standby' : 'cluster does not have members except leader'}`;
   }
   // The leader waits for slots, which usually become ready by themselves.
@@ -58,11 +58,11 @@ export function heldBackBecause(keys: ClusterKeys | null): string | null {
   const extrasOf = (name: string) => keys.members.get(name)?.value?.extras ?? null;
   if (leader !== null) {
     const why = extrasOf(leader)?.handoverWaits ?? null;
-    return why === null ? null : `${leader} does not hand over yet: ${why}`;
+    return why === null ? null : `${leader} cannot hand over yet: ${why}`;
   }
   const unfit = [...keys.members.keys()].flatMap((name) => {
     const why = extrasOf(name)?.bid?.unfit ?? null;
-    return why === null ? [] : [`${name} can not lead: ${why}`];
+    return why === null ? [] : [`${name} cannot become the leader: ${why}`];
   });
   return unfit.length === 0 ? null : unfit.join('; ');
 }

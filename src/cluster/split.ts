@@ -52,6 +52,6 @@ export function whichToStop(keys: ClusterKeys, primaries: readonly string[]): st
   const others = listed(primaries.filter((name) => name !== leader).map(place));
   // With `ha: manage`, slotkeeper would start the leader again, and rewind the server that clients have written to.
   return keys.terms === null
-    ? `stop PostgreSQL on ${others}, unless clients write there: then on ${place(leader)}`
-    : `stop PostgreSQL on ${others}, and copy its data directory before anything else if clients have written there`;
+    ? `stop PostgreSQL on ${others}; if clients write there, stop it on ${place(leader)} instead`
+    : `stop PostgreSQL on ${others}; if clients have written there, copy its data directory before you do anything else`;
 }

@@ -20,7 +20,7 @@ export const verdictWords: Readonly<Record<VerdictKind, string>> = {
   ready: 'ready',
   not_ready: 'not ready',
   ahead: 'ahead of the primary',
-  orphan: 'not followed any more',
+  orphan: 'no longer followed',
   unprotected: 'not protected',
   lost: 'lost',
 };

@@ -91,7 +91,9 @@ function effectsOf(done: Done, tookMs: number): readonly AgentEvent[] {
     }
     case 'set_upstream_database': {
       const settings = [{ name: 'primary_conninfo', value: `dbname=${action.database}` }];
-      return [{ kind: 'settings_changed', settings, why: "PostgreSQL's own synchronisation connects to a database" }];
+      return [
+        { kind: 'settings_changed', settings, why: "PostgreSQL's slot synchronization needs a database connection" },
+      ];
     }
     default: {
       const work = workOf(action);

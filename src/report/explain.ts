@@ -110,12 +110,13 @@ function byName([a]: readonly [string, unknown], [b]: readonly [string, unknown]
 /** What the gate does, in one sentence: who is waited for, who is not and why, or that nothing enforces it. */
 export function describeGate(keys: ClusterKeys): string {
   const extras = currentStatus(keys)?.extras ?? null;
-  if (extras === null) return `not known: ${slotsUnknownBecause(keys) ?? 'the leader is not a slotkeeper'}`;
+  if (extras === null) return `unknown: ${slotsUnknownBecause(keys) ?? 'the leader is not a slotkeeper agent'}`;
   const { gate } = extras;
   if (gate === null) return 'not enforced: failover_slots.standby_slot_names is not set';
   if (gate.enforcedBy === null)
     return 'not enforced: the primary has neither synchronized_standby_slots (PostgreSQL 17) nor pg_failover_slots';
-  const waits = gate.slots.length === 0 ? 'consumers wait for nobody' : `consumers wait for ${gate.slots.join(', ')}`;
+  const waits =
+    gate.slots.length === 0 ? 'consumers wait for no standby' : `consumers wait for ${gate.slots.join(', ')}`;
   const leftOut = [...gate.leftOut].map(([slot, why]) => `${slot} (${why})`).join(', ');
   return `enforced by ${gate.enforcedBy}: ${waits}${leftOut === '' ? '' : `; left out: ${leftOut}`}`;
 }
@@ -123,7 +124,7 @@ export function describeGate(keys: ClusterKeys): string {
 /** Why the state of the slots is not known, or is out of date; null = it is known. */
 export function slotsUnknownBecause(keys: ClusterKeys | null): string | null {
   if (keys === null) return 'nothing has been read from Consul yet';
-  if (leaderName(keys) === null) return 'nobody holds the leader key';
+  if (leaderName(keys) === null) return 'no member holds the leader key';
   if (currentStatus(keys) === null) return 'the leader has not published its slots yet';
   return null;
 }

@@ -58,11 +58,11 @@ export function leadingDocument({ leadership, transitions: changes, server }: Le
     return said.map(([step, states]) => (isAlways ? step : `${states.join(', ')}: ${step}`)).join('; ');
   };
   return [
-    '# Who leads, and what is done to the server',
+    '# Leader election and server states',
     '',
-    'Made from the tables that the agent goes by: `slotkeeper explain --markdown > src/plan/LEADING.md`.',
+    "Generated from the agent's state tables by `slotkeeper explain --markdown > src/plan/LEADING.md`.",
     '',
-    '## Who leads',
+    '## Leadership',
     '',
     ...markdownTable(
       ['state', 'means', 'what the agent does about the leader key'],
@@ -82,7 +82,7 @@ export function leadingDocument({ leadership, transitions: changes, server }: Le
     '',
     '## The server',
     '',
-    'A server that may accept writes and must not is stopped before anything else.',
+    'A server that may accept writes without being allowed to is stopped before any other action.',
     '',
     ...markdownTable(
       ['state', 'means', 'what the agent does'],

@@ -49,7 +49,7 @@ export function openLogFile(path: string, { count, sizeBytes, mode }: LogFiles, 
         fail(error);
         fallback.write(line);
       };
-      if (stream.writableLength > maxPendingBytes) written(new Error('the disk does not keep up'));
+      if (stream.writableLength > maxPendingBytes) written(new Error('the disk is too slow'));
       else stream.write(line, written);
     },
     close: (done) => void stream.end(() => done?.()),

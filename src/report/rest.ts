@@ -162,9 +162,9 @@ function oneEachRound(): (task: () => void) => void {
 }
 
 const listenHints: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'something else listens there, perhaps another agent or Patroni',
-  EADDRNOTAVAIL: 'this machine does not have that address',
-  EACCES: 'this user may not listen there',
+  EADDRINUSE: 'the port is in use, possibly by another agent or Patroni',
+  EADDRNOTAVAIL: 'the address does not belong to this host',
+  EACCES: 'permission denied',
 };
 
 function listenError(error: FrontError, place: string): ListenError {

@@ -33,7 +33,7 @@ export function statusOf({ view, plan }: Turn): string {
   const parts = [
     `${role} in ${view.self.scope}`,
     ...(contact.kind === 'broken' ? ['Consul does not answer'] : []),
-    ...(keys === null || leader === view.self.name ? [] : [leader === null ? 'nobody leads' : `${leader} leads`]),
+    ...(keys === null || leader === view.self.name ? [] : [leader === null ? 'no leader' : `${leader} is the leader`]),
     ...(role === 'standby' && slots.length > 0 ? [`${ready} of ${slots.length} logical slots ready`] : []),
     ...(problems === 0 ? [] : [`${problems} ${problems === 1 ? 'problem' : 'problems'}: slotkeeper doctor`]),
   ];

@@ -385,7 +385,7 @@ function withOutcome(view: View, outcome: Outcome): View {
       memory: memoryAfterFailure(next.memory, action),
       session:
         outcome.failure.sessionDead && 'session' in action && action.session === sessionId(view.session)
-          ? { kind: 'none', why: 'Consul does not know the session any more' }
+          ? { kind: 'none', why: 'the session no longer exists in Consul' }
           : view.session,
     };
   }

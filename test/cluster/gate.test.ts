@@ -127,8 +127,8 @@ describe.each(postgresMajorsSince(nativeSince))('the gate, PostgreSQL %i', (majo
     });
     expect(stallMs).toBeGreaterThan((graceSeconds - 2) * 1_000);
     expect(stallMs).toBeLessThan(graceSeconds * 1_000 + allowanceMs * slowdown());
-    await untilPublished({ slots: ['beta'], leftOut: { gamma: 'nobody streams through it' } });
-    expect(await cluster().member('alpha').agent.log()).toMatch(/gamma is left out: nobody streams through it/);
+    await untilPublished({ slots: ['beta'], leftOut: { gamma: 'no standby streams through it' } });
+    expect(await cluster().member('alpha').agent.log()).toMatch(/gamma is left out: no standby streams through it/);
   });
 
   test('it comes back, and is listed again once it has caught up', async () => {
@@ -161,7 +161,7 @@ describe.each(postgresMajorsSince(nativeSince))('the gate, PostgreSQL %i', (majo
     expect(stallMs).toBeLessThan(graceSeconds * 1_000 + allowanceMs * slowdown());
     await untilPublished({
       slots: ['beta'],
-      leftOut: { fresh: 'it reserves no WAL yet', gamma: 'nobody streams through it' },
+      leftOut: { fresh: 'it reserves no WAL yet', gamma: 'no standby streams through it' },
     });
   });
 
@@ -170,7 +170,7 @@ describe.each(postgresMajorsSince(nativeSince))('the gate, PostgreSQL %i', (majo
     await untilListed('alpha', ['beta']);
     await configure({ standby_slots_min_confirmed: 2 });
     await untilListed('alpha', ['beta', 'gamma']);
-    await untilProblem(cluster().member('alpha'), 'gate_waits', /gamma \(nobody streams through it\)/);
+    await untilProblem(cluster().member('alpha'), 'gate_waits', /gamma \(no standby streams through it\)/);
     const arrived = consumer.distinct;
     const acknowledged = writer.acknowledged.size;
     await eventually(() => writer.acknowledged.size > acknowledged + rowsPerSecond, {

@@ -94,7 +94,7 @@ async function preview(member: SandboxMember): Promise<MemberState> {
     .toHaveProperty([`service test/${member.name} tags`]);
   const before = await memberState(member);
   const output = await run(installed.global, ['doctor', '--json', member.agent.configFile]);
-  expect(output).not.toMatch(/nobody holds|no leader/);
+  expect(output).not.toMatch(/no member holds|no leader/);
   const { findings, takeover } = JSON.parse(output) as { findings: unknown[]; takeover: Difference[] };
   expect(findings).toContainEqual(
     expect.objectContaining({ subject: 'leader', state: 'ok', found: 'alpha (Patroni)' }),

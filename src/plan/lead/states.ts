@@ -10,7 +10,7 @@ import { isHandingOver } from './switchover.ts';
 /** Who leads, as this member sees it, in the order of the columns of the tables. */
 export const leadershipStates = {
   unknown: 'Consul has not answered yet',
-  vacant: 'nobody holds the leader key',
+  vacant: 'no member holds the leader key',
   following: 'another member holds the leader key',
   earlier_run: 'an earlier session of this member holds the leader key',
   failsafe: 'this member remains the leader without Consul, with the consent of all others',

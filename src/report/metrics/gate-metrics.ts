@@ -6,7 +6,7 @@ export const gateMetrics: readonly Metric[] = [
   single(
     'gauge',
     'slotkeeper_gate_enforced',
-    'On the primary: whether something holds consumers back until standbys have a change.',
+    'On the primary: 1 if consumers are made to wait until standbys have a change.',
     ({ view }) => {
       const report = gateReport(view);
       return report === null ? null : report.enforcedBy !== null;
@@ -20,7 +20,7 @@ export const gateMetrics: readonly Metric[] = [
   ),
   {
     name: 'slotkeeper_gate_left_out',
-    help: 'On the primary: 1 for each physical slot that was asked for and that consumers do not wait for.',
+    help: 'On the primary: 1 for each configured physical slot that consumers do not wait for.',
     type: 'gauge',
     labels: ['slot'],
     samples: ({ view }) =>

@@ -26,22 +26,22 @@ export const patroniMetrics: readonly Metric[] = [
   single(
     'gauge',
     'patroni_version',
-    'Version of Patroni whose formats this member speaks, without periods.',
+    'Patroni version that this member is compatible with, without periods.',
     ({ plan }) => versionNumber(plan.member.version ?? ''),
   ),
   single(
     'gauge',
     'patroni_postgres_running',
-    '1 while PostgreSQL answers.',
+    '1 if PostgreSQL responds.',
     ({ view }) => freshLook(view.local) !== null,
   ),
-  single('gauge', 'patroni_postmaster_start_time', 'When PostgreSQL was started, in seconds since 1970.', ({ view }) =>
+  single('gauge', 'patroni_postmaster_start_time', 'Start time of PostgreSQL, in seconds since 1970.', ({ view }) =>
     seconds(freshLook(view.local)?.startedAtWallMs),
   ),
   single(
     'gauge',
     'patroni_primary',
-    '1 while this member is the primary and holds the leader key.',
+    '1 if this member is the primary and holds the leader key.',
     ({ moment }) => isPrimary(moment).kind === 'yes',
   ),
   single(
@@ -53,25 +53,25 @@ export const patroniMetrics: readonly Metric[] = [
   single(
     'gauge',
     'patroni_standby_leader',
-    '1 while this member leads a standby cluster.',
+    '1 if this member is the leader of a standby cluster.',
     ({ moment }) => isStandbyLeader(moment).kind === 'yes',
   ),
   single(
     'gauge',
     'patroni_replica',
-    '1 while this member is a standby.',
+    '1 if this member is a standby.',
     ({ view, moment }) => freshLook(view.local)?.role === 'standby' && isStandbyLeader(moment).kind === 'no',
   ),
   single(
     'gauge',
     'patroni_sync_standby',
-    '1 while this member is a synchronous standby by name.',
+    '1 if this member is a synchronous standby.',
     ({ view, moment }) => freshLook(view.local)?.role === 'standby' && isSynchronous(moment).kind === 'yes',
   ),
   single(
     'gauge',
     'patroni_quorum_standby',
-    '1 while this member is a synchronous standby by quorum.',
+    '1 if this member is a quorum standby.',
     ({ view, moment }) => freshLook(view.local)?.role === 'standby' && isInQuorum(moment).kind === 'yes',
   ),
   single(
@@ -95,40 +95,40 @@ export const patroniMetrics: readonly Metric[] = [
   single(
     'gauge',
     'patroni_xlog_paused',
-    '1 while replay is paused.',
+    '1 if replay is paused.',
     ({ view }) => freshLook(view.local)?.replayPaused ?? false,
   ),
   single(
     'gauge',
     'patroni_postgres_streaming',
-    '1 while WAL is streamed from another server.',
+    '1 if WAL is streamed from another server.',
     ({ view }) => replicationState(view.local) === 'streaming',
   ),
   single(
     'gauge',
     'patroni_postgres_in_archive_recovery',
-    '1 while WAL comes from the archive.',
+    '1 if WAL is restored from the archive.',
     ({ view }) => replicationState(view.local) === 'in archive recovery',
   ),
   single(
     'gauge',
     'patroni_postgres_server_version',
-    'Version of PostgreSQL as server_version_num, 0 while it does not answer.',
+    'PostgreSQL version as server_version_num, 0 if it does not respond.',
     ({ view }) => freshLook(view.local)?.versionNum ?? 0,
   ),
   single(
     'gauge',
     'patroni_cluster_unlocked',
-    '1 while nobody holds the leader key.',
+    '1 if no member holds the leader key.',
     ({ view }) => view.consul.keys === null || leaderName(view.consul.keys) === null,
   ),
-  single('gauge', 'patroni_failsafe_mode_is_active', '1 while failsafe mode is active.', ({ view }) =>
+  single('gauge', 'patroni_failsafe_mode_is_active', '1 if failsafe mode is active.', ({ view }) =>
     isFailsafeActive(view),
   ),
   single(
     'gauge',
     'patroni_postgres_timeline',
-    'Timeline of PostgreSQL, 0 while it does not answer.',
+    'PostgreSQL timeline, 0 if it does not respond.',
     ({ view }) => freshLook(view.local)?.timeline ?? 0,
   ),
   single(
@@ -143,14 +143,14 @@ export const patroniMetrics: readonly Metric[] = [
   single(
     'gauge',
     'patroni_pending_restart',
-    '1 while PostgreSQL waits for a restart.',
+    '1 if PostgreSQL has a pending restart.',
     ({ plan }) => plan.member.pendingRestart,
   ),
-  single('gauge', 'patroni_is_paused', '1 while cluster management is paused.', ({ view }) => isPaused(view)),
+  single('gauge', 'patroni_is_paused', '1 if cluster management is paused.', ({ view }) => isPaused(view)),
   single(
     'gauge',
     'patroni_postgres_state',
-    "State of PostgreSQL by Patroni's numbers, -1 = not known.",
+    'State of PostgreSQL as Patroni numbers it, -1 = unknown.',
     ({ plan }) => stateNumbers[plan.member.state] ?? -1,
   ),
 ];

@@ -2,13 +2,13 @@ import { single, type Metric } from './metric.ts';
 
 /** What the agent itself costs. */
 export const processMetrics: readonly Metric[] = [
-  single('gauge', 'slotkeeper_process_resident_memory_bytes', 'Memory of the agent (RSS).', () =>
+  single('gauge', 'slotkeeper_process_resident_memory_bytes', 'Resident memory of the agent (RSS).', () =>
     process.memoryUsage.rss(),
   ),
   single(
     'gauge',
     'slotkeeper_process_heap_bytes',
-    "Used part of the agent's JavaScript heap.",
+    'JavaScript heap in use by the agent.',
     () => process.memoryUsage().heapUsed,
   ),
   single('counter', 'slotkeeper_process_cpu_seconds_total', 'CPU time of the agent, user and system.', () => {

@@ -26,7 +26,7 @@ export const slotkeeperMetrics: readonly Metric[] = [
   },
   {
     name: 'slotkeeper_slot_verdict',
-    help: 'One sample per slot and possible verdict, 1 for the one that holds on this member.',
+    help: 'One sample per slot and possible verdict, 1 for the current verdict on this member.',
     type: 'gauge',
     labels: ['slot', 'type', 'verdict'],
     samples: perSlot(({ verdict }) =>
@@ -35,7 +35,7 @@ export const slotkeeperMetrics: readonly Metric[] = [
   },
   {
     name: 'slotkeeper_slot_reason',
-    help: 'Why the slot is not ready on this member: 1 for the code that `slotkeeper explain` takes.',
+    help: 'Why the slot is not ready on this member: 1 for the current code; see `slotkeeper explain`.',
     type: 'gauge',
     labels: ['slot', 'type', 'code'],
     samples: perSlot(({ verdict }) => {
@@ -74,7 +74,7 @@ export const slotkeeperMetrics: readonly Metric[] = [
   },
   {
     name: 'slotkeeper_backup_wal_bytes',
-    help: 'On the primary: how far back a backup that begins now needs WAL, so that the slot can be used after a restore.',
+    help: 'On the primary: WAL from before its start that a backup taken now needs for the slot to be usable after a restore.',
     type: 'gauge',
     labels: ['slot'],
     samples: ({ view }) => {
@@ -88,21 +88,21 @@ export const slotkeeperMetrics: readonly Metric[] = [
   },
   {
     name: 'slotkeeper_template_lag_bytes',
-    help: "How far a template slot on this standby is behind the primary's last published position: WAL that it holds.",
+    help: "WAL that a template slot on this standby retains, up to the primary's last published position.",
     type: 'gauge',
     labels: ['database'],
     samples: templateSamples,
   },
   {
     name: 'slotkeeper_slot_gaps',
-    help: 'Ranges of WAL that consumers of the slot could not get from it, as far as they are recorded.',
+    help: 'Recorded ranges of WAL whose changes the slot could not deliver to its consumer.',
     type: 'gauge',
     labels: ['slot'],
     samples: ({ view }) => gapSamples(view.consul, () => 1),
   },
   {
     name: 'slotkeeper_slot_lost_bytes',
-    help: 'Bytes of WAL in those ranges; a range whose end is not known counts 0.',
+    help: 'Bytes of WAL in those ranges; a range with an unknown end counts as 0.',
     type: 'gauge',
     labels: ['slot'],
     samples: ({ view }) =>

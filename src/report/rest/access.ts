@@ -52,10 +52,11 @@ export async function refuseAccess(
   memberUrls: readonly string[],
 ): Promise<Answer | null> {
   const { client, isCertified, headers, method } = question;
-  if (isOfAnotherSite(question, memberUrls)) return refusal(403, 'a page of another site may not change anything here');
+  if (isOfAnotherSite(question, memberUrls)) return refusal(403, 'cross-site requests may not make changes');
   // Other types of content a browser also posts for a page of another site, without asking first.
   const isJson = /^application\/json\b/i.test(headers['content-type'] ?? '');
-  if (headers.origin !== undefined && method === 'POST' && !isJson) return refusal(415, 'a page has to send JSON');
+  if (headers.origin !== undefined && method === 'POST' && !isJson)
+    return refusal(415, 'requests from a browser must have the content type application/json');
   if (!(await isAllowed(allowlist, client ?? undefined, memberUrls))) return refusal(403, 'Access is denied');
   if (needsCertificate && !isCertified) return refusal(403, 'client certificate required');
   if (credentials === null || mayChange(credentials, headers.authorization)) return null;

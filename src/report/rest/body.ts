@@ -15,7 +15,7 @@ export function hasBody({ headers }: IncomingMessage): boolean {
 /** Reads a request's body as UTF-8, never more than `mostBodyBytes`. Rejects when the client goes away meanwhile. */
 export async function readBody(request: IncomingMessage): Promise<Body> {
   const length = request.headers['content-length'];
-  if (!hasBody(request)) return refused(411, 'a body is missing');
+  if (!hasBody(request)) return refused(411, 'a request body is required');
   if (Number(length) > mostBodyBytes) return tooLarge;
   const chunks: Buffer[] = [];
   let bytes = 0;

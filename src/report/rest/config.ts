@@ -57,12 +57,12 @@ export async function patchConfig(store: ConfigStore, moment: AnswerContext, bod
       ? apply(null)
       : refusal(
           503,
-          'there is no cluster configuration in Consul; the leader puts a lost one back: try again, or PUT a whole one',
+          'there is no cluster configuration in Consul; the leader restores a lost one, so try again, or PUT a complete one',
         );
   }
   const present = parseConfigDocument(keys.configText);
   if (present === null)
-    return refusal(503, 'the cluster configuration in Consul is not a JSON object; PUT a whole one');
+    return refusal(503, 'the cluster configuration in Consul is not a JSON object; PUT a complete one');
   return apply(present);
 }
 
@@ -94,7 +94,7 @@ async function write(
   const value = JSON.stringify(wanted);
   const { config, problems } = decodeDynamicConfig(value, view.self.ha);
   if (errorsOfChange(view.consul.keys?.configText ?? null, { config, problems }, view.self.ha).length > 0) {
-    return refusal(400, 'the cluster configuration would be wrong; nothing was written', {
+    return refusal(400, 'the new configuration is invalid; nothing was written', {
       problems: problems.map(({ what }) => what),
     });
   }
@@ -118,7 +118,7 @@ async function write(
     );
     return result.kind === 'done'
       ? json(200, wanted)
-      : refusal(409, 'the cluster configuration has changed meanwhile; read it again and try once more');
+      : refusal(409, 'the cluster configuration was changed concurrently; read it again and retry');
   } catch (error) {
     return refusal(503, `the cluster configuration could not be written: ${redact(describeError(error))}`);
   }

@@ -29,7 +29,7 @@ export async function postFailsafe(
 ): Promise<Answer> {
   if (view.config?.lead.failsafeMode === false) return isOff;
   const { value: call, problem } = readWith('body', (complain) => decodeFailsafeCall(body, complain));
-  if (call === null) return refusal(400, problem ?? 'the body does not say who asks');
+  if (call === null) return refusal(400, problem ?? 'the request body does not name the caller');
   const id = tools.nextId();
   tools.ask({ kind: 'failsafe', id, call });
   const outcome = await tools.following.until((now) => outcomeOf(now, id), takenDownMs);

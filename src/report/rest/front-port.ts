@@ -133,7 +133,7 @@ function begin(start: StartFront, settings: FrontSettings, take: FrontWatch['tak
         port.end();
       } else take(message);
     },
-    (why) => ended.resolve(failure ?? new FrontError(why ?? 'it has ended')),
+    (why) => ended.resolve(failure ?? new FrontError(why ?? 'the thread has exited')),
   );
   return { ...port, listening: listening.promise, ended: ended.promise };
 }

@@ -37,7 +37,7 @@ export async function handle(options: HandlerOptions, question: Question, readBo
     return answer === null ? null : replyOf(options, answer);
   } catch (error) {
     options.report({ kind: 'rest_request_failed', method, path: shown(path), message: redact(describeError(error)) });
-    return replyOf(options, refusal(500, 'this is a bug in slotkeeper; the log says more'));
+    return replyOf(options, refusal(500, "internal error in slotkeeper; see the agent's log"));
   }
 }
 
@@ -67,7 +67,7 @@ async function answerTo(
   const resource = options.resources.get(path);
   if (resource === undefined) {
     return commandPaths.includes(path)
-      ? refusal(501, 'slotkeeper observes this cluster: something else promotes and restarts servers')
+      ? refusal(501, 'not available in this mode: another tool promotes and restarts the servers of this cluster')
       : refusal(404, 'no such path');
   }
   if (readingMethods.includes(method)) {
@@ -117,7 +117,10 @@ function refuseForAnother({ headers }: Question, { turn: { view } }: AnswerConte
   const wanted = headers[memberHeader];
   const { name } = view.self;
   if (wanted === undefined || wanted === encodeURIComponent(name)) return null;
-  return refusal(409, `this address leads to ${name} now, which was not meant; nothing was done. Look again`);
+  return refusal(
+    409,
+    `the request was meant for another member, but this address now reaches ${name}; nothing was done. Reload and try again`,
+  );
 }
 
 function memberUrls(moment: AnswerContext | null): readonly string[] {
@@ -133,7 +136,7 @@ function isWriting(method: string): method is WritingMethod {
 
 function notAllowed({ read, write }: Resource): Answer {
   const methods = [...(read === undefined ? [] : readingMethods), ...Object.keys(write ?? {})];
-  return { ...refusal(405, 'this path does not take this method'), headers: { Allow: methods.join(', ') } };
+  return { ...refusal(405, 'method not allowed for this path'), headers: { Allow: methods.join(', ') } };
 }
 
 function replyOf({ policy }: HandlerOptions, { status, body, contentType, headers }: Answer): Reply {

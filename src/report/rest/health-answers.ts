@@ -28,7 +28,7 @@ export function runs({ turn: { view } }: AnswerContext): HealthAnswer {
   if (fault !== null) return no(`PostgreSQL cannot serve clients: ${fault.detail}`);
   if (contact.kind === 'good' || isLockedOut(view.local)) return yes;
   return no(
-    contact.kind === 'never' ? 'PostgreSQL has not been asked yet' : `PostgreSQL does not answer: ${contact.why}`,
+    contact.kind === 'never' ? 'PostgreSQL has not been polled yet' : `PostgreSQL does not answer: ${contact.why}`,
   );
 }
 
@@ -49,7 +49,7 @@ export function isPrimary(moment: AnswerContext): HealthAnswer {
 /** Whether this member leads a standby cluster: it holds the leader key, and follows the other cluster's primary. */
 export function isStandbyLeader(moment: AnswerContext): HealthAnswer {
   const { view } = moment.turn;
-  if (standbyClusterOf(view) === null) return no('this is no standby cluster');
+  if (standbyClusterOf(view) === null) return no('this is not a standby cluster');
   const running = runs(moment);
   if (running.kind === 'no') return running;
   if (answeringServer(view.local)?.role !== 'standby') return no('PostgreSQL is not in recovery');
@@ -67,7 +67,7 @@ export function holdsLease({ turn: { view }, nowMs }: AnswerContext): HealthAnsw
   const { keys } = view.consul;
   if (keys === null) return no('the leader key has not been read yet');
   const leader = leaderName(keys);
-  if (leader === null) return no('nobody holds the leader key');
+  if (leader === null) return no('no member holds the leader key');
   if (!holdsLeader(view)) {
     return no(
       leader === view.self.name
@@ -75,11 +75,11 @@ export function holdsLease({ turn: { view }, nowMs }: AnswerContext): HealthAnsw
         : `the leader key is held by ${leader}`,
     );
   }
-  if (view.self.ha === 'manage' && leadingTerm(view) === null) return no('this member was deposed in this term');
+  if (view.self.ha === 'manage' && leadingTerm(view) === null) return no("this member's term as leader has ended");
   const endsAtMs = leaseEndMs(view);
   return endsAtMs === null || nowMs < endsAtMs
     ? yes
-    : no('the lease has run out: the Consul session was not renewed in time');
+    : no('the lease has expired: the Consul session was not renewed in time');
 }
 
 /**
@@ -98,13 +98,13 @@ export function isReplica(moment: AnswerContext, query: URLSearchParams): Health
   if (running.kind === 'no') return running;
   const { view } = moment.turn;
   if (answeringServer(view.local)?.role !== 'standby') return no('PostgreSQL is not in recovery');
-  if (isStandbyLeader(moment).kind === 'yes') return no('this member leads the standby cluster');
+  if (isStandbyLeader(moment).kind === 'yes') return no('this member is the leader of the standby cluster');
   const starved = receivesNoWalBecause(view);
   if (starved !== null) return no(sentenceOf(starved));
   if (isSwitchedOn(view.self.tags.raw['noloadbalance'])) return no('this member is tagged noloadbalance');
   const wanted = query.get('replication_state');
   if (wanted !== null && wanted !== replicationState(view.local)) {
-    return no(`the replication state is ${replicationState(view.local) ?? 'not known'}, asked for ${wanted}`);
+    return no(`the replication state is ${replicationState(view.local) ?? 'unknown'}, not ${wanted}`);
   }
   return isNear(view, 'apply', lagLimit(query));
 }
@@ -125,7 +125,7 @@ export function isInQuorum(moment: AnswerContext): HealthAnswer {
 
 export function isInSyncKey({ turn: { view } }: AnswerContext): HealthAnswer {
   if (configOf(view)?.lead.synchronousMode === false) return no('synchronous_mode is off');
-  if (view.consul.contact.kind !== 'good') return no('Consul does not answer: who is synchronous is not known');
+  if (view.consul.contact.kind !== 'good') return no('Consul does not answer, so the synchronous standbys are unknown');
   return isSyncStandby(view.consul.keys, view.self.name)
     ? yes
     : no('this member is not listed as a synchronous standby');
@@ -143,7 +143,7 @@ function isNear(view: View, mode: 'apply' | 'write', mostBytes: bigint | null): 
   const look = view.local.look;
   const reached = (mode === 'write' ? look?.receivedLsn : look?.replayedLsn) ?? 0n;
   if (mostBytes === null || optime === null || optime - reached <= mostBytes) return yes;
-  return no(`the standby is ${optime - reached} bytes behind (${mode}), allowed: ${mostBytes}`);
+  return no(`the standby is ${optime - reached} bytes behind (${mode}); the limit is ${mostBytes}`);
 }
 
 /**
@@ -167,7 +167,7 @@ export function isAlive({ turn: { view }, turnAtMs, nowMs }: AnswerContext): Hea
   const mostMs = ttl * 1_000 * (view.local.look?.role === 'primary' ? 1 : 2);
   return nowMs - turnAtMs < mostMs
     ? yes
-    : no(`the agent has done nothing for ${Math.round((nowMs - turnAtMs) / 1_000)} s`);
+    : no(`the agent's main loop has not run for ${Math.round((nowMs - turnAtMs) / 1_000)} s`);
 }
 
 /** Patroni's `tag_<name>=<value>`: every tag that is asked for must have that value. */

@@ -41,7 +41,7 @@ const synchronous: HealthCheck = (moment, query) => {
 /** A standby that is not synchronous. While it is not known which standbys are synchronous, none counts as asynchronous, as in Patroni. */
 const asynchronous: HealthCheck = (moment, query) => {
   if (moment.turn.view.consul.contact.kind !== 'good')
-    return no('Consul does not answer: who is synchronous is not known');
+    return no('Consul does not answer, so the synchronous standbys are unknown');
   return isInSyncKey(moment).kind === 'yes' ? no('this member is a synchronous standby') : isReplica(moment, query);
 };
 const quorum: HealthCheck = (moment, query) => {

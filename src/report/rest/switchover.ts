@@ -85,10 +85,9 @@ export async function deleteSwitchover(tools: CommandTools, moment: AnswerContex
   const { failover } = keys;
   if (failover?.value?.scheduledAt == null) return sentence(404, 'no switchover is scheduled');
   const written = await write(tools, [{ verb: 'delete-cas', key: tools.failoverKey, index: failover.modifyIndex }]);
-  if (written.kind === 'unreachable')
-    return refusal(503, `the switchover could not be taken back: ${redact(written.why)}`);
+  if (written.kind === 'unreachable') return refusal(503, `could not cancel the switchover: ${redact(written.why)}`);
   return written.kind === 'refused'
-    ? refusal(409, 'the request has changed meanwhile; look again')
+    ? refusal(409, 'the request was changed concurrently; check it and try again')
     : sentence(200, 'scheduled switchover deleted');
 }
 

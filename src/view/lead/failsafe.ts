@@ -79,13 +79,13 @@ function acceptanceMs(view: View, bindsMs: number | null): number {
 
 /** Why this member does not agree that the asking leader goes on; null = it agrees. */
 export function objectionTo(view: View, { leader: asker }: FailsafeCall): string | null {
-  if (asker === view.self.name) return 'this member is asked by its own name';
+  if (asker === view.self.name) return 'the caller has the same name as this member';
   if (freshLook(view.local)?.role === 'primary') return 'Running as a leader';
   if (mayWrite(view)) return 'the server here is not known to be a standby';
   const { keys } = view.consul;
   const leader = keys === null ? null : leaderName(keys);
   // Without a session, this member has not heard from Consul for at least a lease, so its keys are too old to object.
-  if (leader !== null && leader !== asker && view.session.kind === 'held') return `${leader} leads`;
+  if (leader !== null && leader !== asker && view.session.kind === 'held') return `${leader} is the leader`;
   const { seen } = view.memory.lead.lease;
   if (seen.kind === 'extended' && seen.hasConsented && seen.terms.term === view.memory.lead.lastLeader?.term)
     return 'this member has consented to an eviction';

@@ -172,7 +172,7 @@ function withoutExpired(view: View, requests: RequestMemory): RequestMemory {
   const isPast = (sinceMs: number, ms: number): boolean => view.nowMs - sinceMs >= ms;
   let left = requests;
   if (restart !== null && !restart.isBegun && isPast(restart.sinceMs, timeoutMs)) {
-    const outcome: RequestOutcome = { kind: 'refused', why: 'the server could not be restarted until now' };
+    const outcome: RequestOutcome = { kind: 'refused', why: 'timed out waiting for the restart to begin' };
     left = withOutcome({ ...left, restart: null }, restart.id, outcome);
   }
   if (restart?.isBegun === true && isPast(restart.sinceMs, startTimeoutMs(view, restart.request))) {

@@ -121,7 +121,7 @@ function stateOf(view: View, look: ServerLook, { name, member }: AskedSlot): Gat
     const out = { why, sinceMs: before?.out?.sinceMs ?? view.nowMs, isFelt: true };
     return { member, owes: null, out, isListable: false, isCounted: false };
   };
-  if (slot?.type !== 'physical') return unlistable('there is no physical slot of this name on the primary');
+  if (slot?.type !== 'physical') return unlistable('the primary has no physical slot with this name');
   if (slot.walStatus === 'lost') return unlistable('its WAL was removed');
   if (slot.restartLsn === null) return unlistable('it reserves no WAL yet');
   const upstream = upstreamOf(view, member);
@@ -134,7 +134,7 @@ function stateOf(view: View, look: ServerLook, { name, member }: AskedSlot): Gat
   const wasCounted = before === undefined ? isTrusted(view.memory, look, name) : before.isCounted;
   const felt =
     outBecause(view, slot, end - slot.restartLsn, wasCounted) ??
-    (lateSinceMs === null ? null : 'it does not confirm what is written');
+    (lateSinceMs === null ? null : 'it has stopped confirming WAL');
   const isSilent = member !== null && !livingMembers(view).has(member);
   const why = felt ?? (isSilent ? `the key of its member ${member} is gone` : null);
   if (why === null) return { member, owes, out: null, isListable: true, isCounted: true };
@@ -165,7 +165,7 @@ function owedBy(view: View, end: Lsn, confirmed: Lsn, before: GateSlotMemory['ow
 
 /** Why the slot is out of service, judged by one look; null = it is in service. */
 function outBecause(view: View, slot: PhysicalSlot, lagBytes: bigint, wasCounted: boolean): string | null {
-  if (!slot.active) return 'nobody streams through it';
+  if (!slot.active) return 'no standby streams through it';
   const config = configOf(view);
   if (config === null) return null;
   const { standbySlotsMaxLagBytes } = config.failoverSlots;

@@ -107,7 +107,7 @@ test('sends what was meant: one member’s restart to that member, and one setti
   };
   const paused = await send('Pause…', 'pause');
   expect(paused.sent.method()).toBe('PATCH');
-  await expectText(paused.output, 'the leader puts a lost one back');
+  await expectText(paused.output, 'the leader restores a lost one');
   await page.keyboard.press('Escape');
   const restarted = await send('Restart node2…', 'restart');
   expect(restarted.sent.headers()['slotkeeper-member']).toBe('node2');

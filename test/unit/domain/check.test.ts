@@ -15,7 +15,7 @@ test.each([
   ['all ready', [ready, ready], 'passing', '2 of 2 slots ready'],
   ['one not ready', [ready, behind], 'warning', '1 of 2 slots ready\nb: not ready (not on this standby yet)'],
   ['one ahead', [ahead], 'warning', '0 of 1 slots ready\nc: ahead of the primary (at 0/20)'],
-  ['one left over', [orphan], 'warning', '0 of 1 slots ready\nd: not followed any more (the primary has no such slot)'],
+  ['one left over', [orphan], 'warning', '0 of 1 slots ready\nd: no longer followed (the primary has no such slot)'],
   [
     'the worst first',
     [ready, behind, lost],

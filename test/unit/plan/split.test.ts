@@ -8,7 +8,7 @@ const primary = (name: string) =>
 const keys = someKeys({ members: new Map([primary('alpha'), primary('beta')]) });
 
 test('where another program leads, the server stays to which clients write', () => {
-  expect(splitIn(keys)?.fix).toMatch(/^stop PostgreSQL on beta.* unless clients write there: then on alpha/);
+  expect(splitIn(keys)?.fix).toMatch(/^stop PostgreSQL on beta.*; if clients write there, stop it on alpha/);
 });
 
 test('where slotkeeper leads, the holder of the leader key stays, and what was written elsewhere is kept', () => {

@@ -41,7 +41,7 @@ const answers: Readonly<Partial<Record<StateName, readonly [sentence: string, re
   ],
   split: [
     'node1 and node3 are primaries at the same time. Writes to one do not reach the others. ' +
-      'Hint: stop PostgreSQL on node3 (host node3.test), unless clients write there: then on node1 (host node1.test).',
+      'Hint: stop PostgreSQL on node3 (host node3.test); if clients write there, stop it on node1 (host node1.test) instead.',
     'not now: there are several primaries',
   ],
   'Consul gone': [

@@ -37,7 +37,7 @@ test('each change of the gate is said, with who is left out and why', () => {
         event: 'gate_changed',
         from: ['beta', 'gamma'],
         to: ['beta'],
-        leftOut: { gamma: 'nobody streams through it' },
+        leftOut: { gamma: 'no standby streams through it' },
       },
     ],
   ]);

@@ -252,8 +252,8 @@ describe('HTTPS', () => {
 
   test.each<[string, () => Partial<RestTls>, RegExp]>([
     ['a file that is not there', () => ({ certFile: at('none.crt') }), /restapi\.certfile cannot be read/],
-    ['the key of another certificate', () => ({ keyFile: at('client.key') }), /do not fit/],
-    ['a wrong password', () => ({ keyFile: at('locked.key'), keyPassword: 'loud' }), /do not fit/],
+    ['the key of another certificate', () => ({ keyFile: at('client.key') }), /do not match/],
+    ['a wrong password', () => ({ keyFile: at('locked.key'), keyPassword: 'loud' }), /do not match/],
   ])('%s is told before anything listens', async (_what, over, why) => {
     const loading = loadTls(files(over()));
     await expect(loading).rejects.toThrow(CredentialError);

@@ -37,7 +37,7 @@ test('not one that does not lead by what Consul says here', async () => {
   const rest = await managedRest({ ...beta, ...on });
   rest.look();
   const reply = await rest.send('POST', '/failsafe', asks('gamma'));
-  expect([reply.status, reply.text]).toEqual([500, 'alpha leads']);
+  expect([reply.status, reply.text]).toEqual([500, 'alpha is the leader']);
   expect((await rest.get('/patroni')).body).not.toHaveProperty('failsafe_mode_is_active');
 });
 

@@ -94,7 +94,7 @@ describe('while Consul is away', () => {
     rest.clock.aheadMs = 14_100;
     const late = await rest.get('/primary');
     expect(late.status).toBe(503);
-    expect(late.body['reason']).toMatch(/lease has run out/);
+    expect(late.body['reason']).toMatch(/lease has expired/);
     expect((await rest.get('/health')).status).toBe(200);
   });
 
@@ -141,7 +141,7 @@ describe('why not', () => {
     const consul = { contact: { kind: 'good' as const, atMs: nowMs }, keys: someKeys({ leader: null }) };
     rest.server.show(aTurn('alpha', { view: { consul } }));
     expect((await rest.get('/primary')).body).toMatchObject({
-      reason: 'nobody holds the leader key',
+      reason: 'no member holds the leader key',
       cluster_unlocked: true,
     });
   });

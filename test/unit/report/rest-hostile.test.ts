@@ -169,7 +169,7 @@ test('an address in use is told in words that help', async () => {
   const { hostname: host, port } = new URL(url);
   const second = startRest({ listen: { host, port: Number(port) } });
   await expect(second).rejects.toThrow(ListenError);
-  await expect(second).rejects.toThrow(new RegExp(`cannot listen on ${host}:${port}: something else listens there`));
+  await expect(second).rejects.toThrow(new RegExp(`cannot listen on ${host}:${port}: the port is in use`));
 });
 
 test('closing does not wait for clients that keep their connection open', async () => {

@@ -40,7 +40,7 @@ test('a leader whose lease is over says no, although the session was not seen to
   rest.clock.aheadMs = 13_000;
   const reply = await rest.get('/primary');
   expect(reply.status).toBe(503);
-  expect(reply.body['reason']).toMatch(/lease has run out/);
+  expect(reply.body['reason']).toMatch(/lease has expired/);
 });
 
 test('/cluster and /patroni say who is synchronous', async () => {

@@ -35,7 +35,7 @@ describe('POST /restart', () => {
     await eventually(() => rest.asked.length === 1, { what: 'the request in the loop', intervalMs: 5 });
     rest.learn({ kind: 'tick' }, 60_000);
     const { status, text } = await answer;
-    const why = 'the server could not be restarted until now: the lease is too close to expiry';
+    const why = 'timed out waiting for the restart to begin: the lease is too close to expiry';
     expect([status, text]).toEqual([503, why]);
   });
 
@@ -110,7 +110,7 @@ describe('what is meant for one member', () => {
     const ask = (member: string) =>
       askMember(anonymous, rest.url, { method: 'POST', path, member, timeoutMs: 5_000 }, leaving.signal);
     const refused = await ask('näme 2');
-    expect([refused.status, refused.text]).toEqual([409, expect.stringContaining('leads to beta now')]);
+    expect([refused.status, refused.text]).toEqual([409, expect.stringContaining('now reaches beta')]);
     expect(rest.asked).toEqual([]);
     const taken = ask('beta').catch(() => undefined);
     await eventually(() => rest.asked.length === 1, { what: 'the request' });

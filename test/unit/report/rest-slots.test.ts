@@ -113,7 +113,7 @@ test('?history adds what each promotion did', async () => {
 test('without a leader it says that nothing is known', async () => {
   const rest = await startRest();
   rest.server.show(turnWith(someKeys({ leader: null })));
-  expect((await rest.get('/slots')).body).toMatchObject({ leader: null, unknown: 'nobody holds the leader key' });
+  expect((await rest.get('/slots')).body).toMatchObject({ leader: null, unknown: 'no member holds the leader key' });
 });
 
 describe('the gate', () => {
@@ -141,7 +141,7 @@ describe('the gate', () => {
     [{ enforcedBy: null, slots: ['beta'], leftOut: new Map() }, 'not enforced: the primary has neither'],
     [
       { enforcedBy: 'pg_failover_slots', slots: [], leftOut: new Map() },
-      'enforced by pg_failover_slots: consumers wait for nobody',
+      'enforced by pg_failover_slots: consumers wait for no standby',
     ],
   ] as const)('%j', async (gate, summary) => {
     expect(await gateIn(gate)).toMatchObject({ summary: expect.stringContaining(summary) as string });
@@ -152,7 +152,7 @@ describe('the gate', () => {
     rest.server.show(turnWith(someKeys({ leader: null })));
     expect((await rest.get('/slots')).body['gate']).toMatchObject({
       enforced_by: null,
-      summary: 'not known: nobody holds the leader key',
+      summary: 'unknown: no member holds the leader key',
     });
   });
 });

@@ -33,7 +33,7 @@ describe('a switchover at once', () => {
     const refused = await (await managedRest(cluster)).send('POST', '/switchover', { leader: 'alpha', site: 'dc3' });
     expect([refused.status, refused.text]).toEqual([
       412,
-      'switchover is not possible: nobody at the site dc3 could take over',
+      'switchover is not possible: no member at the site dc3 can take over',
     ]);
     const both = await switching(cluster, '/switchover', { leader: 'alpha', candidate: 'gamma', site: 'dc3' });
     expect(both.stored('failover')).toBe('{"leader":"alpha","member":"gamma"}');
@@ -165,7 +165,7 @@ test.each<[string, ManagedCluster, string, unknown, number, string]>([
     '/failover',
     { candidate: 'alpha' },
     412,
-    'failover is not possible: alpha is the leader already',
+    'failover is not possible: alpha is already the leader',
   ],
   [
     'one that may not',
@@ -265,13 +265,15 @@ describe('who keeps a handover from being done', () => {
 
   test('is the leader, while there is one', () => {
     const members = new Map([['alpha', saying('alpha', { handoverWaits: 'beta is not there' })]]);
-    expect(heldBackBecause(someKeys({ members }))).toBe('alpha does not hand over yet: beta is not there');
+    expect(heldBackBecause(someKeys({ members }))).toBe('alpha cannot hand over yet: beta is not there');
     expect(heldBackBecause(someKeys())).toBeNull();
   });
 
   test('is everybody who can not lead, while there is none', () => {
     const bid = aBid({ unfit: 'it is tagged nofailover' });
     const members = new Map([['beta', saying('beta', { bid })]]);
-    expect(heldBackBecause(someKeys({ members, leader: null }))).toBe('beta can not lead: it is tagged nofailover');
+    expect(heldBackBecause(someKeys({ members, leader: null }))).toBe(
+      'beta cannot become the leader: it is tagged nofailover',
+    );
   });
 });

@@ -61,7 +61,7 @@ test('no entry is for a problem that nobody reports', () => {
 
 test('explain says what a code means and what to do, in words and for programs', () => {
   expect(said('gate_waits').text).toMatch(
-    /^gate_waits: Consumers receive no new changes.*\n {2}To do: {5}Start the standby/,
+    /^gate_waits: Consumers receive no new changes.*\n {2}Action: {8}Start the standby/,
   );
   expect(JSON.parse(said('lease_short', { json: true }).text)).toEqual({
     ...{ code: 'lease_short', means: 'The lease must be renewed first.' },

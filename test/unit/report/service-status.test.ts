@@ -8,7 +8,7 @@ const problem: Problem = { code: 'wal_level', severity: 'error', what: 'somethin
 test('a primary and a standby say who they are', () => {
   expect(statusOf(aTurn('alpha', { plan: { problems: [] } }))).toBe('primary in demo');
   expect(statusOf(aTurn('beta', { plan: { problems: [] } }))).toBe(
-    'standby in demo, alpha leads, 1 of 1 logical slots ready',
+    'standby in demo, alpha is the leader, 1 of 1 logical slots ready',
   );
 });
 
@@ -16,7 +16,7 @@ test('what is wrong is in the line', () => {
   const broken = { kind: 'broken', sinceMs: nowMs, why: 'ECONNREFUSED' } as const;
   const keys = someKeys({ leader: null });
   const turn = aTurn('alpha', { view: { consul: { contact: broken, keys } }, plan: { problems: [problem] } });
-  expect(statusOf(turn)).toBe('primary in demo, Consul does not answer, nobody leads, 1 problem: slotkeeper doctor');
+  expect(statusOf(turn)).toBe('primary in demo, Consul does not answer, no leader, 1 problem: slotkeeper doctor');
 });
 
 test('each phase has its assignment in the protocol', () => {

@@ -193,9 +193,9 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
     'Enabled hot_standby_feedback, so that the primary keeps the catalog rows that the slots on node2 need',
   ],
   gate_changed: [
-    { from: ['node1', 'node3'], to: ['node1'], leftOut: new Map([['node3', 'nobody streams through it']]) },
+    { from: ['node1', 'node3'], to: ['node1'], leftOut: new Map([['node3', 'no standby streams through it']]) },
     'warn',
-    'Consumers receive changes once node1 has them; node3 is left out: nobody streams through it',
+    'Consumers receive changes once node1 has them; node3 is left out: no standby streams through it',
   ],
 
   action_done: [{ action: 'publish_status', slot: null, tookMs: 2 }, 'debug', 'Done: publish_status, in 2 ms'],

@@ -323,11 +323,11 @@ describe('L11: a member that is asked', () => {
     [
       'the asker itself',
       managed('alpha', { config, look: aStandbyLook(), lead: { mayWriteSinceMs: null } }),
-      'this member is asked by its own name',
+      'the caller has the same name as this member',
     ],
   ])('%s', (what, view, why) => {
     const asked = what === 'one that sees another leader' ? ask(view, { leader: 'gamma' }) : ask(view);
-    expect(answerOf(asked)).toEqual({ kind: 'refused', why: why === '' ? 'alpha leads' : why });
+    expect(answerOf(asked)).toEqual({ kind: 'refused', why: why === '' ? 'alpha is the leader' : why });
     expect(asked.memory.lead.failsafe.acceptance?.call.leader ?? 'alpha').toBe('alpha');
   });
 

@@ -196,5 +196,5 @@ test('the status tells what the gate is, at once when it changes', () => {
   const known = rekeyed(now, { status: aKey(action!.status, { modifyIndex: 61 }) });
   expect(actionsOf(later(known.view, 100), 'publish_status')).toEqual([]);
   const gone = steps(known, graceSeconds + 1, withGamma(dead));
-  expect(published(gone.view)?.leftOut).toEqual(new Map([['gamma', 'nobody streams through it']]));
+  expect(published(gone.view)?.leftOut).toEqual(new Map([['gamma', 'no standby streams through it']]));
 });

@@ -118,7 +118,7 @@ describe('a standby that goes out of service', () => {
     expect(listed(almost)).toEqual(['beta', 'gamma']);
     const gone = step(almost, 1_000);
     expect(listed(gone)).toEqual(['beta']);
-    expect(leftOut(gone)).toEqual({ gamma: 'nobody streams through it' });
+    expect(leftOut(gone)).toEqual({ gamma: 'no standby streams through it' });
     expect(gateCodesOf(gone)).toEqual([]);
     expect(listed(step(gone, 1_000, withGamma({})))).toEqual(['beta', 'gamma']);
   });
@@ -164,7 +164,7 @@ describe('a standby that goes out of service', () => {
       {
         code: 'gate_waits',
         severity: 'error',
-        what: expect.stringContaining('gamma (nobody streams through it)') as unknown,
+        what: expect.stringContaining('gamma (no standby streams through it)') as unknown,
       },
     ]);
   });
@@ -213,7 +213,7 @@ describe('a standby that is behind', () => {
     expect(listed(steps(gateRun(), graceSeconds, hanging))).toEqual(['beta', 'gamma']);
     const out = steps(gateRun(), graceSeconds + 1, hanging);
     expect(listed(out)).toEqual(['beta']);
-    expect(leftOut(out)).toEqual({ gamma: 'it does not confirm what is written' });
+    expect(leftOut(out)).toEqual({ gamma: 'it has stopped confirming WAL' });
     expect(listed(step(out, 1_000, withGamma({})))).toEqual(['beta', 'gamma']);
   });
 
@@ -279,7 +279,7 @@ describe('N of M', () => {
     expect(listed(now)).toEqual(['beta', 'gamma']);
     const [problem] = gateProblemsOf(now);
     expect(problem).toMatchObject({ code: 'gate_waits', severity: 'error' });
-    expect(problem?.what).toContain('gamma (nobody streams through it)');
+    expect(problem?.what).toContain('gamma (no standby streams through it)');
     expect(problem?.fix).toContain('failover_slots.standby_slots_min_confirmed=1');
     expect(gateCodesOf(steps(two, graceSeconds, slots({}, dead)))).toEqual([]);
     expect(gateCodesOf(step(now, 1_000, slots({}, {})))).toEqual([]);
