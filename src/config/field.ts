@@ -52,7 +52,7 @@ export interface About {
 }
 
 /** The fallback of what must be there. */
-export const required = 'required';
+export const required = 'must be given';
 
 /** Reads one value; undefined and null mean that it is absent. */
 export type Field<T> = ((value: unknown, place: Place) => T | typeof wrong) & { readonly about?: About };

@@ -77,7 +77,7 @@ const says = (what: string): Field<boolean | null> =>
   setting(what, optional(bool, null), { fallback: "the cluster's setting" });
 
 const lines = { allowed: 'a list of lines', fallback: "the cluster's setting" };
-const foundOut = 'detected';
+const foundOut = 'detected automatically';
 
 /** The settings of the section `postgresql` that are read only if slotkeeper manages the server. */
 export const managedSettings = object(
