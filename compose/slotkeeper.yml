@@ -1,10 +1,10 @@
 # What the three members have in common; docker-compose.yml gives each its name and addresses as environment variables.
-# Nothing here has a password: it is for trying things out, on a network of its own.
+# No passwords are set. Use this only for a trial on a private network.
 scope: demo
 ha: manage
 bootstrap:
   dcs:
-    # What is acknowledged is on a second server.
+    # Every acknowledged commit is on a second server.
     synchronous_mode: true
     postgresql:
       parameters:

@@ -1,5 +1,5 @@
-# The Consul client agent on each PostgreSQL host, as far as slotkeeper cares. slotkeeper talks to this agent, not to a
-# Consul server: servers come and go, and this one finds those that are there.
+# Example configuration of the Consul client agent on each PostgreSQL host. slotkeeper connects to this agent, which finds
+# the available Consul servers.
 
 datacenter = "dc1"
 data_dir   = "/opt/consul"
@@ -8,8 +8,8 @@ retry_join = ["consul-server-1", "consul-server-2", "consul-server-3"]
 # slotkeeper is on the same host.
 client_addr = "127.0.0.1"
 
-# By default a client agent that is stopped takes four seconds to leave its cluster, and its host's services go from DNS. A
-# restart (an upgrade of Consul) has to be over before the lease is, which is a quarter of `ttl`: this makes it one second.
+# By default a stopped client agent takes several seconds to leave its cluster, and its host's services disappear from DNS.
+# A restart, as in a Consul upgrade, must finish before slotkeeper's lease ends. This setting keeps it short.
 leave_on_terminate = false
 
 acl {
@@ -21,7 +21,7 @@ acl {
 }
 
 # On the servers only. Consul refuses session TTLs below this and expires a session after up to twice its TTL. slotkeeper
-# asks for half of `ttl`: with Consul's default of 10 s a `ttl` below 20 is clamped to that, with one warning.
+# asks for half of `ttl`, or a third with `ha: manage`. If that is below the minimum (10 s by default), it uses the minimum and warns.
 # session_ttl_min = "5s"
 
 # On the servers only. With Consul's default of 5, an election takes up to 20 s, and no failover is possible meanwhile.
@@ -30,6 +30,6 @@ acl {
 # }
 
 limits {
-  # Each slotkeeper agent holds one blocking read; Consul's default of 200 connections a client is ample.
+  # Each slotkeeper agent holds one blocking read; Consul's default of 200 connections per client is enough.
   http_max_conns_per_client = 200
 }

@@ -1,15 +1,15 @@
-# What the token of a slotkeeper agent needs, and no more. Written for namespace "service" and scope "demo": replace both.
+# The minimum permissions for the token of a slotkeeper agent. Replace the namespace "service" and the scope "demo" with yours.
 #
 #   consul acl policy create -name slotkeeper-demo -rules @policy.hcl
 #   consul acl token create -description "slotkeeper, scope demo" -policy-name slotkeeper-demo
 
-# Everything that slotkeeper reads and writes: KEYS.md says which key is for what.
+# All keys that slotkeeper reads and writes. KEYS.md describes them.
 key_prefix "service/demo/" {
   policy = "write"
 }
 
-# The session that the leader key and the member key are bound to. Sessions belong to nodes, and whoever may write those of a
-# node may destroy every one of them: so the agents have nodes of their own, slotkeeper-<scope>-<member>.
+# The session that the leader key and the member key are bound to. Write access to a node's sessions allows destroying
+# all of them, so each agent has its own node, slotkeeper-<scope>-<member>.
 node_prefix "slotkeeper-demo-" {
   policy = "write"
 }

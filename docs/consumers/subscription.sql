@@ -4,6 +4,6 @@ CREATE SUBSCRIPTION orders
   PUBLICATION orders
   WITH (create_slot = false, slot_name = 'orders');
 
--- How long it pauses before it connects again: 5 s by default.
+-- The delay before a reconnect is 5 s by default.
 ALTER SYSTEM SET wal_retrieve_retry_interval = '1s';
 SELECT pg_reload_conf();

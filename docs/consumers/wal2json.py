@@ -12,7 +12,7 @@ PRIMARY = "host=node1,node2,node3 port=5432 dbname=shop user=repl target_session
 
 def store(message):
     print(message.payload, flush=True)
-    # What is confirmed is never sent again: store it first.
+    # Confirmed changes are never sent again, so store them first.
     message.cursor.send_feedback(flush_lsn=message.data_start)
 
 

@@ -1,2 +1,2 @@
-# The configuration of this host's agent. Nothing is set yet: `slotkeeper init` writes this file from what the running server and
-# Consul say. `slotkeeper settings` lists every setting; `man slotkeeper` says more.
+# The configuration of this host's agent. Run `slotkeeper init` to fill it in from the running server and from Consul.
+# `slotkeeper settings` lists every setting. See also `man slotkeeper`.
