@@ -44,7 +44,7 @@ export async function runDemo(options: DemoOptions): Promise<Summary> {
     const { binDir } = await findPostgres(options.major, sandbox.progress);
     const missing = missingToManage(binDir);
     if (missing.length > 0)
-      screen.say(`without ${missing.join(', ')} servers are not made by slotkeeper here, but for it`);
+      screen.say(`without ${missing.join(', ')}, slotkeeper cannot create the servers, so the demo does`);
     const play = missing.length === 0 ? playManaged : playObserved;
     const summary = await play(sandbox, options, screen);
     screen.clear();
@@ -78,7 +78,7 @@ async function playObserved(sandbox: Sandbox, options: DemoOptions, screen: Scre
 
   screen.say('starting an agent beside each server');
   for (const { agent } of cluster.members.values()) await agent.start();
-  await until('an agent leads and all servers run', async () => {
+  await until('there is a leader and all servers are running', async () => {
     const keys = await cluster.read();
     const isRunning = (name: string): boolean => keys.members.get(name)?.value?.state === 'running';
     return leaderName(keys) === 'node1' && [...cluster.members.keys()].every(isRunning);

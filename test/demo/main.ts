@@ -5,7 +5,9 @@ import { runDemo } from './demo.ts';
 // `npm run demo`: done only when nothing was lost.
 const program = yargs(process.argv.slice(2))
   .scriptName('npm run demo --')
-  .usage('$0\n\nShows it all on this machine: Consul, three servers, three agents, a failover, nothing lost.')
+  .usage(
+    '$0\n\nStarts Consul, three servers and their agents on this machine, and verifies that a failover loses no row.',
+  )
   .option('json', { type: 'boolean', default: false, describe: 'Print JSON' })
   .option('keep', { type: 'boolean', default: false, describe: 'Leave the cluster running at the end' })
   .option('rows-per-second', { type: 'number', default: 200, describe: 'Rows to write per second' })

@@ -36,12 +36,12 @@ export async function playManaged(sandbox: Sandbox, options: DemoOptions, screen
     // What is acknowledged is on a second server: that is replication's part, not the slots'.
     dynamicConfig: { synchronous_mode: true },
   });
-  screen.say('starting three agents in empty folders: they make the cluster');
+  screen.say('starting three agents in empty directories to bootstrap the cluster');
   for (const { agent } of cluster.members.values()) await agent.start();
   const live = startTable(cluster, screen);
   try {
     const first = await untilWhole(cluster);
-    screen.say(`${first} leads, the others stream from it`);
+    screen.say(`${first} is the leader, and the others stream from it`);
     const { server } = cluster.member(first);
     await server.query(
       `CREATE TABLE ${table} (id bigint PRIMARY KEY, at timestamptz NOT NULL DEFAULT clock_timestamp())`,
@@ -111,7 +111,7 @@ export async function playManaged(sandbox: Sandbox, options: DemoOptions, screen
 /** The leader, once it accepts writes. */
 async function untilLed(cluster: SandboxCluster, among: readonly string[]): Promise<string> {
   let found = '';
-  await until(`one of ${among.join(', ')} leads and accepts writes`, async () => {
+  await until(`one of ${among.join(', ')} is the leader and accepts writes`, async () => {
     const leader = leaderName(await cluster.read());
     if (leader === null || !among.includes(leader)) return false;
     found = leader;

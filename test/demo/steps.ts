@@ -117,7 +117,7 @@ export async function keep(cluster: SandboxCluster, member: string, screen: Scre
   const { agent, server } = cluster.member(member);
   const config = agent.configFile;
   const self = 'npx slotkeeper';
-  screen.say('The cluster keeps running until Ctrl-C. Look at it with:');
+  screen.say('The cluster keeps running until Ctrl-C. To inspect it, run:');
   screen.say(`  ${self} list -c ${config}`);
   screen.say(`  ${self} slots -c ${config}`);
   screen.say(`  curl -s ${agent.restUrl}/slots`);
