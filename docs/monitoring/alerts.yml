@@ -39,6 +39,15 @@ groups:
           summary: 'The primary {{ $labels.name }} ({{ $labels.scope }}) is about to stop: Consul is unreachable, and not all members confirm failsafe mode'
           description: Immediately restore Consul, or the members named in the message.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#failsafe_refused'
+      - alert: SlotkeeperClusterCritical
+        expr: max by (scope) (slotkeeper_cluster_health < 3) == 2
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.scope }} has no leader, has no standby that can take over, or has lost a slot'
+          description: Run `slotkeeper status`. It lists each problem with a hint.
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#cluster_unhealthy'
       - alert: SlotkeeperConsumersWait
         expr: slotkeeper_problems{code="gate_waits"} > 0
         for: 1m
@@ -129,6 +138,24 @@ groups:
           summary: No slotkeeper agent answers at {{ $labels.instance }}
           description: On that host, check `systemctl status slotkeeper` and the log (`journalctl -u slotkeeper`), then start the agent.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#agent_down'
+      - alert: SlotkeeperMemberMissing
+        expr: max by (scope) (slotkeeper_members_missing) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: An expected member of {{ $labels.scope }} is missing from Consul
+          description: '`slotkeeper list` shows which member is missing and when it was last seen. Start its agent. If the member was removed on purpose, run `slotkeeper forget-member <member>`.'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#member_missing'
+      - alert: SlotkeeperClusterDegraded
+        expr: max by (scope) (slotkeeper_cluster_health < 3) == 1 unless on (scope) (slotkeeper_members_missing > 0 or patroni_is_paused{job="slotkeeper"} == 1)
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The health of {{ $labels.scope }} has been WARNING for an hour
+          description: Run `slotkeeper status`. It lists each problem with a hint.
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#cluster_unhealthy'
       - alert: SlotkeeperCertificateExpiring
         expr: slotkeeper_problems{code="certificate_expiring"} > 0
         for: 1m

@@ -28,6 +28,8 @@ const healthy: readonly Series[] = [
     ['patroni_postgres_running', member, 1],
     ['patroni_is_paused', member, 0],
     ['slotkeeper_consul_contact_age_seconds', member, 55],
+    ['slotkeeper_cluster_health', member, 0],
+    ['slotkeeper_members_missing', member, 0],
     ['slotkeeper_slot_verdict', { ...member, ...orders, verdict: 'ready' }, 1],
     ['slotkeeper_slot_verdict', { ...member, ...orders, verdict: 'lost' }, 0],
     ['slotkeeper_slot_consumer_lag_bytes', { ...member, ...orders }, 1_000],
@@ -43,6 +45,8 @@ const problem = (code: string, severity = 'error'): Series => [
   1,
 ];
 
+const health = (member: Labels, code: number): Series => ['slotkeeper_cluster_health', member, code];
+
 /** What makes each alert fire, and the labels that it has then. */
 const causes: Readonly<Record<string, { readonly series: readonly Series[]; readonly labels: Labels }>> = {
   SlotkeeperNoPrimary: { series: [['patroni_primary', onAlpha, 0]], labels: { scope: 'shop' } },
@@ -52,6 +56,7 @@ const causes: Readonly<Record<string, { readonly series: readonly Series[]; read
     labels: onAlpha,
   },
   SlotkeeperFailsafeRefused: { series: [problem('failsafe_refused')], labels: of('failsafe_refused') },
+  SlotkeeperClusterCritical: { series: [health(onAlpha, 2), health(onBeta, 3)], labels: { scope: 'shop' } },
   SlotkeeperConsumersWait: { series: [problem('gate_waits')], labels: of('gate_waits') },
   SlotkeeperWalRetention: { series: [problem('wal_retention')], labels: of('wal_retention') },
   SlotkeeperSlotInvalidationNear: {
@@ -80,6 +85,11 @@ const causes: Readonly<Record<string, { readonly series: readonly Series[]; read
     series: [['up', { job, instance: 'beta:8008' }, 0]],
     labels: { job, instance: 'beta:8008' },
   },
+  SlotkeeperMemberMissing: {
+    series: [['slotkeeper_members_missing', onAlpha, 1], health(onAlpha, 1)],
+    labels: { scope: 'shop' },
+  },
+  SlotkeeperClusterDegraded: { series: [health(onAlpha, 1)], labels: { scope: 'shop' } },
   SlotkeeperCertificateExpiring: {
     series: [problem('certificate_expiring', 'warning')],
     labels: of('certificate_expiring', 'warning'),
@@ -89,7 +99,10 @@ const causes: Readonly<Record<string, { readonly series: readonly Series[]; read
     series: [problem('credential_unusable', 'warning')],
     labels: of('credential_unusable', 'warning'),
   },
-  SlotkeeperPauseForgotten: { series: [['patroni_is_paused', onAlpha, 1]], labels: { scope: 'shop' } },
+  SlotkeeperPauseForgotten: {
+    series: [['patroni_is_paused', onAlpha, 1], health(onAlpha, 1)],
+    labels: { scope: 'shop' },
+  },
   SlotkeeperProblem: { series: [problem('wal_level')], labels: of('wal_level') },
 };
 

@@ -8,6 +8,18 @@ export const situationEntries = {
     toDo: 'On that host, check `systemctl status slotkeeper` and the log (`journalctl -u slotkeeper`), then start the agent.',
     over: '`slotkeeper list` shows the member as running.',
   },
+  member_missing: {
+    means:
+      'A member of the cluster has no key in Consul: its host is down, or its agent has stopped or cannot reach Consul. Its slots are not maintained, and it cannot take over.',
+    toDo: '`slotkeeper list` shows which member is missing and when it was last seen. Start its agent. If the member was removed on purpose, run `slotkeeper forget-member <member>`.',
+    over: '`slotkeeper list` shows no member as missing.',
+  },
+  cluster_unhealthy: {
+    means:
+      'The health of the cluster is not OK. CRITICAL: there is no leader, no standby can take over, there are several primaries, or a slot is lost. WARNING: a failover would lose something, or there is another problem.',
+    toDo: 'Run `slotkeeper status`. It lists each problem with a hint.',
+    over: '`slotkeeper status --check` exits with status 0.',
+  },
   server_silent: {
     means: 'The agent is running, but its PostgreSQL server has not responded for several minutes.',
     byItself: 'With `ha: manage`, the agent starts a stopped server, unless the cluster is paused.',

@@ -18,6 +18,7 @@ export const symptoms: readonly Symptom[] = [
     check: '`slotkeeper status`',
     codes: [
       'no_leader',
+      'cluster_unhealthy',
       'lacks_data',
       'lags',
       'not_synchronous',
@@ -110,6 +111,7 @@ export const symptoms: readonly Symptom[] = [
     check: "the agent's log on that host",
     codes: [
       'agent_down',
+      'member_missing',
       'bootstrap_failed',
       'clone_failed',
       'restore_failed',

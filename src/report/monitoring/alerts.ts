@@ -1,4 +1,5 @@
 import { stringify } from 'yaml';
+import { type ClusterHealth, healthCodes } from '../../cluster/assessment.ts';
 import { invalidationAlarmSeconds } from '../../domain/consumer.ts';
 import type { ProblemCode } from '../../domain/problem.ts';
 import { problemEntries } from '../../domain/runbook/problems.ts';
@@ -28,6 +29,10 @@ const place = '{{ $labels.name }} ({{ $labels.scope }})';
 /** A problem of the cluster, which every agent may report. */
 const inCluster = (code: ProblemCode): string => `max by (scope) (slotkeeper_problems{code="${code}"}) > 0`;
 const onMember = (code: ProblemCode): string => `slotkeeper_problems{code="${code}"} > 0`;
+
+/** An agent without Consul reports `unknown`, the highest code, which must not hide what the others see. */
+const inHealth = (health: ClusterHealth): string =>
+  `max by (scope) (slotkeeper_cluster_health < ${healthCodes.unknown}) == ${healthCodes[health]}`;
 
 const named: readonly Alert[] = [
   {
@@ -62,6 +67,14 @@ const named: readonly Alert[] = [
     expr: onMember('failsafe_refused'),
     for: '0s',
     summary: `The primary ${place} is about to stop: Consul is unreachable, and not all members confirm failsafe mode`,
+  },
+  {
+    name: 'SlotkeeperClusterCritical',
+    severity: 'critical',
+    entry: 'cluster_unhealthy',
+    expr: inHealth('critical'),
+    for: '5m',
+    summary: '{{ $labels.scope }} has no leader, has no standby that can take over, or has lost a slot',
   },
   {
     name: 'SlotkeeperConsumersWait',
@@ -144,6 +157,22 @@ const named: readonly Alert[] = [
     expr: `up${ours} == 0`,
     for: '5m',
     summary: 'No slotkeeper agent answers at {{ $labels.instance }}',
+  },
+  {
+    name: 'SlotkeeperMemberMissing',
+    severity: 'warning',
+    entry: 'member_missing',
+    expr: 'max by (scope) (slotkeeper_members_missing) > 0',
+    for: '5m',
+    summary: 'An expected member of {{ $labels.scope }} is missing from Consul',
+  },
+  {
+    name: 'SlotkeeperClusterDegraded',
+    severity: 'warning',
+    entry: 'cluster_unhealthy',
+    expr: `${inHealth('warning')} unless on (scope) (slotkeeper_members_missing > 0 or patroni_is_paused${ours} == 1)`,
+    for: '1h',
+    summary: 'The health of {{ $labels.scope }} has been WARNING for an hour',
   },
   {
     name: 'SlotkeeperCertificateExpiring',

@@ -166,7 +166,7 @@ function memberTasks(keys: ClusterKeys): readonly Task[] {
 
 function goneTask({ name }: Gone): Task {
   const what = 'is missing: its agent has stopped or cannot reach Consul, so the state of its server is unknown';
-  return { isUrgent: false, subject: name, what, fix: missingFix(name), code: 'agent_down' };
+  return { isUrgent: false, subject: name, what, fix: missingFix(name), code: 'member_missing' };
 }
 
 /** The concerns that have no task of their own. */
