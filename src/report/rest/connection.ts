@@ -5,6 +5,9 @@ import { Duplex } from 'node:stream';
 /** Room for a few requests. */
 const pieceBytes = 2_048;
 
+/** How long a client may go on sending a request that has been refused. */
+const lingerMs = 5_000;
+
 interface Waiting {
   readonly request: IncomingMessage;
   readonly answer: () => Promise<void>;
@@ -20,6 +23,7 @@ export class ClientConnection extends Duplex {
   readonly #waiting: Waiting[] = [];
   #wantsMore = false;
   #hasEnded = false;
+  #isDiscarding = false;
 
   constructor(socket: Socket) {
     super({ readableHighWaterMark: pieceBytes });
@@ -48,8 +52,21 @@ export class ClientConnection extends Duplex {
 
   /** The HTTP server calls this after the last answer, as it does for a socket. */
   destroySoon(): void {
-    if (this.writableFinished) this.destroy();
+    // The socket closes by itself when the client has ended its half, too.
+    if (this.#isDiscarding) this.end();
+    else if (this.writableFinished) this.destroy();
     else this.end(() => this.destroy());
+  }
+
+  /**
+   * Discards the rest of a request that is answered early. Closing a socket with unread input resets it, and a client that is
+   * still writing then gets a broken pipe instead of the answer.
+   */
+  discardInput(): void {
+    this.#isDiscarding = true;
+    const cut = setTimeout(() => this.destroy(), lingerMs);
+    this.once('close', () => clearTimeout(cut));
+    this.#feed();
   }
 
   async #work(): Promise<void> {
@@ -61,6 +78,10 @@ export class ClientConnection extends Duplex {
   }
 
   #feed(): void {
+    if (this.#isDiscarding) {
+      while (this.socket.read() !== null);
+      return;
+    }
     if (!this.#wantsMore || this.destroyed || this.#waiting.length > 1) return;
     const { socket } = this;
     const piece = socket.read(Math.min(socket.readableLength, pieceBytes) || undefined) as Buffer | null;

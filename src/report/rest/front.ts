@@ -196,6 +196,7 @@ function send({ request, response }: Asked, { status, headers, text }: Reply): v
   if (response.closed) return;
   const hasText = !['OPTIONS', 'HEAD'].includes(request.method ?? '');
   connectionOf(request).setTimeout(idleTimeoutMs);
+  if (!request.complete) connectionOf(request).discardInput();
   response.writeHead(status, {
     'Content-Length': request.method === 'OPTIONS' ? 0 : Buffer.byteLength(text),
     // The unread rest of the request would be taken for the next request.

@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
 import { ListenError } from '../../../src/report/rest.ts';
 import { mostBodyBytes } from '../../../src/report/rest/body.ts';
@@ -103,6 +104,17 @@ test('a body that is too large is refused by its length, before it is read', asy
   const rest = await started();
   const head = `PUT /config HTTP/1.1\r\nHost: a\r\nContent-Length: ${mostBodyBytes + 1}\r\n\r\n`;
   expect(await raw(rest, head)).toMatch(/^HTTP\/1\.1 413 [^]*\r\nConnection: close\r\n/);
+  await expectAlive(rest);
+});
+
+test('a client that reads only after it has sent 20 MB gets the refusal', async () => {
+  const rest = await started();
+  const socket = await dial(rest);
+  const body = 'a'.repeat(20 * 2 ** 20);
+  const request = `PATCH /config HTTP/1.1\r\nHost: a\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+  socket.pause();
+  expect(await new Promise((resolve) => socket.write(request, resolve))).toBeFalsy();
+  expect(await text(socket)).toMatch(/^HTTP\/1\.1 413 [^]*larger than 524288 bytes/);
   await expectAlive(rest);
 });
 
