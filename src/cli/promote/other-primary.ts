@@ -1,11 +1,14 @@
+import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { addressOf, primariesIn } from '../../cluster/members.ts';
+import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { connect } from '../../postgres/connection/client.ts';
 import { ServerError } from '../../postgres/port.ts';
 import type { Address, Credentials } from '../../postgres/settings.ts';
 import { isInRecovery } from '../../postgres/sql/recovery-state.ts';
+import type { View } from '../../view/view.ts';
 
 export interface Login {
   readonly database: string;
@@ -69,5 +72,21 @@ async function answerOf(
   } catch (error) {
     stop.throwIfAborted();
     return error instanceof ServerError && rejections.test(error.sqlstate ?? '') ? 'rejects' : 'none';
+  }
+}
+
+/** The keys that name the other members; null = they are not known, and a warning says why. */
+export async function keysOrWarning(
+  reading: Promise<Pick<View, 'consul'>>,
+  warn: (text: string) => void,
+  signal: AbortSignal,
+): Promise<ClusterKeys | null> {
+  try {
+    return (await reading).consul.keys;
+  } catch (error) {
+    signal.throwIfAborted();
+    const what = error instanceof ConsulError ? 'Consul cannot be read' : 'a check on this host failed';
+    warn(`${what} (${describeError(error)}), so only the upstream was checked for a running primary`);
+    return null;
   }
 }

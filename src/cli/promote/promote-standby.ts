@@ -19,7 +19,7 @@ import { UsageError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { programVersion } from '../version.ts';
 import { releaseCaller } from './holder.ts';
-import { refuseOtherPrimary, refuseRunningUpstream } from './other-primary.ts';
+import { keysOrWarning, refuseOtherPrimary, refuseRunningUpstream } from './other-primary.ts';
 import { skipTarget } from './skip-target.ts';
 
 interface Options extends AgentFileOptions {
@@ -57,9 +57,8 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     if (!options.force && !options.prepare) {
       const login = { database: postgresql.address.database, credentials: superuser() };
       await refuseRunningUpstream(look, login, stop);
-      const keys = (await readView().catch(() => null))?.consul.keys ?? null;
-      if (keys === null) warn('Consul cannot be read, so only the upstream was checked for a running primary');
-      else await refuseOtherPrimary(keys, name, login, stop);
+      const keys = await keysOrWarning(readView(), warn, stop);
+      if (keys !== null) await refuseOtherPrimary(keys, name, login, stop);
     }
     const beyond = await skipTarget(readView, look, options.beyond, warn, stop);
     const directory = dataDirectory(postgresql.dataDir);
