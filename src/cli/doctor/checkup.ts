@@ -2,6 +2,7 @@ import { inProse, serverIdentifier, sql, typed } from '../../base/command.ts';
 import { failsafeLeaderIn } from '../../cluster/failsafe-leader.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
+import { fixInRunbook } from '../../cluster/outlook-fixes.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
 import { checkStateOf } from '../../domain/check.ts';
 import { leaderName, type ClusterKeys, type GateReport } from '../../domain/cluster.ts';
@@ -13,7 +14,6 @@ import { versionText } from '../../domain/version.ts';
 import type { Turn } from '../../plan/plan.ts';
 import { accessOf, isOpenToAll } from '../../report/rest/access.ts';
 import { describeGate } from '../../report/explain.ts';
-import { entryOf } from '../../report/runbook.ts';
 import { freshLook } from '../../view/select.ts';
 import { mayRestartFor } from '../../view/slots/method.ts';
 import type { View } from '../../view/view.ts';
@@ -67,7 +67,7 @@ export function clusterFindings(keys: ClusterKeys, ofPatroni: ClusterKeys | null
         'lost slot',
         'error',
         `${slot}: changes from ${formatLsn(from)} on are lost to its consumer (${why})`,
-        entryOf('changes_lost')?.toDo ?? null,
+        fixInRunbook('changes_lost'),
       ),
     ),
   ];
