@@ -155,6 +155,7 @@ test('slotkeeper, installed from a git URL, takes over from Patroni and keeps th
   });
   expect(takeover).toMatchObject({ failures: [], restarts: { alpha: 0 } });
   expect(await alpha.server.logTail(10_000)).not.toMatch(/parameter "archive_command"/);
+  expect(await alpha.server.logTail(10_000)).not.toMatch(/missing configuration file .*slotkeeper\.upstream\.conf/);
   expect(await beta.server.logTail(10_000)).not.toMatch(/parameter "hot_standby_feedback" removed/);
 
   const restart = await book.stage('restart', async () => {

@@ -69,6 +69,8 @@ async function writeFiles(
     return true;
   };
   if (!existsSync(join(configDir, ownFiles.closed))) await writeClosedFile(work, 'open');
+  // PostgreSQL logs a missing include file at every reload, and a primary that was taken over has never had an upstream.
+  if (major >= signalFilesSince && !existsSync(join(configDir, ownFiles.upstream))) await write(ownFiles.upstream, '');
   const changes: boolean[] = [];
   const { hba, ident } = planned;
   if (hba !== null) changes.push(await write(hbaName, fileOf(hba)));
