@@ -17,7 +17,7 @@ import { slotFix } from './outlook-fixes.ts';
 import { replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
 import { slotRiskOf } from './slot-risk.ts';
 import { splitIn, type Split } from './split.ts';
-import { isSyncStandby } from './sync.ts';
+import { isSyncStandby, mayLackCommits } from './sync.ts';
 
 /**
  * What a failover means for a slot's consumer. It goes on, with its last changes twice at most; it gets much of the past again;
@@ -112,7 +112,7 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   const status = currentStatus(keys);
   const standbys = [...keys.members]
     .filter(([name]) => name !== leader)
-    .map(([name, key]) => ({ name, key, unfit: whyNot(keys, name, { kind: 'election' }), slots: slotsOn(keys, name) }));
+    .map(([name, key]) => ({ name, key, unfit: unfitIn(keys, name), slots: slotsOn(keys, name) }));
   const said = standbys
     .map(({ name, unfit, slots }): StandbyOutlook => ({ member: name, unfit, slots }))
     .sort((a, b) => (a.member < b.member ? -1 : 1));
@@ -168,6 +168,17 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
     slots: worstOf(said.filter(({ member }) => member === first.name || orElse.includes(member))),
   };
 });
+
+/**
+ * Why this member would not be elected. A frozen agent cannot withdraw its candidacy, so the key `sync` overrules that. An
+ * operator's request overrules the key.
+ */
+function unfitIn(keys: ClusterKeys, name: string): Reason | null {
+  const known = whyNot(keys, name, { kind: 'election' });
+  if (known !== null || !promotesItself(keys) || requestIn(keys)?.candidate === name) return known;
+  const lacks = mayLackCommits(keys, configIn(keys), name);
+  return lacks?.code === 'not_synchronous' ? lacks : null;
+}
 
 /** Whether the consumer of the slot misses nothing. */
 export function isHarmless({ outcome }: SlotOutlook): boolean {

@@ -24,6 +24,7 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
     );
   const sentences = [
     `${whenIn(outlook)}: ${[whoIn(outlook), ...silenceIn(outlook), ...slotsIn(outlook)].join('; ')}`,
+    ...relianceIn(outlook),
     ...slotDetails(outlook),
     ...othersIn(outlook),
     ...promotionIn(outlook),
@@ -71,6 +72,15 @@ function silenceIn({ silent }: Outlook): readonly string[] {
   return silent.length === 0
     ? []
     : [`${listed(silent)} ${silent.length === 1 ? 'has' : 'have'} stopped confirming WAL`];
+}
+
+/** A silent standby may only have lost its stream, so it is still named if the election can choose no other. */
+function relianceIn({ promotes, successor, silent, standbys }: Outlook): readonly string[] {
+  if (promotes !== 'slotkeeper' || successor === null || !silent.includes(successor)) return [];
+  const isOnlyOne = standbys.every(({ member, unfit }) => member === successor || unfit !== null);
+  return isOnlyOne
+    ? [`No other standby qualifies, so if ${successor} is frozen or down, the failover waits for it`]
+    : [];
 }
 
 function seconds(ms: number): string {

@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest';
-import { alarmOf, outlookOf } from '../../../../src/cluster/outlook.ts';
+import { describe, expect, test } from 'vitest';
+import { alarmOf, type Outlook, outlookOf } from '../../../../src/cluster/outlook.ts';
 import { replicationStateIn } from '../../../../src/cluster/silent-standbys.ts';
+import type { Key, Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import type { ReplicationClient } from '../../../../src/domain/server.ts';
 import { wantedStandbys } from '../../../../src/plan/lead/sync-choice.ts';
 import { sayOutlook } from '../../../../src/plan/outlook-words.ts';
@@ -8,7 +9,7 @@ import { wantedMember } from '../../../../src/plan/publish.ts';
 import { isSilent, repliesAfter } from '../../../../src/view/lead/replies.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { leadConfig, managed, managedKeys, memberKeyOf, membersKey, withLead } from '../../../support/lead.ts';
-import { aKey, aPrimaryLook } from '../../../support/turns.ts';
+import { aKey, aMember, aPrimaryLook } from '../../../support/turns.ts';
 
 const config = leadConfig({ synchronousMode: true });
 const keys = managedKeys({
@@ -86,5 +87,29 @@ test('status says how much a failover would lose', () => {
     successor: 'gamma',
     orElse: [],
     lacks: null,
+  });
+});
+
+describe('a frozen standby, whose key still says that it can take over', () => {
+  const saying = (name: string, extras: Partial<MemberExtras>): [string, Key<Member>] => [
+    name,
+    memberKeyOf(name, { extras: { ...aMember(name).extras!, candidacy: { unfit: null }, ...extras } }),
+  ];
+  const outlookWith = (standby: string, leader: Partial<MemberExtras>): Outlook => {
+    const members = new Map([saying('alpha', leader), saying('beta', {}), saying('gamma', {})]);
+    return outlookOf({ ...keys, members, config: aKey(config), sync: aKey({ leader: 'alpha', standbys: [standby] }) });
+  };
+
+  test('is not named once it has left the key sync', () => {
+    expect(outlookWith('gamma', {})).toMatchObject({
+      ...{ successor: 'gamma', orElse: [] },
+      standbys: [{ member: 'beta', unfit: { code: 'not_synchronous' } }, { unfit: null }],
+    });
+  });
+
+  test('is named while only it has every commit, and status says that the failover would wait', () => {
+    const outlook = outlookWith('beta', { silentStandbys: new Map([['beta', 1n]]) });
+    expect(outlook.successor).toBe('beta');
+    expect(sayOutlook(outlook)).toContain('if beta is frozen or down, the failover waits for it');
   });
 });
