@@ -20,14 +20,14 @@ import { slotEventsBetween } from './slot-events.ts';
  * lost. `previous` null = the agent has just started, so only problems are reported. Trouble that goes on is reported
  * again as it grows older (`isSaidAgain`).
  */
-export function eventsBetween(previous: Turn | null, next: Turn): AgentEvent[] {
+export function eventsBetween(previous: Turn | null, next: Turn, leaderAliveAtMs: number | null = null): AgentEvent[] {
   const before = previous?.view ?? null;
   return [
     ...consulEvents(before, next.view),
     ...sessionEvents(before, next.view.session),
     ...configEvents(before, next.view),
     ...synchronousModeEvents(before, next.view),
-    ...leaderEvents(before, next.view),
+    ...leaderEvents(before, next.view, leaderAliveAtMs),
     ...clusterEvents(before?.consul.keys ?? null, next.view),
     ...serverEvents(before, next.view),
     ...progressEvents(before, next.view),

@@ -10,8 +10,11 @@ import { configOf } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import type { AgentEvent, LeadershipChange } from './event.ts';
 
-/** Who leads now, who did, and what is waited for. With `ha: observe` the leader key only follows the primary. */
-export function leaderEvents(before: View | null, next: View): AgentEvent[] {
+/**
+ * Who leads now, who did, and what is waited for. With `ha: observe` the leader key only follows the primary. `aliveAtMs`: when
+ * the former leader was last known to be alive.
+ */
+export function leaderEvents(before: View | null, next: View, aliveAtMs: number | null = null): AgentEvent[] {
   const nameIn = ({ consul: { keys } }: View): string | null => (keys === null ? null : leaderName(keys));
   const leader = nameIn(next);
   const former = before === null ? null : nameIn(before);
@@ -26,7 +29,11 @@ export function leaderEvents(before: View | null, next: View): AgentEvent[] {
   const fenced = before === null ? [] : fenceEvents(before, next);
   return from === to
     ? [...fenced, ...echoes]
-    : [{ kind: 'leadership_changed', from, to, leader, ...circumstances(before ?? next, next) }, ...fenced, ...echoes];
+    : [
+        { kind: 'leadership_changed', from, to, leader, ...circumstances(before ?? next, next, aliveAtMs) },
+        ...fenced,
+        ...echoes,
+      ];
 }
 
 /** Why an agent stops its primary although no operator asked for it. */
@@ -57,12 +64,10 @@ function fenceIn({ running }: View): Reason | null {
 
 type Circumstances = Omit<LeadershipChange, 'from' | 'to' | 'leader'>;
 
-function circumstances({ memory, consul: before }: View, next: View): Circumstances {
+function circumstances({ memory, consul: before }: View, next: View, aliveAtMs: number | null): Circumstances {
   const { self, consul, nowMs } = next;
   // An agent that was started while nobody led knows the last leader from the list of terms.
   const former = memory.lead.lastLeader?.name ?? before.keys?.terms?.value?.at(-1)?.leader ?? null;
-  const { streamless, vacant } = memory.lead;
-  const silentSinceMs = Math.min(streamless?.sinceMs ?? Infinity, vacant?.sinceMs ?? Infinity);
   const others = consul.keys === null ? [] : presentMembers(consul.keys).filter((name) => name !== former);
   const asked = askedMs(next, former);
   const named = asked === null ? null : (consul.keys?.failover?.value?.candidate ?? null);
@@ -70,7 +75,7 @@ function circumstances({ memory, consul: before }: View, next: View): Circumstan
     former,
     isFormerHere: former !== null && consul.keys?.members.get(former)?.session != null,
     deposedBy: next.memory.lead.deposed?.why ?? null,
-    silentMs: silentSinceMs === Infinity ? null : nowMs - silentSinceMs,
+    silentMs: aliveAtMs === null ? null : nowMs - aliveAtMs,
     askedMs: asked,
     candidates: named !== null ? [named] : consul.keys === null ? [] : candidates(next, consul.keys, others),
     keyDelayMs: isEvicted(next) ? 0 : usualLeaseMs(next),

@@ -3,6 +3,8 @@ import type { Lsn } from '../domain/lsn.ts';
 import type { Gap } from '../domain/slot.ts';
 import type { Turn } from '../plan/plan.ts';
 import type { Observation } from '../view/observation.ts';
+import { lastAliveAtMs } from '../view/records/outage.ts';
+import { noWitness, witnessAfter } from '../view/records/witness.ts';
 import { announcementOf, eventsOf, failureEvents } from './action-events.ts';
 import type { AgentEvent } from './event.ts';
 import { eventsBetween } from './events.ts';
@@ -27,14 +29,20 @@ export function tellTurns(): (turn: LearntTurn) => readonly AgentEvent[] {
   let waits: ToldWaits = new Map();
   let failing: ReadonlySet<string> = new Set();
   let losses: ReadonlyMap<string, Lsn | null> = new Map();
+  let witness = noWitness;
   return (turn) => {
+    const earlier = witness.outage;
+    witness = witnessAfter(witness, turn.view);
+    // The turn in which a successor serves also ends the outage.
+    const outage = witness.outage ?? earlier;
+    const leaderAliveAtMs = outage === null ? null : lastAliveAtMs(outage);
     const aboutSlots = verdictEvents(slots, turn.view);
     const aboutProblems = problemEvents(problems, turn);
     const aboutFailures = failureEvents(failing, before?.view ?? null, turn);
     const aboutWaits = waitEvents(waits, turn);
     const events = [
       ...ownEvents(turn.learnt),
-      ...eventsBetween(before, turn).flatMap((event) => onceForEachLoss(losses, event)),
+      ...eventsBetween(before, turn, leaderAliveAtMs).flatMap((event) => onceForEachLoss(losses, event)),
       ...aboutSlots.events,
       ...aboutFailures,
       ...aboutProblems.events,

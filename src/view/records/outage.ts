@@ -109,6 +109,15 @@ function observedFailure({ goneAtMs, signs, streamedAtMs }: Outage, reportsItsel
   return hasOutlivedAgent ? null : 'host_lost';
 }
 
+/**
+ * When the former leader was last known to be alive; null = not known. Its keys and a standby's connection outlive a dead host,
+ * so their end does not tell. Without heartbeats only a release of the leader key does.
+ */
+export function lastAliveAtMs({ signs: { beatAtMs, walAtMs }, isReleased, sinceMs }: Outage): number | null {
+  const atMs = beatAtMs ?? (isReleased ? sinceMs : null);
+  return atMs === null ? null : Math.max(atMs, walAtMs ?? atMs);
+}
+
 /** The time from the former primary's end until this server accepted writes. */
 export function downtimeOf({ sinceMs, isSeenAtOnce, signs, endedAtMs }: Outage, nowMs: number): Downtime {
   const { beatAtMs, walAtMs } = signs;

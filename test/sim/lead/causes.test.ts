@@ -19,6 +19,8 @@ async function recordedCluster() {
   const runs = new WeakMap<AgentRun, { witness: Witness; readonly tell: ReturnType<typeof tellTurns> }>();
   const fences: { readonly member: string; readonly level: string }[] = [];
   const writes: string[] = [];
+  /** When the log says that a former leader was last seen. */
+  const lastSeenAtMs: number[] = [];
   const write = (key: string, value: string, index = 0): void => {
     const result = world.consul.state.transact(null, [{ verb: 'cas', key, value, index }]);
     if (result.kind === 'done') writes.push(key);
@@ -28,8 +30,11 @@ async function recordedCluster() {
     const known = runs.get(run) ?? { witness: noWitness, tell: tellTurns() };
     const witness = witnessAfter(known.witness, run.turn.view);
     runs.set(run, { ...known, witness });
-    for (const event of known.tell(run.turn))
+    for (const event of known.tell(run.turn)) {
+      if (event.kind === 'leadership_changed' && event.silentMs !== null)
+        lastSeenAtMs.push(world.time.nowMs() - event.silentMs);
       if (event.kind === 'primary_fenced') fences.push({ member: run.name, level: wordsOf(event, run.name).level });
+    }
     const { keys, contact } = run.turn.view.consul;
     if (contact.kind !== 'good' || !world.consul.running || world.member(run.name).consulLink.mode !== 'ok') return;
     const [roster, tenures] = [rosterDue(witness), leaderHistoryDue(witness, null)];
@@ -58,7 +63,7 @@ async function recordedCluster() {
   });
   for (const member of world.members) world.startAgent(member);
   await pass(30);
-  return { world, pass, keys, fences, writes };
+  return { world, pass, keys, fences, writes, lastSeenAtMs };
 }
 
 type Fault = (world: LeadWorld, leader: LeadMember) => void;
@@ -96,6 +101,18 @@ describe('the record of a leader change', () => {
     expect(changes[0]!.downtime?.ms).toBeLessThan(mostMs);
     expect(fences).toEqual(Array.from({ length: fenceCount }, () => ({ member: former.name, level: 'error' })));
     expect(missingMembersIn(keys()).map(({ name }) => name)).toEqual(former.agent === null ? [former.name] : []);
+  });
+
+  test('says that a dead host was last seen before it died', { timeout: 120_000 }, async () => {
+    const { world, pass, keys, lastSeenAtMs } = await recordedCluster();
+    const diedAtMs = world.time.nowMs();
+    lastSeenAtMs.length = 0;
+    world.killHost(leaderOf(world)!);
+    await pass(40);
+    const { nowWallMs } = leaderOf(world)!.agent!.turn!.view;
+    const inRoster = world.time.nowMs() - nowWallMs + missingMembersIn(keys())[0]!.lastSeenWallMs!;
+    expect(lastSeenAtMs.length).toBeGreaterThan(1);
+    for (const atMs of [...lastSeenAtMs, inRoster]) expect(Math.abs(atMs - diedAtMs)).toBeLessThan(3_000);
   });
 
   test('is not written at rest', { timeout: 120_000 }, async () => {
