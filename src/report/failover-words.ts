@@ -87,7 +87,20 @@ export function effectsOf(entry: SlotHistoryEntry): readonly SlotEffect[] {
         ? { slot, effect: 'unknown', text: 'survived, but may have delivered changes that the new primary lacks' }
         : { slot, effect: 'survived', text: 'survived' };
     });
-  return [...harmed, ...others.toSorted((a, b) => Number(a.effect === 'survived') - Number(b.effect === 'survived'))];
+  // A promotion that no agent saw has no verdicts.
+  const judged = new Set(others.map(({ slot }) => slot));
+  const unseen = [...unknown]
+    .filter((slot) => !named.has(slot) && !judged.has(slot))
+    .map((slot): SlotEffect => ({
+      slot,
+      effect: 'unknown',
+      text: 'may have delivered changes that the new primary lacks',
+    }));
+  return [
+    ...harmed,
+    ...unseen,
+    ...others.toSorted((a, b) => Number(a.effect === 'survived') - Number(b.effect === 'survived')),
+  ];
 }
 
 /** Slots with the same effect together, so that a thousand of them take one line. */

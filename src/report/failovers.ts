@@ -1,6 +1,7 @@
 import { clusterBeganAt } from '../cluster/upgrades.ts';
 import type { ClusterKeys, HistoryEntry, SlotHistoryEntry } from '../domain/cluster.ts';
 import type { ChangeCause, Downtime, Tenure } from '../domain/records.ts';
+import { withEachLossOnce } from './losses.ts';
 
 /** A change of the primary: why it happened, and what it did to clients and slots. */
 export interface Failover {
@@ -30,7 +31,7 @@ const unexplained = { former: null, cause: 'unknown', downtime: null } as const;
 
 /** All that the three histories have, newest first. Records are matched by time as well, because timelines repeat. */
 export function failoversOf(keys: ClusterKeys): readonly Failover[] {
-  const recorded = fromSlotHistory(keys.slotHistory?.value ?? []);
+  const recorded = fromSlotHistory(withEachLossOnce(keys.slotHistory?.value ?? []));
   const known = [...recorded, ...fromHistory(keys.history?.value ?? [], recorded, clusterBeganAt(keys))];
   const all = withTenures(known, keys.leaderHistory?.value ?? []);
   let former: string | null = null;

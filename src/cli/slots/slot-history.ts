@@ -3,6 +3,7 @@ import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { Gap, Undone } from '../../domain/slot.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
+import { withEachLossOnce } from '../../report/losses.ts';
 import { mayHaveDiscarded } from '../../report/slot-drops.ts';
 import { possibleGaps, unverifiedText } from '../../report/unverified.ts';
 import { formerSiteText } from '../../report/words/slots.ts';
@@ -32,7 +33,10 @@ export function slotHistoryTable(entries: readonly SlotHistoryEntry[]): Table {
       left('Lost'),
       left('Reason'),
     ],
-    rows: entries.flatMap((entry) => [...slotRows(entry), ...(entry.drops ?? []).map((drop) => dropRow(entry, drop))]),
+    rows: withEachLossOnce(entries).flatMap((entry) => [
+      ...slotRows(entry),
+      ...(entry.drops ?? []).map((drop) => dropRow(entry, drop)),
+    ]),
   };
 }
 

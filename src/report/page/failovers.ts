@@ -28,7 +28,8 @@ function dropItem(drop: DatedDrop): Html {
 function failoverItem(failover: Failover): Html {
   const { timeline, isPromotion, leader, timestamp, slots } = failover;
   const isHarmless = slots === null || (slots.gaps.length === 0 && (slots.undone ?? []).length === 0);
-  return html`<li class="${isHarmless ? 'good' : 'bad'}">
+  const isCertain = slots === null || unknownSlots(slots).size === 0;
+  return html`<li class="${!isHarmless ? 'bad' : isCertain ? 'good' : 'poor'}">
     <p>
       ${timeOf(timestamp)} <strong>${leader ?? 'An unknown member'}</strong> ${changeText(failover)}
       <small>timeline ${timeline}</small>

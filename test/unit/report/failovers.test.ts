@@ -1,10 +1,13 @@
 import { describe, expect, test } from 'vitest';
+import { slotHistoryTable } from '../../../src/cli/slots/slot-history.ts';
 import { changeLines } from '../../../src/cli/status/history.ts';
 import { ofPresentCluster } from '../../../src/cluster/upgrades.ts';
 import { readWith } from '../../../src/consul/codec/reading.ts';
 import { decodeLeaderHistory, encodeLeaderHistory } from '../../../src/consul/codec/records.ts';
 import type { HistoryEntry, SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import type { Tenure } from '../../../src/domain/records.ts';
+import type { Gap } from '../../../src/domain/slot.ts';
+import { failoverText, failoverToJson } from '../../../src/report/failover-words.ts';
 import { failoversOf } from '../../../src/report/failovers.ts';
 import { aKey, someKeys } from '../../support/turns.ts';
 
@@ -82,4 +85,51 @@ test('a later loss on the same timeline is no promotion', () => {
   const loss = { ...promotion(3, 2, 'b'), slots: [], gaps: [{ slot: 'orders', from: 1n, to: null, why: 'dropped' }] };
   const failovers = failoversOf(someKeys({ slotHistory: aKey([promotion(2, 2, 'b'), loss]) }));
   expect(failovers.map(({ isPromotion }) => isPromotion)).toEqual([false, true]);
+});
+
+/** The column `Lost` of `slots --history`. */
+function lostColumn(entries: readonly SlotHistoryEntry[]): readonly unknown[] {
+  const { columns, rows } = slotHistoryTable(entries);
+  const cells = rows.map((row) => row[columns.length - 2]);
+  return cells.map((cell) => (typeof cell === 'object' ? cell.text : cell));
+}
+
+describe('a loss that the key records twice', () => {
+  const gap = (from: bigint, to: bigint | null = null): Gap => ({ slot: 'orders', from, to, why: 'dropped' });
+  const first = (...gaps: Gap[]): SlotHistoryEntry => ({ ...promotion(2, 2, 'b'), gaps });
+  const later = (...gaps: Gap[]): SlotHistoryEntry => ({ ...promotion(3, 2, 'b'), slots: [], gaps });
+  const verdict = { kind: 'not_ready', reason: { code: 'no_leader' } } as const;
+  const unverified = {
+    ...first(gap(16n)),
+    slots: [{ slot: 'orders', type: 'logical', verdict, position: 1n } as const],
+  };
+  const [open, closed] = ['0/10 to an unknown position', '0/10 to 0/20 (16 bytes)'];
+
+  test.each([
+    ['is listed once with two starts in one entry', [first(gap(16n), gap(24n))], [open]],
+    ['is listed once when its start is corrected', [first(gap(24n)), later(gap(16n))], [open]],
+    ['gets its end when the slot is recreated', [first(gap(16n)), later(gap(16n, 32n))], [closed]],
+    ['gets no end from the gap of an unverified slot', [unverified, later(gap(16n, 32n))], [open, closed]],
+    ['does not hide the next loss', [first(gap(16n)), later(gap(32n))], [open, '0/20 to an unknown position']],
+  ])('%s', (_, entries, lost) => {
+    expect(lostColumn(entries)).toEqual(lost);
+    const lines = changeLines(someKeys({ slotHistory: aKey(entries) }), { columns: null, colour: false });
+    expect(lines.filter((line) => line.includes('orders lost'))).toHaveLength(lost.length);
+    expect(lines.filter((line) => line.startsWith('2026'))).toHaveLength(lost.length);
+  });
+});
+
+describe.each([
+  ['that an agent saw', promotion(2, 2, 'b')],
+  ['that no agent saw', { ...promotion(2, 2, 'b'), slots: [] }],
+])('a promotion %s', (_, entry) => {
+  test('is unknown in every view while the former primary has not reported', () => {
+    const entries = [{ ...entry, unverified: { timeline: 1, slots: ['orders'] } }];
+    const keys = someKeys({ slotHistory: aKey(entries) });
+    const [failover] = failoversOf(keys);
+    expect(lostColumn(entries)).toEqual(['unknown']);
+    expect(failoverText(failover!)).toMatch(/no known gap, unknown for 1 /);
+    expect(failoverToJson(failover!)['slots']).toEqual([{ slot: 'orders', effect: 'unknown' }]);
+    expect(changeLines(keys, { columns: null, colour: false })[1]).toMatch(/orders .*may have delivered changes/);
+  });
 });
