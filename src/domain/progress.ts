@@ -1,5 +1,5 @@
-/** Long operations on a server's data. */
-export const operations = ['clone', 'rewind', 'restore', 'upgrade'] as const;
+/** Long operations on a server's data. `replay` and `decode` are later stages of a restore. */
+export const operations = ['clone', 'rewind', 'restore', 'replay', 'decode', 'upgrade'] as const;
 export type Operation = (typeof operations)[number];
 
 /** One measurement of such an operation. */
@@ -7,6 +7,8 @@ export interface Measured {
   readonly doneBytes: number;
   /** Null = not known. */
   readonly totalBytes: number | null;
+  /** The present stage of work that has several. */
+  readonly operation?: Operation;
 }
 
 export const nothingMeasured: Measured = { doneBytes: 0, totalBytes: null };
@@ -31,9 +33,10 @@ export type Measurements = readonly (Measured & { readonly atMs: number })[];
 /** The rate is the average over this time. */
 const windowMs = 30_000;
 
-/** A count that goes back belongs to another attempt, which has a rate of its own. */
+/** A count that goes back belongs to another attempt. That has a rate of its own, and so has each stage. */
 export function withMeasurement(before: Measurements, measured: Measured, atMs: number): Measurements {
-  const isSameAttempt = measured.doneBytes >= (before.at(-1)?.doneBytes ?? 0);
+  const last = before.at(-1);
+  const isSameAttempt = measured.doneBytes >= (last?.doneBytes ?? 0) && measured.operation === last?.operation;
   // The time before the first byte, such as the wait for a checkpoint, says nothing about the rate.
   const earlier = isSameAttempt ? before.filter(({ doneBytes }) => doneBytes > 0) : [];
   const recent = earlier.filter((one, at) => atMs - one.atMs <= windowMs || at === earlier.length - 1);

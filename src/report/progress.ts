@@ -12,6 +12,8 @@ const verbs: Readonly<Record<Operation, string>> = {
   clone: 'Cloning',
   rewind: 'Rewinding',
   restore: 'Restoring',
+  replay: 'Replaying WAL on',
+  decode: 'Testing the slots of',
   upgrade: 'Upgrading',
 };
 

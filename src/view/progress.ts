@@ -1,15 +1,17 @@
 import { progressFrom, withMeasurement, type Measured, type Operation, type Progress } from '../domain/progress.ts';
 import type { Running, View } from './view.ts';
 
-function operationOf({ action }: Running): readonly [Operation, source: string | null] | null {
+function operationOf({ action, measurements }: Running): readonly [Operation, source: string | null] | null {
+  const stage = measurements?.at(-1)?.operation;
+  if (stage !== undefined) return [stage, null];
   if (action.kind === 'clone' || action.kind === 'rewind') return [action.kind, action.source.member];
   return action.kind === 'restore_data' ? ['restore', null] : null;
 }
 
-/** The clone, restore or rewind that runs now; null = none. */
+/** The bootstrap, clone, restore or rewind that runs now; null = none. A bootstrap is shown only while it restores a backup. */
 export function measurableWork({ running }: View): Running | null {
   const work = running.get('server');
-  return work === undefined || operationOf(work) === null ? null : work;
+  return work !== undefined && (work.action.kind === 'bootstrap' || operationOf(work) !== null) ? work : null;
 }
 
 /** Measurements are kept with their action, so they end with it. */

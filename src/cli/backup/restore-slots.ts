@@ -17,6 +17,7 @@ import { toJson } from '../terminal/json.ts';
 import { describeRange } from '../slots/slot-history.ts';
 import { left, noteLines, right, tableLines, type Fitting } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
+import { withRestoreProgress } from './restore-progress.ts';
 
 export interface RestoreSlotsOptions {
   readonly dataDir: string;
@@ -35,7 +36,9 @@ export async function restoreSlotsCommand(options: RestoreSlotsOptions, terminal
   const beyond = options.beyond === null ? null : parseLsn(options.beyond);
   if (beyond === undefined)
     throw new UsageError(`--beyond takes a WAL position such as 5/A000028, not ${options.beyond ?? ''}`);
-  const restored = await restoreSlots(await workOf(options), beyond, terminal.stop);
+  const work = await workOf(options);
+  const run = (context: ManagedContext): Promise<RestoredSlots> => restoreSlots(context, beyond, terminal.stop);
+  const restored = await (options.json ? run(work) : withRestoreProgress(work, terminal, run));
   if (options.json) terminal.out(toJson(restored));
   else for (const line of restoredLines(restored, terminal)) terminal.out(line);
   return restored.isCurrent && restored.slots.every(({ why }) => why === null) ? exitCodes.ok : exitCodes.failure;

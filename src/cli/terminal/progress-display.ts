@@ -1,7 +1,7 @@
 import { printable } from '../../base/printable.ts';
 import type { MemberProgress } from '../../cluster/progress.ts';
-import { isLineDue, percentOf } from '../../domain/progress.ts';
-import { amountText, progressText } from '../../report/progress.ts';
+import { isLineDue, type Operation, percentOf } from '../../domain/progress.ts';
+import { amountText, operationText, progressText } from '../../report/progress.ts';
 import type { Terminal } from './terminal.ts';
 
 const overLastLine = '\u001b[A\r\u001b[K';
@@ -15,12 +15,33 @@ const narrowestBar = 8;
 export function progressDisplay(terminal: Terminal): (progress: MemberProgress, ageMs: number) => void {
   let lastAgeMs: number | null = null;
   return (progress, ageMs) => {
-    const { columns, env } = terminal;
-    if (columns !== null && columns > 0 && env['TERM'] !== 'dumb')
-      terminal.out((lastAgeMs === null ? '' : overLastLine) + barLine(progress, columns));
+    const columns = barColumns(terminal);
+    if (columns !== null) terminal.out((lastAgeMs === null ? '' : overLastLine) + barLine(progress, columns));
     else if (isLineDue(lastAgeMs ?? 0, ageMs)) terminal.err(printable(progressText(progress)));
     lastAgeMs = ageMs;
   };
+}
+
+/** The same for work in stages, each with a heading and a bar of its own. Progress null = the last stage is done. */
+export function stagesDisplay(terminal: Terminal): (progress: MemberProgress | null, ageMs: number) => void {
+  let stage: Operation | null = null;
+  let show = progressDisplay(terminal);
+  return (progress, ageMs) => {
+    const operation = progress?.operation ?? null;
+    // Lines name their stage themselves, and keep their pace.
+    if (operation !== stage && barColumns(terminal) !== null) {
+      if (stage !== null) terminal.out(`${overLastLine}done`);
+      if (progress !== null) terminal.out(printable(operationText(progress)));
+      show = progressDisplay(terminal);
+    }
+    stage = operation;
+    if (progress !== null) show(progress, ageMs);
+  };
+}
+
+/** Null = this output cannot show a bar. */
+function barColumns({ columns, env }: Terminal): number | null {
+  return columns !== null && columns > 0 && env['TERM'] !== 'dumb' ? columns : null;
 }
 
 /** Room for the longest amount, so that the bar keeps its width. */

@@ -15,6 +15,13 @@ const mostDoublings = 20;
 /** How many timelines in a row may be missing in the archive. A leader skips numbers that a member had used which was cut off. */
 const mostMissingTimelines = 5;
 
+export interface OriginalEnd {
+  /** The end of the last archived file. */
+  readonly archived: Lsn;
+  /** An upper bound, with the WAL that may not have been archived. */
+  readonly written: Lsn;
+}
+
 /**
  * How far the cluster that a backup came from has written, on any timeline: no consumer has read more. The archive is
  * asked, because a failover may have followed the backup, and the original may be gone. Null = the archive cannot tell.
@@ -28,7 +35,7 @@ export async function endOfOriginal(
   start: BackupStart,
   major: number,
   stopInBackup: () => Promise<Lsn | null>,
-): Promise<Lsn | null> {
+): Promise<OriginalEnd | null> {
   const first = await archive.get(start.file);
   const firstLsn = (segmentBytes: number): Lsn => start.lsn - (start.lsn % BigInt(segmentBytes));
   // WAL files have 1 MiB to 1 GiB; the file itself says how much.
@@ -52,7 +59,7 @@ export async function endOfOriginal(
     end = maxLsn(end, await endOfTimeline(archive, timeline, branch.lsn, segmentBytes));
   }
   if (!isKept || (await archive.get(start.file)) === null) return null;
-  return end + maxLsn(unarchivedBytes, 2n * BigInt(segmentBytes));
+  return { archived: end, written: end + maxLsn(unarchivedBytes, 2n * BigInt(segmentBytes)) };
 }
 
 /** Found by the file that a primary archives at the end of a backup; null = there is none. */

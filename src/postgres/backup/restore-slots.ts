@@ -7,6 +7,7 @@ import { type DataDirectory, ownershipOf, postmasterPid } from '../files/data-di
 import { freeBytesAt } from '../files/free-space.ts';
 import { refuseNewerFiles } from '../files/newer-files.ts';
 import { allowStart, forbidStart } from '../managed/start-permission.ts';
+import { endMeasuring } from '../managed/copy-progress.ts';
 import { systemIdentifierIn } from '../managed/control-data.ts';
 import { controlData } from '../managed/inspect.ts';
 import type { ManagedContext } from '../managed/managed-context.ts';
@@ -36,6 +37,7 @@ import {
   undisturbed,
 } from './recover.ts';
 import { rememberSlots } from './remember-slots.ts';
+import { measureReplay } from './replay-progress.ts';
 import { type RestoredWal, restoredWal } from './restored-wal.ts';
 import { type SavedSlot, readSlotBackup } from './slot-backup.ts';
 import { slotBackupsSince } from './note-pace.ts';
@@ -96,11 +98,16 @@ export async function restoreSlots(
         return null;
       },
     );
-  const consumersAt = beyond ?? (start === null ? null : await endOfOriginal(archive, start, major, stopInBackup));
+  const original = beyond !== null || start === null ? null : await endOfOriginal(archive, start, major, stopInBackup);
+  const consumersAt = beyond ?? original?.written ?? null;
   if (consumersAt === null) throw new Error(unknownEnd);
   const quiet = await undisturbed(work, major, signal);
   await removeFuturePrepared(work, major, signal);
-  if (!isRecovered) await recover(work, restoreCommand, quiet, signal);
+  if (!isRecovered) {
+    measureReplay(work, { archiveEnd: original?.archived ?? null, isTargeted: asksArchive }, signal);
+    await recover(work, restoreCommand, quiet, signal);
+    endMeasuring(work);
+  }
   const systemIdentifier = await systemIdentifierIn(directory);
   const wal = await restoredWal(directory, steady(archive, known), { systemIdentifier, major }, signal);
   const { end } = wal;
@@ -122,7 +129,8 @@ export async function restoreSlots(
   const use = async (server: PrivateServer): Promise<void> => {
     const { credentials, clock } = work.settings;
     const slots = usable.map(({ name, state }) => ({ name, position: state.confirmedFlushLsn }));
-    tried.push(...(await trySlots({ server, credentials, clock, slots, end }, signal)));
+    tried.push(...(await trySlots({ server, credentials, clock, slots, end, measureBy: work.measureBy }, signal)));
+    endMeasuring(work);
     const connection = await server.connect(signal);
     try {
       await passPositions(connection, consumersAt, signal);

@@ -2,6 +2,7 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/clock.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
 import { type Connection, connect } from '../connection/client.ts';
+import type { ManagedContext } from '../managed/managed-context.ts';
 import { pause } from '../managed/pause.ts';
 import type { PrivateServer } from '../managed/private-server.ts';
 import { ServerError } from '../port.ts';
@@ -28,6 +29,7 @@ export interface SlotsToTry {
   readonly slots: readonly { readonly name: string; readonly position: Lsn }[];
   /** The end of the restored data. */
   readonly end: Lsn;
+  readonly measureBy?: ManagedContext['measureBy'];
 }
 
 /** How much WAL is decoded at once, because the result goes into a temporary file. */
@@ -42,9 +44,14 @@ const troubleOfOthers = /^(53|57014|57P01|58030)/;
  * errors, and below 16 would crash the whole server at each connection. Throws when this cannot be determined.
  */
 export async function trySlots(
-  { server, credentials, clock, slots, end }: SlotsToTry,
+  { server, credentials, clock, slots, end, measureBy }: SlotsToTry,
   signal: AbortSignal,
 ): Promise<readonly SlotOutcome[]> {
+  const reached = new Map(slots.map(({ name, position }) => [name, position]));
+  const bytesLeft = (): number => [...reached.values()].reduce((sum, at) => sum + Math.max(0, Number(end - at)), 0);
+  const totalBytes = bytesLeft();
+  if (totalBytes > 0)
+    measureBy?.(() => Promise.resolve({ operation: 'decode', doneBytes: totalBytes - bytesLeft(), totalBytes }));
   const withDatabase = async <T>(database: string, use: (connection: Connection) => Promise<T>): Promise<T> => {
     const options = { connectTimeoutMs: 30_000, statementTimeoutMs: 0 };
     const connection = await connect({ ...server.address, database }, credentials, options, signal);
@@ -64,7 +71,8 @@ export async function trySlots(
     if (place?.database == null) return lost('its database is not in the restored data');
     try {
       const { database } = place;
-      const count = (connection: Connection) => countChanges(connection, name, position, end, signal);
+      const onStep = (upTo: Lsn): void => void reached.set(name, upTo);
+      const count = (connection: Connection) => countChanges(connection, name, position, end, onStep, signal);
       const waiting = await whenBack(() => withDatabase(database, count), isOfOthers, clock, signal);
       return { slot: name, position, waiting, why: null };
     } catch (error) {
@@ -79,6 +87,7 @@ export async function trySlots(
     const outcome = await tried(name, position);
     if (outcome.why !== null) await ask(dropSlot({ name, type: 'logical' }));
     outcomes.push(outcome);
+    reached.set(name, end);
   }
   return outcomes;
 }
@@ -88,6 +97,7 @@ async function countChanges(
   slot: string,
   from: Lsn,
   end: Lsn,
+  onStep: (upTo: Lsn) => void,
   signal: AbortSignal,
 ): Promise<number> {
   await connection.run(copyToTry(slot), signal);
@@ -96,6 +106,7 @@ async function countChanges(
   do {
     upTo = minLsn(upTo + stepBytes, end);
     changes += await connection.run(tryDecoding(slot, upTo), signal);
+    onStep(upTo);
   } while (upTo < end);
   return changes;
 }

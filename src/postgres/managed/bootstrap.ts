@@ -2,8 +2,10 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { removeFuturePrepared } from '../backup/future-prepared.ts';
+import { measureReplay } from '../backup/replay-progress.ts';
 import type { Address } from '../settings.ts';
 import { settingLine } from './conf-text.ts';
+import { endMeasuring, measureRestore } from './copy-progress.ts';
 import { expectEmpty, makeDataDirectory, withoutDirectory } from './empty-directory.ts';
 import { controlText } from './inspect.ts';
 import type { ManagedContext } from './managed-context.ts';
@@ -57,6 +59,7 @@ export async function bootstrapServer(
     if (method.kind === 'command') await prepareRecovery(work, method, major);
     else await writePrimary(work, major);
     await removeFuturePrepared(work, major, signal);
+    if (method.kind === 'command') measureReplay(work, { archiveEnd: null, isTargeted: true }, signal);
     await withPrivateServer(work, (server) => furnish(work, server, pidFile, signal), signal);
     await writePrimary(work, major);
     // The data of a custom method may be a copy that other servers have, too. So it does not count as a new cluster.
@@ -112,6 +115,7 @@ async function restore(
   ];
   const [file, ...first] = method.command;
   const args = [...first, ...longOptions([...(method.noParams ? [] : usual), ...method.options])];
+  measureRestore(work);
   await runProgram({ file, args, user, pidFile }, settings.clock, signal);
 }
 
@@ -142,6 +146,7 @@ async function furnish(
   signal: AbortSignal,
 ): Promise<void> {
   const { settings, place, user } = work;
+  endMeasuring(work);
   const connection = await server.connect(signal);
   try {
     await makeRoles(connection, settings, signal);

@@ -7,7 +7,7 @@ import { ServerError } from '../port.ts';
 import { unpinSettings } from '../restart/pinned-settings.ts';
 import { removeWorkingFiles } from '../restart/working-files.ts';
 import type { Address } from '../settings.ts';
-import { measureByDirectory, runWithProgress } from './copy-progress.ts';
+import { measureByDirectory, measureRestore, runWithProgress } from './copy-progress.ts';
 import { namesIn } from './inspect.ts';
 import { clearData, expectEmpty, giveUpAside, makeDataDirectory, withoutDirectory } from './empty-directory.ts';
 import { keyPasswordEnvironment } from './key-password.ts';
@@ -124,7 +124,8 @@ async function copyBy(
 ): Promise<void> {
   if (method.kind === 'command') {
     if (!method.keepData) await clearData(work);
-    measureByDirectory(work, address, signal);
+    if (address === null) measureRestore(work);
+    else measureByDirectory(work, address, signal);
     const isFirst = wasMissing && !method.keepData;
     await withoutDirectory(work, isFirst, () => runCommandMethod(work, method, connstring, pidFile, signal));
     return;

@@ -1,5 +1,6 @@
 import { nothingMeasured, type Measured } from '../../domain/progress.ts';
 import { connect } from '../connection/client.ts';
+import { backupBytes } from '../files/backup-size.ts';
 import { dataBytes } from '../files/data-size.ts';
 import type { Address } from '../settings.ts';
 import { clusterSize } from '../sql/cluster-size.ts';
@@ -73,6 +74,20 @@ export function measureByDirectory(work: ManagedContext, source: Address | null,
     total ??= source === null ? Promise.resolve(null) : sizeOf(work, source, signal).catch(() => null);
     return { doneBytes: await dataBytes(work.place.directory.root), totalBytes: await total };
   });
+}
+
+/** For a program that restores a backup: the data directory is the measure. The total is unknown until a manifest is there. */
+export function measureRestore({ place, measureBy }: ManagedContext): void {
+  let totalBytes: number | null = null;
+  measureBy?.(async () => {
+    totalBytes ??= await backupBytes(place.directory).catch(() => null);
+    return { operation: 'restore', doneBytes: await dataBytes(place.directory.root), totalBytes };
+  });
+}
+
+/** What follows is not measured. */
+export function endMeasuring({ measureBy }: ManagedContext): void {
+  measureBy?.(() => Promise.resolve(null));
 }
 
 async function sizeOf({ settings }: ManagedContext, source: Address, signal: AbortSignal): Promise<number> {

@@ -100,8 +100,13 @@ export function createManagedServer(
         configText: (await keptConfig(work)) ?? (await readSavedConfig(place.directory)),
       })),
     saveConfig: (text) => doing('save the cluster configuration', () => writeSavedConfig(place.directory, text)),
-    bootstrap: (plan, mayOpen, signal) =>
-      fenced('bootstrap', signal, (work, limited) => bootstrapServer(work, plan, mayOpen, limited)),
+    bootstrap: (plan, mayOpen, signal) => {
+      meter = copyMeter();
+      const { measureBy } = meter;
+      return fenced('bootstrap', signal, (work, limited) =>
+        bootstrapServer({ ...work, measureBy }, plan, mayOpen, limited),
+      );
+    },
     clone: (source, url, signal, methods = []) =>
       copying('copy the data', signal, async (work, limited) =>
         cloneData(work, await oneSource(work, source, limited), url, methods, limited),

@@ -153,6 +153,7 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
   test('a custom bootstrap method gets what it needs, and its restored data becomes a primary with our roles', async () => {
     const script = join(primary.home, 'restore.sh');
     const backup = join(primary.home, 'backup');
+    const measured = join(primary.home, 'measured');
     await writeFile(
       script,
       `#!/bin/sh\nfor arg in "$@"; do case $arg in --datadir=*) to=\${arg#--datadir=};; esac; done\n` +
@@ -174,13 +175,26 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
           options: [{ name: 'stanza', value: 'x' }],
           noParams: false,
           keepExistingRecoveryConf: false,
-          recoveryConf: { recovery_target: 'immediate', restore_command: '/bin/false' },
+          // Holds the recovery at its first WAL file until it has been measured.
+          recoveryConf: {
+            recovery_target: 'immediate',
+            restore_command: `case %f in *.history) ;; *) timeout 60 sh -c 'until [ -e ${measured} ]; do sleep 0.05; done';; esac; false`,
+          },
         },
       },
     });
     await expect(member.server.bootstrap(member.plan(), allowed, never)).rejects.toThrow(/failed with exit status 3/);
     await member.server.removeData(never);
-    await member.server.bootstrap(member.plan(), allowed, never);
+    const replay = eventually(
+      async () => {
+        const progress = await member.server.measureCopy?.();
+        return progress?.operation === 'replay' && progress;
+      },
+      { what: 'the replay to be measured', timeoutMs: 60_000 },
+    ).finally(() => writeFile(measured, ''));
+    const [progress] = await Promise.all([replay, member.server.bootstrap(member.plan(), allowed, never)]);
+    expect(progress).toMatchObject({ doneBytes: 0, totalBytes: expect.any(Number) as number });
+    expect(await member.server.measureCopy?.()).toEqual({ doneBytes: 0, totalBytes: null });
     expect(await readFile(`${primary.home}/restore.args`, 'utf8')).toBe(
       `--scope=test --datadir=${member.dataDir} --stanza=x\n`,
     );
@@ -247,7 +261,8 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
     await member.server.restore(never);
     const measured = await member.server.measureCopy?.();
     expect(measured?.doneBytes).toBeGreaterThan(30 * 2 ** 20);
-    expect(measured?.totalBytes).toBeNull();
+    // By the manifest, which lacks only the files that the copy got afterwards.
+    expect((measured?.totalBytes ?? 0) / (measured?.doneBytes ?? 0)).toBeCloseTo(1, 1);
     expect(await readFile(told, 'utf8')).toBe(
       `--scope=test --role=replica --datadir=${member.dataDir} --connstring=\n`,
     );

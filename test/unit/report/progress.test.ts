@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { progressIn } from '../../../src/cli/maintenance/reinit.ts';
-import { progressDisplay } from '../../../src/cli/terminal/progress-display.ts';
+import { progressDisplay, stagesDisplay } from '../../../src/cli/terminal/progress-display.ts';
 import type { Terminal } from '../../../src/cli/terminal/terminal.ts';
 import { progressInCluster, type MemberProgress } from '../../../src/cluster/progress.ts';
 import { decodeMember, encodeMember } from '../../../src/consul/codec/member.ts';
@@ -149,6 +149,24 @@ describe('an agent that clones', () => {
   });
 });
 
+test('a bootstrap shows the stages of a restore, each with its own rate, and nothing else', () => {
+  let view = after(aView('beta'), [{ kind: 'started', action: { kind: 'bootstrap' } as Action }]);
+  const stages = [undefined, 'restore', 'restore', 'replay', undefined] as const;
+  const shown = stages.map((operation, second) => {
+    const measured = { doneBytes: second * mib, totalBytes: 10 * mib, ...(operation && { operation }) };
+    view = after(view, [{ kind: 'progress', measured }], 1_000);
+    const progress = ownProgress(view);
+    return progress && progressText({ ...progress, member: 'beta' });
+  });
+  expect(shown).toEqual([
+    null,
+    'Restoring beta: 1 MB of 10 MB (10%)',
+    'Restoring beta: 2 MB of 10 MB (20%), 1 MB/s, about 8 s left',
+    'Replaying WAL on beta: 3 MB of 10 MB (30%)',
+    null,
+  ]);
+});
+
 test('an upgrade is shown only while its command holds the leader key', () => {
   const text = encodeUpgradeProgress({ ...cloning, operation: 'upgrade', source: null, atWallMs: nowWallMs });
   const value = decodeUpgradeProgress(text, (place) => expect.fail(place))!;
@@ -161,13 +179,19 @@ test('an upgrade is shown only while its command holds the leader key', () => {
 });
 
 describe('a command', () => {
-  function shownDuring(seconds: number, columns: number | null, env: Terminal['env'] = {}) {
+  function screen(columns: number | null, env: Terminal['env'] = {}) {
     const [out, err]: [string[], string[]] = [[], []];
-    const show = progressDisplay({
+    const terminal: Terminal = {
       ...{ out: (line) => void out.push(line), err: (line) => void err.push(line), columns, colour: false, env },
       ...{ onHangup: () => undefined, stop: new AbortController().signal, confirm: null },
       readInput: () => Promise.resolve(''),
-    });
+    };
+    return { terminal, out, err };
+  }
+
+  function shownDuring(seconds: number, columns: number | null, env: Terminal['env'] = {}) {
+    const { terminal, out, err } = screen(columns, env);
+    const show = progressDisplay(terminal);
     for (let second = 1; second <= seconds; second += 1) show(cloning, second * 1_000);
     return { out, err };
   }
@@ -176,6 +200,15 @@ describe('a command', () => {
     const bar = '[#########---------------] 400 MB of 1000 MB (40%), 20 MB/s, about 30 s left';
     expect(shownDuring(2, 80)).toEqual({ out: [bar, `\u001b[A\r\u001b[K${bar}`], err: [] });
     expect(shownDuring(1, 24).out).toEqual(['400 MB of 1000 MB (40%)']);
+  });
+
+  test('gives each stage a heading and a bar of its own', () => {
+    const { terminal, out } = screen(24);
+    const show = stagesDisplay(terminal);
+    for (const operation of [null, 'replay', 'decode', null] as const)
+      show(operation && { ...cloning, operation, source: null }, 1_000);
+    const [bar, done] = ['400 MB of 1000 MB (40%)', '\u001b[A\r\u001b[Kdone'];
+    expect(out).toEqual(['Replaying WAL on beta', bar, done, 'Testing the slots of beta', bar, done]);
   });
 
   test.each([

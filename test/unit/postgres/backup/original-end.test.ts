@@ -60,11 +60,15 @@ function archiveWith(
 const range = (from: number, to: number): readonly number[] =>
   Array.from({ length: to - from + 1 }, (_, index) => from + index);
 
+async function writtenEnd(...question: Parameters<typeof endOfOriginal>): Promise<bigint | null> {
+  return (await endOfOriginal(...question))?.written ?? null;
+}
+
 describe('how far the original of a backup has got', () => {
   test('is found however far it went on', async () => {
     for (const last of [9, 10, 40, 1_007, 5_000]) {
       const archive = archiveWith({ 1: { files: range(7, last) } });
-      expect(await endOfOriginal(archive, start, 17, noStandby)).toBe(at(last + 1) + notArchived);
+      expect(await writtenEnd(archive, start, 17, noStandby)).toBe(at(last + 1) + notArchived);
       expect(archive.asked.length).toBeLessThan(60);
     }
   });
@@ -75,19 +79,19 @@ describe('how far the original of a backup has got', () => {
       2: { branch: 12, files: range(12, 14) },
       4: { branch: 15, files: range(15, 900) },
     });
-    expect(await endOfOriginal(archive, start, 17, noStandby)).toBe(at(901) + notArchived);
+    expect(await writtenEnd(archive, start, 17, noStandby)).toBe(at(901) + notArchived);
   });
 
   test('is found where another member led right after the backup', async () => {
     const archive = archiveWith({ 1: { files: [7, 8] }, 2: { branch: 9, files: range(9, 600) } });
-    expect(await endOfOriginal(archive, start, 17, noStandby)).toBe(at(601) + notArchived);
+    expect(await writtenEnd(archive, start, 17, noStandby)).toBe(at(601) + notArchived);
   });
 
   test('is never taken for less where the archive has dropped WAL that followed the backup', async () => {
     for (let length = 1; length < 600; length += 7) {
       for (const first of [10, 11, 600, 3_000]) {
         const archive = archiveWith({ 1: { files: [7, 8, ...range(first, first + length)] } });
-        expect(await endOfOriginal(archive, start, 17, noStandby)).toBeNull();
+        expect(await writtenEnd(archive, start, 17, noStandby)).toBeNull();
       }
     }
   });
@@ -95,9 +99,9 @@ describe('how far the original of a backup has got', () => {
   test('is known of a backup of a standby by where that one says that it ended', async () => {
     const archive = archiveWith({ 1: { files: range(7, 20) } });
     const get = (name: string) => (name.endsWith('.backup') ? Promise.resolve(null) : archive.get(name));
-    expect(await endOfOriginal({ get }, start, 17, noStandby)).toBeNull();
-    expect(await endOfOriginal({ get }, start, 17, () => Promise.resolve(at(12) + 8n))).toBe(at(21) + notArchived);
-    expect(await endOfOriginal({ get }, start, 17, () => Promise.resolve(at(20) + 8n))).toBeNull();
+    expect(await writtenEnd({ get }, start, 17, noStandby)).toBeNull();
+    expect(await writtenEnd({ get }, start, 17, () => Promise.resolve(at(12) + 8n))).toBe(at(21) + notArchived);
+    expect(await writtenEnd({ get }, start, 17, () => Promise.resolve(at(20) + 8n))).toBeNull();
   });
 
   test('is never taken for less where the archive does not answer for a moment', async () => {
@@ -106,20 +110,20 @@ describe('how far the original of a backup has got', () => {
       let asked = 0;
       const get = (name: string) => ((asked += 1) === moment + 1 ? Promise.resolve(null) : archive.get(name));
       // Never less: an operator is asked where it cannot be told.
-      expect([at(1_008) + notArchived, null]).toContain(await endOfOriginal({ get }, start, 17, noStandby));
+      expect([at(1_008) + notArchived, null]).toContain(await writtenEnd({ get }, start, 17, noStandby));
     }
   });
 
   test('is not taken from answers that are no files', async () => {
     const archive = archiveWith({ 1: { files: range(7, 9) } });
     const get = async (name: string) => (await archive.get(name)) ?? Buffer.from('<h1>Not found</h1>');
-    expect(await endOfOriginal({ get }, start, 17, noStandby)).toBe(at(10) + notArchived);
+    expect(await writtenEnd({ get }, start, 17, noStandby)).toBe(at(10) + notArchived);
   });
 
   test('is not known where the archive does not answer', async () => {
-    expect(await endOfOriginal({ get: () => Promise.resolve(null) }, start, 17, noStandby)).toBeNull();
+    expect(await writtenEnd({ get: () => Promise.resolve(null) }, start, 17, noStandby)).toBeNull();
     const others: Archive = { get: () => Promise.resolve(Buffer.from('not found')) };
-    expect(await endOfOriginal(others, start, 17, noStandby)).toBeNull();
+    expect(await writtenEnd(others, start, 17, noStandby)).toBeNull();
   });
 });
 
