@@ -116,6 +116,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
   });
 
   test('--prepare guards the pg_ctl promote that follows it', async () => {
+    await member('beta').agent.stop();
     const ceiling = await lose('beta');
     const { server } = member('gamma');
     await slotkeeper(member('gamma'), 'promote', '--prepare');
@@ -126,6 +127,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     const at = await written;
     expect(at).toBeGreaterThan(ceiling);
     await follow('gamma', ['delta']);
+    await untilPrinted('history', /gamma took over from beta\. Cause: unknown \(the agent was not running\)/);
     expect(await gaps()).toEqual([]);
   });
 

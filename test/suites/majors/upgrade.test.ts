@@ -88,6 +88,14 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
 
   test('a cluster with consumers', async () => {
     await cluster().startAgents();
+    const first = cluster().member(await untilWhole(cluster()));
+    // So that the old cluster has a timeline 2 as well.
+    await first.agent.stop();
+    await untilWhole(
+      cluster(),
+      [...cluster().members.keys()].filter((name) => name !== first.name),
+    );
+    await first.agent.start();
     leader = await untilWhole(cluster());
     const { server } = member();
     await server.query('create table orders (id bigint primary key)');
@@ -198,5 +206,16 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
     expect(await untilWhole(cluster())).not.toBe(leader);
     await rows.untilMore(100);
     await rows.untilAllArrived();
+  });
+
+  test('the history has each change once with its cause, although timeline 2 began twice', async () => {
+    const changes = async (): Promise<unknown> =>
+      (JSON.parse(await slotkeeper(member(), 'status', '--json')) as { leader_changes: unknown }).leader_changes;
+    const survived = expect.arrayContaining([{ slot: 'orders', effect: 'survived' }]) as unknown;
+    await expect.poll(changes, { timeout: 30_000 }).toMatchObject([
+      { timeline: 2, former_leader: leader, cause: 'operator', detail: 'switchover', slots: survived },
+      { timeline: 1, leader, cause: 'operator', detail: 'upgrade' },
+      { timeline: 2, leader, cause: 'operator', detail: 'shutdown' },
+    ]);
   });
 });
