@@ -97,7 +97,7 @@ describe.each((await eachPostgresSince(17)).slice(0, 1))('a server before its up
     const { systemIdentifier } = (await lookAtOriginal(work, never)).server;
     await expectOldData(work, systemIdentifier);
     await expectStart(work, never);
-    await expect(expectOldData(work, '1')).rejects.toThrow('holds the data of another cluster');
+    await expect(expectOldData(work, '1')).rejects.toThrow('contains the data of another cluster');
     await expect(expectOldData(await made('deleted'), systemIdentifier)).rejects.toThrow('contains no data');
   });
 
