@@ -4,12 +4,13 @@ import { Consumer } from '../../demo/consumer.ts';
 import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { eventually } from '../eventually.ts';
 import { slotkeeper } from './agents.ts';
-import { members, scope } from './hosts.ts';
+import { members, scope, type Member } from './hosts.ts';
 import type { Lab } from './lab.ts';
 import { signalProgram } from './machine.ts';
 import { dataDirOf, password } from './member-file.ts';
 import type { ConsumerName } from './options.ts';
 import { debezium, haproxyPort, psycopg2, startHaproxy } from './recipe-consumers.ts';
+import type { Writer } from './writer.ts';
 
 export interface LabConsumer {
   /** Has no effect on a running consumer. */
@@ -17,6 +18,8 @@ export interface LabConsumer {
   /** The consumer keeps its position. */
   stop(): Promise<void>;
   received(): Promise<ReadonlySet<number>>;
+  /** How many rows it has received again, if it counts them. */
+  repeated?(): number;
 }
 
 /** Without these, libpq waits for a silent host for many minutes. */
@@ -25,6 +28,7 @@ const anyPrimary = `target_session_attrs=read-write connect_timeout=3 ${tcpTimeo
 
 export const consumerKinds: Readonly<Record<ConsumerName, (lab: Lab) => LabConsumer | Promise<LabConsumer>>> = {
   stream,
+  direct,
   subscription,
   recvlogical: (lab) => recvlogical(lab, 'recvlogical', anyPrimary),
   psycopg2,
@@ -65,6 +69,33 @@ function stream(lab: Lab): LabConsumer {
       proxy = null;
     },
     received: () => Promise.resolve(consumer.rows),
+  };
+}
+
+/** Streams the slot `direct` from the server that last accepted a write, and confirms every transaction. */
+export function consumerBehind(writer: Writer, urlOf: (server: Member) => string): Consumer {
+  return new Consumer({
+    slot: 'direct',
+    publication: 'numbers',
+    timeoutMs: 3_000,
+    findPrimary: () => Promise.resolve(writer.primary === undefined ? null : urlOf(writer.primary)),
+  });
+}
+
+function direct(lab: Lab): LabConsumer {
+  let isStarted = false;
+  const consumer = consumerBehind(lab.writer, (server) => lab.urlOf(server, 'replicator'));
+  lab.closed.addEventListener('abort', () => void consumer.stop());
+  return {
+    start: () => {
+      if (consumer.isStopped) throw new Error('the consumer direct cannot be restarted');
+      if (!isStarted) consumer.start();
+      isStarted = true;
+      return Promise.resolve();
+    },
+    stop: () => consumer.stop(),
+    received: () => Promise.resolve(consumer.rows),
+    repeated: () => consumer.duplicated,
   };
 }
 

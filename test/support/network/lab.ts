@@ -53,7 +53,7 @@ export class Lab {
   readonly agents: Agents;
   readonly binDir: string;
   readonly archive: string;
-  readonly writer = new Writer(({ server, id }) => this.note(`${server} accepts writes, from row ${id}`));
+  readonly writer: Writer;
   readonly consumers = new Map<ConsumerName, LabConsumer>();
   /** The logical slots that every standby must have. */
   readonly slots: Set<string>;
@@ -69,6 +69,7 @@ export class Lab {
     this.network = network;
     this.archive = archive;
     this.binDir = binDir;
+    this.writer = new Writer(options.pace, ({ server, id }) => this.note(`${server} accepts writes, from row ${id}`));
     this.slots = new Set(options.consumers);
     this.consul = new LabConsul(network, options, consulBinary);
     this.agents = new Agents(network, patroni, (text) => this.fail(text), options.agentBin);

@@ -5,6 +5,7 @@ import { resolve } from 'node:path';
 import process from 'node:process';
 import yargs from 'yargs';
 import { z } from 'zod';
+import { integer } from './integer-option.ts';
 import { Lab } from './lab.ts';
 import { requireNamespaces } from './machine.ts';
 import { defaultOptions, type LabOptions } from './options.ts';
@@ -17,19 +18,6 @@ import { runTrial } from './trial.ts';
 
 function print(line: string): void {
   console.log(`${new Date().toISOString().slice(11, 19)} ${line}`);
-}
-
-function integer(
-  name: string,
-  describe: string,
-  least = 1,
-): { type: 'number'; describe: string; coerce: (value: number) => number } {
-  const coerce = (value: number): number => {
-    if (!Number.isSafeInteger(value) || value < least)
-      throw new Error(`--${name} must be an integer of at least ${least}`);
-    return value;
-  };
-  return { type: 'number', describe, coerce };
 }
 
 function settingsOf(text: string): Record<string, unknown> {
@@ -116,7 +104,7 @@ const commandLine = yargs(process.argv.slice(2))
         }),
     ({ scenarios: names, slack, recipe, samples = [], raftMultiplier = null, dcs = {}, ...options }) => {
       const consumers = [...defaultOptions.consumers, ...samples, ...(recipe ? (['recipe'] as const) : [])];
-      return play(names, { ...options, consumers, raftMultiplier, dcs }, slack);
+      return play(names, { ...defaultOptions, ...options, consumers, raftMultiplier, dcs }, slack);
     },
   )
   .command(

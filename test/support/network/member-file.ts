@@ -60,7 +60,7 @@ export function memberFile(lab: Lab, member: Member): Readonly<Record<string, un
 
 function clusterConfig({ options, archive }: Lab): Readonly<Record<string, unknown>> {
   const slots = options.consumers.map((name) => {
-    const plugin = ['stream', 'subscription', 'debezium'].includes(name) ? 'pgoutput' : 'test_decoding';
+    const plugin = ['stream', 'direct', 'subscription', 'debezium'].includes(name) ? 'pgoutput' : 'test_decoding';
     return [name, { type: 'logical', database: 'postgres', plugin }] as const;
   });
   const archiving = {

@@ -1,11 +1,15 @@
+import type { Pace } from './writer.ts';
+
 /**
  * - `stream`: a pgoutput client behind `slotkeeper connect` that resumes from its own position.
+ * - `direct`: a pgoutput client that follows the writer, so it works with any agent. It resumes from the slot's position.
  * - `subscription`: a PostgreSQL subscriber, which resumes from its replication origin. In a secure lab it uses Consul DNS.
  * - `recvlogical`: pg_recvlogical with a host list and TCP timeouts. It resumes from the slot's position.
  * - `recipe`: the same with exactly the connection options of docs/consumers/pg_recvlogical.sh.
  * - `haproxy`, `psycopg2`, `debezium`: the other samples in that folder, in a lab that is not secure.
  */
-export type ConsumerName = 'stream' | 'subscription' | 'recvlogical' | 'recipe' | 'haproxy' | 'psycopg2' | 'debezium';
+export type ConsumerName =
+  'stream' | 'direct' | 'subscription' | 'recvlogical' | 'recipe' | 'haproxy' | 'psycopg2' | 'debezium';
 
 export interface LabOptions {
   /** Where the three Consul servers are: on the database hosts, or on their own with a client agent beside each database. */
@@ -26,6 +30,7 @@ export interface LabOptions {
   readonly maxReplicationSlots: number;
   /** Each has a slot of the same name. */
   readonly consumers: readonly ConsumerName[];
+  readonly pace: Pace;
   /** Further top-level settings of the cluster's configuration. */
   readonly dcs: Readonly<Record<string, unknown>>;
   /** Consul's `raft_multiplier`; null leaves the default. */
@@ -44,6 +49,7 @@ export const defaultOptions: LabOptions = {
   maxSlotWalKeepSize: '-1',
   maxReplicationSlots: 200,
   consumers: ['stream', 'subscription', 'recvlogical'],
+  pace: { pauseMs: 100, retryMs: 250 },
   dcs: {},
   raftMultiplier: null,
 };

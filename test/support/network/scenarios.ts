@@ -5,6 +5,8 @@ import { eventually } from '../eventually.ts';
 import { untilConsumed } from './health.ts';
 import { members, postgresPort, without, type Host, type Member } from './hosts.ts';
 import { addMovingSlots, measureCopies, runPgbench } from './load.ts';
+import { killServer, type Victims } from './kill.ts';
+import { watchRejoin } from './rejoin.ts';
 import type { Scenario, Trial } from './trial.ts';
 
 /** Consul ends a session within 20 s and then holds its lock for 10 s. The rest is for the promotion. */
@@ -12,6 +14,7 @@ const failoverSeconds = 35;
 /** An election takes up to two rounds of 10 s at Consul's default timing, and restarts every session's timer. */
 const electionSeconds = 20;
 export const electionFigure = "s for Consul's election";
+export const rejoinFigure = 's until the old primary streams';
 const switchoverSeconds = 6;
 
 /** Waits for a write, begun from now on, that one of the servers accepts. */
@@ -75,9 +78,29 @@ function failover(fault: (trial: Trial) => Promise<void>): Scenario {
   };
 }
 
+/** The host survives, so the same server may return as the primary. */
+function crash(victims: Victims): Scenario {
+  return {
+    budgetSeconds: failoverSeconds,
+    losesRows: 'if_asynchronous',
+    play: async (trial) => {
+      await killServer(trial.lab, trial.leader, victims);
+      await nextWrite(trial);
+    },
+  };
+}
+
 /** docs/network-lab.md describes each. */
 export const scenarios = {
-  switchover: (): Scenario => ({ budgetSeconds: switchoverSeconds, play: switchOver }),
+  switchover: (): Scenario => ({
+    budgetSeconds: switchoverSeconds,
+    play: async (trial) => {
+      const [seconds] = await Promise.all([watchRejoin(trial), switchOver(trial)]);
+      trial.figures[rejoinFigure] = seconds;
+    },
+  }),
+  'kill-server': (): Scenario => crash('server'),
+  'kill-server-and-agent': (): Scenario => crash('server and agent'),
   'power-off': (): Scenario => failover(loseLeader),
   'power-off-both': (): Scenario => ({
     ...failover((trial) => loseLeader(trial, trial.consulLeader)),

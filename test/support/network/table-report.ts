@@ -17,7 +17,7 @@ export type TableResult = z.infer<typeof tableResult>;
 
 export const idleRow = 'idle';
 
-function markdown(head: readonly string[], rows: readonly (readonly string[])[]): string {
+export function markdown(head: readonly string[], rows: readonly (readonly string[])[]): string {
   return [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 

@@ -9,6 +9,11 @@ export interface TableRow {
   readonly dcs?: Readonly<Record<LabOptions['agent'], LabOptions['dcs']>>;
 }
 
+export const fastestSettings = {
+  slotkeeper: { failover_timeout: 5 },
+  patroni: { ttl: 20, loop_wait: 1, retry_timeout: 3 },
+};
+
 const synchronous = { synchronous: true };
 
 /** The events for which slotkeeper is compared with Patroni. */
@@ -18,7 +23,7 @@ export const tableRows: readonly TableRow[] = [
     name: 'power-off-fast',
     event: 'the same, with the fastest settings',
     scenario: 'power-off',
-    dcs: { slotkeeper: { failover_timeout: 5 }, patroni: { ttl: 20, loop_wait: 1, retry_timeout: 3 } },
+    dcs: fastestSettings,
   },
   { name: 'power-off-both', event: 'that host also led Consul', scenario: 'power-off-both' },
   { name: 'consul-election', event: 'Consul elects a leader', scenario: 'consul-leader-off' },

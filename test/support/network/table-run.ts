@@ -1,9 +1,9 @@
-import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import { measureIdle } from './idle.ts';
-import { Lab } from './lab.ts';
+import { inTurns, runInLabs, type LabJob } from './lab-jobs.ts';
 import type { LabOptions } from './options.ts';
+import { readResults } from './results-file.ts';
 import { scenarioOf } from './scenarios.ts';
 import { findingsIn, idleRow, tableReport, tableResult, type TableResult } from './table-report.ts';
 import type { TableRow } from './table-rows.ts';
@@ -22,11 +22,8 @@ export interface TableRun {
   readonly print: (line: string) => void;
 }
 
-interface Job {
-  readonly row: string;
+interface Job extends LabJob<Omit<TableResult, 'row' | 'agent'>> {
   readonly agent: string;
-  readonly options: Partial<LabOptions>;
-  readonly measure: (lab: Lab) => Promise<Omit<TableResult, 'row' | 'agent'>>;
 }
 
 /** Runs what the folder's results still lack, and returns the exit status. Both files are current after every run. */
@@ -34,7 +31,7 @@ export async function runTable(run: TableRun): Promise<number> {
   const { folder, print } = run;
   mkdirSync(folder, { recursive: true });
   const file = join(folder, 'results.jsonl');
-  const results = readResults(file);
+  const results = readResults(file, tableResult);
   const missing = (job: Job, wanted: number): Job[] => {
     const done = results.filter(({ row, agent }) => row === job.row && agent === job.agent).length;
     return Array.from({ length: wanted - done }, () => job);
@@ -53,61 +50,16 @@ export async function runTable(run: TableRun): Promise<number> {
       [`${results.length}/${total} ${result.agent} ${result.summary}`, ...findingsIn([result])].join('\n  FAILED: '),
     );
   };
-  const work = async (): Promise<void> => {
-    for (let job = queue.shift(); job !== undefined; job = queue.shift()) await useLab(job, queue, record, print);
-  };
   report();
-  await Promise.all(Array.from({ length: run.labs }, work));
+  await runInLabs(queue, run.labs, {
+    onResult: ({ row, agent }, measured) => record({ row, agent, ...measured }),
+    onAbort: ({ row, agent }, error, logs) =>
+      print(`ABORTED ${agent} ${row}: ${String(error)}${logs === null ? '' : `; logs are in ${logs}`}`),
+  });
   print(`\n${tableReport(results)}`);
   if (results.length === total) return findingsIn(results).length > 0 ? 1 : 0;
   print(`${total - results.length} runs were aborted; run the same command again to repeat them`);
   return 2;
-}
-
-/** Alternates between the kinds of labs, so that both agents meet the same load. */
-function inTurns(jobs: readonly Job[]): Job[] {
-  const turns = jobs.map((job, index) => ({
-    job,
-    // The kind with the most jobs left comes first.
-    left: jobs.slice(index).filter(({ options }) => isDeepStrictEqual(options, job.options)).length,
-  }));
-  return turns.sort((a, b) => b.left - a.left).map(({ job }) => job);
-}
-
-function readResults(file: string): TableResult[] {
-  const lines = readFileSync(file, { encoding: 'utf8', flag: 'a+' }).split('\n');
-  return lines.flatMap((line, index) => {
-    try {
-      return line === '' ? [] : [tableResult.parse(JSON.parse(line))];
-    } catch (cause) {
-      throw new Error(`line ${index + 1} of ${file} is not a result; delete it to repeat that run`, { cause });
-    }
-  });
-}
-
-/** Starting a lab costs more CPU than a trial, so it goes on to every queued job with the same options. */
-async function useLab(
-  first: Job,
-  queue: Job[],
-  record: (result: TableResult) => void,
-  print: TableRun['print'],
-): Promise<void> {
-  let job = first;
-  let lab: Lab | undefined;
-  try {
-    lab = await Lab.start(first.options);
-    for (;;) {
-      record({ row: job.row, agent: job.agent, ...(await job.measure(lab)) });
-      const next = queue.findIndex(({ options }) => isDeepStrictEqual(options, first.options));
-      if (next < 0 || job.row === idleRow) return;
-      job = queue.splice(next, 1)[0]!;
-    }
-  } catch (error) {
-    const logs = lab === undefined ? '' : `; logs are in ${await lab.keepLogs(job.row)}`;
-    print(`ABORTED ${job.agent} ${job.row}: ${String(error)}${logs}`);
-  } finally {
-    await lab?.close();
-  }
 }
 
 /** Patroni runs without a slot, so that no run waits for the restarts that its copies need. */
@@ -147,5 +99,5 @@ function idleJobs({ agents, idleSeconds, releasedBin }: TableRun): Job[] {
       ? []
       : [{ agent: 'released', options: { ...optionsFor('slotkeeper'), agentBin: releasedBin } }]),
   ];
-  return variants.map((variant) => ({ ...variant, row: idleRow, measure }));
+  return variants.map((variant) => ({ ...variant, row: idleRow, spendsLab: true, measure }));
 }

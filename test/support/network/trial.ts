@@ -46,6 +46,8 @@ export interface Outcome {
   /** The servers that accepted writes, in order; a restarted one appears again. */
   readonly primaries: readonly string[];
   readonly gaps: readonly Gap[];
+  /** Null if the rows could not be read. */
+  readonly table: TableEvidence | null;
   readonly figures: Readonly<Record<string, number>>;
   readonly summary: string;
   /** Where the logs were kept; null without failures. */
@@ -103,7 +105,7 @@ export async function runTrial(lab: Lab, name: string, scenario: Scenario, slack
   const summary = `${name}: ${[primaries.join(' > '), verdict.rowsKept.detail.split(':')[0], ...measured].join(', ')}`;
   lab.note(`${summary}\n${describeVerdict(verdict)}`);
   const logs = failures.length === 0 ? null : await keepState(lab, name);
-  return { failures, verdict, primaries, gaps: evidence.gaps ?? [], figures, summary, logs };
+  return { failures, verdict, primaries, gaps: evidence.gaps ?? [], table: tables[0] ?? null, figures, summary, logs };
 }
 
 /** Consul's leadership cannot be moved in every supported version, so the primary moves instead. */

@@ -13,14 +13,24 @@ export interface Write extends AcknowledgedRow {
   readonly answeredAtMs: number;
 }
 
-/** Inserts ten rows a second into every server that accepts them, regardless of which member is the leader. */
+/** It limits the resolution of a measured outage. */
+export interface Pace {
+  /** Between two rows, and between two polls of a standby. */
+  readonly pauseMs: number;
+  /** Before the next connection after an error. */
+  readonly retryMs: number;
+}
+
+/** Inserts rows into every server that accepts them, regardless of which member is the leader. */
 export class Writer {
   readonly writes: Write[] = [];
+  readonly #pace: Pace;
   readonly #onNewRun: (write: Write) => void;
   #lastId = 0;
   #isStopped = false;
 
-  constructor(onNewRun: (write: Write) => void) {
+  constructor(pace: Pace, onNewRun: (write: Write) => void = () => undefined) {
+    this.#pace = pace;
     this.#onNewRun = onNewRun;
   }
 
@@ -40,13 +50,13 @@ export class Writer {
       while (!stop.aborted && !this.#isStopped) {
         const { rowCount } = await client.query('SELECT WHERE NOT pg_is_in_recovery()');
         if (rowCount === 1) await this.#insert(server, client);
-        await delay(100);
+        await delay(this.#pace.pauseMs);
       }
     };
     while (!stop.aborted && !this.#isStopped) {
       // A failed write is not acknowledged. The verdict measures the time without writes.
       await withClient({ connectionString, connectionTimeoutMillis: 3_000, query_timeout: 5_000 }, write).catch(() =>
-        delay(250),
+        delay(this.#pace.retryMs),
       );
     }
   }
