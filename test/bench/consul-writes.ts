@@ -20,10 +20,15 @@ const writing = new Set([
   'give_turn',
 ]);
 
-export async function countWrites(cluster: SandboxCluster): Promise<WriteCount> {
+export async function countRaftEntries(cluster: SandboxCluster): Promise<number> {
   const self = JSON.parse(await cluster.consul.request('GET', '/v1/agent/self')) as {
     readonly Stats: { readonly raft: { readonly applied_index: string } };
   };
+  return Number(self.Stats.raft.applied_index);
+}
+
+export async function countWrites(cluster: SandboxCluster): Promise<WriteCount> {
+  const raftEntries = await countRaftEntries(cluster);
   let keyWrites = 0;
   for (const { agent } of cluster.members.values()) {
     const page = await (await fetch(`${agent.restUrl}/metrics`)).text();
@@ -34,5 +39,5 @@ export async function countWrites(cluster: SandboxCluster): Promise<WriteCount> 
       if (kind !== undefined && writing.has(kind) && outcome === 'done') keyWrites += Number(value);
     }
   }
-  return { raftEntries: Number(self.Stats.raft.applied_index), keyWrites };
+  return { raftEntries, keyWrites };
 }

@@ -20,7 +20,9 @@ import { measureFailovers } from './failovers.ts';
 import { managedCostLines, type ManagedCosts, measureManagedCost } from './managed-cost.ts';
 import { measureNative } from './native.ts';
 import { reportLines, type VersionReport } from './report.ts';
-import { measureScale, scaleHeading, scaleLine } from './scale.ts';
+import type { Keeper } from './scale-pair.ts';
+import { scaleHeading, scaleLine } from './scale-report.ts';
+import { measureScale } from './scale.ts';
 
 const { values } = parseArgs({
   options: {
@@ -125,10 +127,11 @@ async function measureManySlots(): Promise<readonly object[]> {
   if (!values.json) console.log(`PostgreSQL ${major}; CPU time in seconds per minute\n${scaleHeading}`);
   for (const { manager, counts } of managers) {
     const program = manager === 'patroni' ? null : manager === 'current' ? slotkeeperScript() : await agentOf(manager);
+    const keeper: Keeper = program === null ? { kind: 'patroni' } : { kind: 'slotkeeper', program };
     for (const slots of counts) {
       const endsWithFailover = manager === 'current' && slots === Math.max(...counts);
       const result = await inSandbox((sandbox) =>
-        measureScale(sandbox, { major, slots, program, seconds, endsWithFailover }),
+        measureScale(sandbox, { major, slots, keeper, seconds, probesStalls: true, endsWithFailover }),
       );
       if (!values.json) console.log(scaleLine(manager, slots, result));
       if (manager === 'current' && 'failure' in result) process.exitCode = 1;

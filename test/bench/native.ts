@@ -1,4 +1,5 @@
 import { findPostgres } from '../sandbox/locate.ts';
+import type { StandbyOptions } from '../sandbox/postgres-options.ts';
 import { startPrimary, startStandby, type PostgresServer } from '../sandbox/postgres-server.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
 import { eventually } from '../support/eventually.ts';
@@ -22,15 +23,8 @@ export async function measureNative(
   const postgres = await findPostgres(major, sandbox.progress);
   const primary = await startPrimary(sandbox, { name: 'own1', postgres, settings });
   const standbys: PostgresServer[] = [];
-  for (const name of ['own2', 'own3']) {
-    const standby = await startStandby(sandbox, { name, postgres, upstream: primary, settings });
-    await standby.alterSystem({
-      hot_standby_feedback: true,
-      primary_conninfo: `${primary.conninfo(name)} dbname=postgres`,
-      sync_replication_slots: true,
-    });
-    standbys.push(standby);
-  }
+  for (const name of ['own2', 'own3'])
+    standbys.push(await startSyncingStandby(sandbox, { name, postgres, upstream: primary, settings }));
   await primary.query('CREATE TABLE orders (id bigint PRIMARY KEY)');
   await primary.query('CREATE PUBLICATION bench FOR TABLE orders');
   const make = (slot: string): Promise<unknown> =>
@@ -53,7 +47,18 @@ export async function measureNative(
   return { slotUnderLoadMs, ...(await measureLatency('steady', primary, standbys)) };
 }
 
-async function isSynced(standby: PostgresServer, slot: string): Promise<boolean> {
+/** A standby that runs PostgreSQL's slot synchronization worker. */
+export async function startSyncingStandby(sandbox: Sandbox, options: StandbyOptions): Promise<PostgresServer> {
+  const standby = await startStandby(sandbox, options);
+  await standby.alterSystem({
+    hot_standby_feedback: true,
+    primary_conninfo: `${options.upstream.conninfo(options.name)} dbname=postgres`,
+    sync_replication_slots: true,
+  });
+  return standby;
+}
+
+export async function isSynced(standby: PostgresServer, slot: string): Promise<boolean> {
   const [row] = await standby.query<{ ready: boolean }>(
     `SELECT synced AND NOT temporary AND invalidation_reason IS NULL AS ready
        FROM pg_replication_slots WHERE slot_name = $1`,

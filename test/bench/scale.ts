@@ -1,211 +1,183 @@
-import { readFile } from 'node:fs/promises';
 import { loadavg } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { describeError } from '../../src/base/errors.ts';
-import { type SandboxMember, startCluster } from '../sandbox/cluster.ts';
 import type { PostgresServer } from '../sandbox/postgres-server.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
-import { childrenOf } from '../sandbox/system.ts';
-import { eventually } from '../support/eventually.ts';
 import { slotNames } from '../support/many-slots.ts';
-import { patroniOf, writeCommonFile } from '../support/patroni/agent.ts';
-import { fetchPatroni } from '../support/patroni/fetch.ts';
 import { type Move, moveSlots, watchCopies } from './moving-slots.ts';
-import { cpuSecondsWithEnded, usageOf } from './process-usage.ts';
 import { failOverWithSlots } from './scale-failover.ts';
+import { type Keeper, type Pair, type PairOptions, startPair, untilSynchronous } from './scale-pair.ts';
+import { agentsRssMiB, type PairUsage, usageOfPair } from './scale-usage.ts';
 import { stallProbe } from './stall-probe.ts';
 import { describeSeries, round } from './statistics.ts';
+import { measureNewSlot, untilCopied } from './usable-copies.ts';
 
-export interface ScaleBench {
+export interface ScaleBench extends Partial<Pick<PairOptions, 'synchronous' | 'dcs'>> {
   readonly major: number;
   readonly slots: number;
-  /** The agent's `bin.js`; null = Patroni. */
-  readonly program: string | null;
+  readonly keeper: Keeper;
   /** The length of the measurement. The warm-up before it and the search for stalls after it each take at least half as long. */
   readonly seconds: number;
-  readonly endsWithFailover: boolean;
+  /** Only slotkeeper's stalls can be measured. */
+  readonly probesStalls?: boolean;
+  /** Up to so many slots are added afterwards, one at a time. None is added once that has taken `seconds`. */
+  readonly newSlots?: number;
+  readonly endsWithFailover?: boolean;
+  /** The limit of each wait for copies. */
+  readonly timeoutMs?: number;
 }
 
-/** CPU time is in seconds per minute. All but `leaderCpu` concern the standby. */
+/** CPU time is in seconds per minute. A name without `leader` or `primary` concerns the standby. */
 export interface ScaleCost {
   /** From the declaration until the standby has every slot. */
   readonly setupSeconds: number;
   readonly failoverSeconds: number | null;
   readonly lagMedianMs: number;
+  /** Of every move in the measurement; null = it had not arrived after the timeout. */
+  readonly lagsMs: readonly (number | null)[];
+  /** Null = it had no copy after the timeout. */
+  readonly newSlotsMs: readonly (number | null)[];
+  /** An agent includes its helper processes. */
   readonly agentCpu: number;
   /** All processes of the server, those that have ended included. */
   readonly serverCpu: number;
   readonly leaderCpu: number;
+  /** Includes the workload. */
+  readonly primaryCpu: number;
+  readonly raftEntriesPerMinute: number;
   readonly stallMs: number | null;
   readonly rssMiB: number;
+  readonly leaderRssMiB: number;
   readonly load: number;
 }
 
-export type ScaleResult = ScaleCost | { readonly failure: string };
+export type ScaleResult = ScaleCost | { readonly failure: string; readonly timedOut?: 'setup' | 'lag' };
 
 const mostDatabases = 20;
-const timeoutMs = 240_000;
 
-/** A managed primary and one standby, with declared slots that all move every two seconds. */
-export async function measureScale(
-  sandbox: Sandbox,
-  { major, slots, program, seconds, endsWithFailover }: ScaleBench,
-): Promise<ScaleResult> {
-  const config = { postgresql: { parameters: { max_replication_slots: slots + 20, wal_level: 'logical' } } };
-  const cluster = await startCluster(sandbox, {
-    ...{ scope: 'scale', ha: 'manage', major, dynamicConfig: config },
-    agentUser: program === null ? 'server' : 'self',
-    members: ['node1', 'node2'].map((name) => ({ name, upstream: null })),
-  });
-  const [primary, standby] = [cluster.member('node1'), cluster.member('node2')];
+/** A primary and one standby, with slots that all move every two seconds. */
+export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise<ScaleResult> {
+  const { major, slots, seconds, synchronous = false, dcs = {}, timeoutMs = 240_000 } = bench;
   const probe =
-    program === null ? null : await stallProbe(await sandbox.makeFolder('probe', 'self'), program, seconds * 500);
-  const start = async (member: SandboxMember): Promise<number> => {
-    await writeCommonFile(member);
-    const patroni = probe === null ? patroniOf(sandbox, await fetchPatroni(), member) : null;
-    await (patroni?.start() ?? member.agent.start(probe?.program));
-    const url = `${member.agent.restUrl}/${member === primary ? 'primary' : 'replica'}`;
-    await eventually(
-      () =>
-        fetch(url).then(
-          ({ ok }) => ok,
-          () => false,
-        ),
-      { what: `${member.name} to run`, timeoutMs },
-    );
-    return patroni?.pid() ?? member.agent.process().pid;
-  };
-  const leaderPid = await start(primary);
+    bench.keeper.kind === 'slotkeeper' && bench.probesStalls === true
+      ? await stallProbe(await sandbox.makeFolder('probe', 'self'), bench.keeper.program, seconds * 500)
+      : null;
   const databases = Array.from({ length: Math.min(slots, mostDatabases) }, (_, index) => `db${index}`);
-  await primary.server.query(
-    'CREATE TABLE events (id int); CREATE PUBLICATION everything FOR ALL TABLES',
-    [],
-    'template1',
-  );
-  for (const database of databases) await primary.server.query(`CREATE DATABASE ${database}`);
-  await primary.server.query('CHECKPOINT');
-  const standbyPid = await start(standby);
-  const declared = slotNames(slots).map(
-    (name, index) =>
-      [name, { type: 'logical', database: databases[index % databases.length], plugin: 'pgoutput' }] as const,
-  );
-  const session = (await cluster.read()).leader?.session;
-  const declaredAtMs = performance.now();
-  await cluster.configure({ ...config, slots: Object.fromEntries(declared) });
+  const pair = await startPair(sandbox, {
+    ...{ major, synchronous, dcs, maxReplicationSlots: slots + 20 },
+    keeper: probe === null ? bench.keeper : { kind: 'slotkeeper', program: probe.program },
+    prepare: (primary) => createDatabases(primary, databases),
+  });
+  const { managed } = pair;
+  const session = async (): Promise<unknown> => (await managed?.cluster.read())?.leader?.session;
+  const firstSession = await session();
 
-  const stop = new AbortController();
+  const [stopMoving, stopWatching] = [new AbortController(), new AbortController()];
   const moves: Move[] = [];
   const failures: unknown[] = [];
   const background: Promise<unknown>[] = [];
+  const inBackground = (work: Promise<void>): unknown =>
+    background.push(work.catch((error: unknown) => failures.push(error)));
+  const within = async (limitMs: number, isDone: () => boolean): Promise<boolean> => {
+    const deadlineMs = performance.now() + limitMs;
+    while (failures.length === 0 && !isDone() && performance.now() < deadlineMs) await delay(25);
+    if (failures.length > 0) throw failures[0];
+    return isDone();
+  };
+  const stopBackground = (): Promise<unknown> => {
+    stopMoving.abort();
+    stopWatching.abort();
+    return Promise.all(background);
+  };
   try {
-    await eventually(async () => (await countSlots(standby.server)) === slots, {
-      what: 'all slots to reach the standby',
-      timeoutMs,
-      intervalMs: 500,
-    });
+    sandbox.progress('creating the slots');
+    const names = slotNames(slots);
+    const declaredAtMs = performance.now();
+    await pair.addSlots(names.map((name, index) => [name, databases[index % databases.length]!]));
+    // From the start, because some methods need a slot to advance before they can copy it.
+    inBackground(moveSlots(pair.primary, databases, moves, stopMoving.signal));
+    if (!(await untilCopied(pair, names, declaredAtMs + timeoutMs - performance.now(), 250))) {
+      if (failures.length > 0) throw failures[0];
+      return { failure: `the standby lacked slots after ${timeoutMs / 1_000} s`, timedOut: 'setup' };
+    }
     const setupSeconds = round((performance.now() - declaredAtMs) / 1_000);
+    sandbox.progress('warming up');
     let samplerPid = 0;
-    background.push(
-      moveSlots(primary.server, databases, moves, stop.signal).catch((error: unknown) => failures.push(error)),
-      watchCopies(standby.server, moves, (pid) => (samplerPid = pid), stop.signal).catch((error: unknown) =>
-        failures.push(error),
-      ),
-    );
+    inBackground(watchCopies(pair.standby, moves, (pid) => (samplerPid = pid), stopWatching.signal));
     // Each slot reads the WAL of the setup twice before its restart position has passed it.
     const areCopied = (sinceMs: number) => (): boolean =>
       databases.every((name) =>
         moves.some(({ database, atMs, copiedAtMs }) => database === name && atMs > sinceMs && copiedAtMs !== null),
       );
     const warmUp = delay(seconds * 500);
-    for (let pass = 0; pass < 3; pass += 1)
-      await eventually(areCopied(performance.now()), { what: 'the copies to follow', timeoutMs });
+    for (let pass = 0; pass < 3; pass += 1) {
+      if (!(await within(timeoutMs, areCopied(performance.now()))))
+        return { failure: `the copies did not follow within ${timeoutMs / 1_000} s`, timedOut: 'lag' };
+    }
+    if (synchronous) await untilSynchronous(pair, timeoutMs);
     await warmUp;
-    const usage = async (): Promise<Record<'server' | 'agent' | 'leader' | 'atMs', number>> => ({
-      server: await serverCpuSeconds(standby.server, samplerPid),
-      agent: usageOf(standbyPid).cpuSeconds,
-      leader: usageOf(leaderPid).cpuSeconds,
-      atMs: performance.now(),
-    });
-    const before = await usage();
+
+    sandbox.progress('measuring lag and cost');
+    const before = await usageOfPair(pair, samplerPid);
     await delay(seconds * 1_000);
-    const after = await usage();
-    const perMinute = (part: keyof typeof after): number =>
+    const after = await usageOfPair(pair, samplerPid);
+    const perMinute = (part: keyof PairUsage): number =>
       round(((after[part] - before[part]) * 60_000) / (after.atMs - before.atMs), 2);
-    const [stallMs] = await Promise.all([probe?.measure(standby.agent), delay(seconds * 500)]);
-    if (failures.length > 0) throw failures[0];
-    // A move that has not arrived counts with its age.
-    const lags = moves
-      .filter(({ atMs }) => atMs >= before.atMs && atMs <= after.atMs)
-      .map(({ atMs, copiedAtMs }) => (copiedAtMs ?? performance.now()) - atMs);
+    const [leaderRssMiB, rssMiB] = await agentsRssMiB(pair);
+    const load = round(loadavg()[0] ?? NaN);
+    const stallMs = managed === null ? undefined : await probe?.measure(managed.members[1].agent);
+    const measured = moves.filter(({ atMs }) => atMs >= before.atMs && atMs <= after.atMs);
+    await within(timeoutMs, () => measured.every(({ copiedAtMs }) => copiedAtMs !== null));
+    const lagsMs = measured.map(({ atMs, copiedAtMs }) => (copiedAtMs === null ? null : Math.round(copiedAtMs - atMs)));
+    stopWatching.abort();
+    if (bench.newSlots !== undefined) sandbox.progress('adding slots');
     const cost = {
       setupSeconds,
-      lagMedianMs: Math.round(describeSeries(lags).median),
-      agentCpu: perMinute('agent'),
-      serverCpu: perMinute('server'),
-      leaderCpu: perMinute('leader'),
+      lagMedianMs: Math.round(describeSeries(lagsMs.map((ms) => ms ?? timeoutMs)).median),
+      lagsMs,
+      newSlotsMs: await measureNewSlots(pair, bench, databases[0]!, timeoutMs),
+      agentCpu: perMinute('standbyAgent'),
+      serverCpu: perMinute('standbyServer'),
+      leaderCpu: perMinute('leaderAgent'),
+      primaryCpu: perMinute('primaryServer'),
+      raftEntriesPerMinute: perMinute('raftEntries'),
       stallMs: stallMs === undefined ? null : Math.round(stallMs),
-      rssMiB: Math.round(usageOf(standbyPid).rssMiB),
-      load: round(loadavg()[0] ?? NaN),
+      rssMiB: Math.round(rssMiB),
+      leaderRssMiB: Math.round(leaderRssMiB),
+      load,
     };
-    stop.abort();
-    await Promise.all(background);
-    if ((await cluster.read()).leader?.session !== session) throw new Error('the leader lost its session');
-    if (!endsWithFailover) return { ...cost, failoverSeconds: null };
-    const failoverMs = await failOverWithSlots(cluster, [primary, standby], databases, slots);
+    await stopBackground();
+    if (failures.length > 0) throw failures[0];
+    if ((await session()) !== firstSession) throw new Error('the leader lost its session');
+    if (bench.endsWithFailover !== true || managed === null) return { ...cost, failoverSeconds: null };
+    const failoverMs = await failOverWithSlots(managed.cluster, managed.members, databases, slots);
     return { ...cost, failoverSeconds: round(failoverMs / 1_000) };
   } catch (error) {
     return { failure: describeError(error) };
   } finally {
-    stop.abort();
-    await Promise.all(background);
+    // A commit waits for a synchronous standby that is down, until the sandbox closes.
+    void stopBackground();
   }
 }
 
-/** 0 while the server restarts for a copy. */
-async function countSlots(server: PostgresServer): Promise<number> {
-  return (await server.query(`SELECT FROM pg_replication_slots WHERE slot_name LIKE 'slot\\_%'`).catch(() => []))
-    .length;
+async function createDatabases(primary: PostgresServer, databases: readonly string[]): Promise<void> {
+  await primary.query('CREATE TABLE events (id int); CREATE PUBLICATION everything FOR ALL TABLES', [], 'template1');
+  for (const database of databases) await primary.query(`CREATE DATABASE ${database}`);
+  await primary.query('CHECKPOINT');
 }
 
-async function serverCpuSeconds({ dataDir }: PostgresServer, without: number): Promise<number> {
-  const postmaster = Number.parseInt(await readFile(join(dataDir, 'postmaster.pid'), 'utf8'));
-  const pids = [...(await childrenOf(postmaster)), postmaster].filter((pid) => pid !== without);
-  return cpuSecondsWithEnded(pids);
-}
-
-export const scaleHeading = line([
-  'manager',
-  'slots',
-  'lag ms',
-  'agent CPU',
-  'server CPU',
-  'leader CPU',
-  'stall ms',
-  'RSS MiB',
-  'setup s',
-  'failover s',
-  'load',
-]);
-
-export function scaleLine(manager: string, slots: number, result: ScaleResult): string {
-  if ('failure' in result) return `${line([manager, slots])}  ${result.failure}`;
-  const { lagMedianMs, agentCpu, serverCpu, leaderCpu, stallMs, rssMiB, setupSeconds, failoverSeconds, load } = result;
-  return line([
-    manager,
-    slots,
-    lagMedianMs,
-    agentCpu,
-    serverCpu,
-    leaderCpu,
-    stallMs ?? '-',
-    rssMiB,
-    setupSeconds,
-    failoverSeconds ?? '-',
-    load,
-  ]);
-}
-
-function line(cells: readonly (string | number)[]): string {
-  return cells.map((cell) => String(cell).padStart(11)).join('');
+/** The new slots move like the others. */
+async function measureNewSlots(
+  pair: Pair,
+  { slots, newSlots = 0, seconds }: ScaleBench,
+  database: string,
+  timeoutMs: number,
+): Promise<(number | null)[]> {
+  const deadlineMs = performance.now() + seconds * 1_000;
+  const tookMs: (number | null)[] = [];
+  for (const name of slotNames(slots + newSlots).slice(slots)) {
+    tookMs.push(await measureNewSlot(pair, name, database, timeoutMs));
+    if (performance.now() > deadlineMs) break;
+  }
+  return tookMs;
 }

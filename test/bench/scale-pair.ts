@@ -1,0 +1,112 @@
+// A primary and one standby whose logical slots are kept by slotkeeper, by Patroni or by PostgreSQL itself.
+
+import { type SandboxCluster, type SandboxMember, startCluster } from '../sandbox/cluster.ts';
+import { findPostgres } from '../sandbox/locate.ts';
+import { type PostgresServer, startPrimary } from '../sandbox/postgres-server.ts';
+import type { Sandbox } from '../sandbox/processes.ts';
+import { eventually } from '../support/eventually.ts';
+import { patroniOf, writeCommonFile } from '../support/patroni/agent.ts';
+import { fetchPatroni } from '../support/patroni/fetch.ts';
+import { startSyncingStandby } from './native.ts';
+
+/** `program` is the agent's `bin.js`. */
+export type Keeper =
+  | { readonly kind: 'slotkeeper'; readonly program: string }
+  | { readonly kind: 'patroni' }
+  | { readonly kind: 'native' };
+
+export interface PairOptions {
+  readonly major: number;
+  readonly keeper: Keeper;
+  readonly maxReplicationSlots: number;
+  readonly synchronous: boolean;
+  /** Further top-level settings of the cluster's configuration. */
+  readonly dcs: Readonly<Record<string, unknown>>;
+  /** Runs on the primary before the standby is cloned. */
+  readonly prepare: (primary: PostgresServer) => Promise<void>;
+}
+
+export interface Pair {
+  readonly primary: PostgresServer;
+  readonly standby: PostgresServer;
+  /** Null for native synchronization, which has no agent and no Consul. */
+  readonly managed: {
+    readonly cluster: SandboxCluster;
+    readonly members: readonly [SandboxMember, SandboxMember];
+    readonly leaderPid: number;
+    readonly standbyPid: number;
+  } | null;
+  /** Adds pgoutput slots, given as name and database, in the keeper's usual way. An agent creates them later. */
+  addSlots(slots: readonly (readonly [name: string, database: string])[]): Promise<void>;
+}
+
+export function startPair(sandbox: Sandbox, options: PairOptions): Promise<Pair> {
+  return options.keeper.kind === 'native' ? startNative(sandbox, options) : startManaged(sandbox, options);
+}
+
+async function startManaged(sandbox: Sandbox, options: PairOptions): Promise<Pair> {
+  const { major, keeper } = options;
+  const config = {
+    ...options.dcs,
+    synchronous_mode: options.synchronous,
+    postgresql: { parameters: { max_replication_slots: options.maxReplicationSlots, wal_level: 'logical' } },
+  };
+  const cluster = await startCluster(sandbox, {
+    ...{ scope: 'scale', ha: 'manage', major, dynamicConfig: config },
+    agentUser: keeper.kind === 'patroni' ? 'server' : 'self',
+    members: ['node1', 'node2'].map((name) => ({ name, upstream: null })),
+  });
+  const [primary, standby] = [cluster.member('node1'), cluster.member('node2')];
+  const start = async (member: SandboxMember): Promise<number> => {
+    await writeCommonFile(member);
+    const patroni = keeper.kind === 'patroni' ? patroniOf(sandbox, await fetchPatroni(), member) : null;
+    await (keeper.kind === 'slotkeeper' ? member.agent.start(keeper.program) : patroni?.start());
+    const url = `${member.agent.restUrl}/${member === primary ? 'primary' : 'replica'}`;
+    await eventually(async () => (await fetch(url)).ok, { what: `${member.name} to run`, timeoutMs: 240_000 });
+    return patroni?.pid() ?? member.agent.process().pid;
+  };
+  const leaderPid = await start(primary);
+  await options.prepare(primary.server);
+  const standbyPid = await start(standby);
+  const slots: Record<string, unknown> = {};
+  return {
+    primary: primary.server,
+    standby: standby.server,
+    managed: { cluster, members: [primary, standby], leaderPid, standbyPid },
+    addSlots: (added) => {
+      for (const [name, database] of added) slots[name] = { type: 'logical', database, plugin: 'pgoutput' };
+      return cluster.configure({ ...config, slots });
+    },
+  };
+}
+
+async function startNative(sandbox: Sandbox, options: PairOptions): Promise<Pair> {
+  const postgres = await findPostgres(options.major, sandbox.progress);
+  const common = { postgres, settings: { max_replication_slots: options.maxReplicationSlots } };
+  const primary = await startPrimary(sandbox, { name: 'node1', ...common });
+  await options.prepare(primary);
+  const standby = await startSyncingStandby(sandbox, { name: 'node2', upstream: primary, ...common });
+  await primary.alterSystem({
+    synchronized_standby_slots: standby.slotName,
+    synchronous_standby_names: options.synchronous ? standby.name : null,
+  });
+  const create = `SELECT pg_create_logical_replication_slot(name, 'pgoutput', failover => true) FROM unnest($1::text[]) name`;
+  return {
+    primary,
+    standby,
+    managed: null,
+    addSlots: async (added) => {
+      for (const database of new Set(added.map(([, each]) => each)))
+        await primary.query(create, [added.filter(([, each]) => each === database).map(([name]) => name)], database);
+    },
+  };
+}
+
+export async function untilSynchronous({ primary }: Pair, timeoutMs: number): Promise<void> {
+  const synchronous = "SELECT FROM pg_stat_replication WHERE sync_state = 'sync'";
+  await eventually(async () => (await primary.query(synchronous)).length > 0, {
+    what: 'a synchronous standby',
+    timeoutMs,
+    intervalMs: 200,
+  });
+}
