@@ -44,6 +44,12 @@ const tasks = {
     await runTypeScript('test/bench/main.ts', args);
   },
 
+  async compare(args) {
+    await installDependencies();
+    await build();
+    await runTypeScript('test/bench/compare/main.ts', args);
+  },
+
   async build() {
     await installDependencies();
     await build();

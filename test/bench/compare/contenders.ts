@@ -1,0 +1,20 @@
+import { fastestSettings } from '../../support/network/table-rows.ts';
+
+export const contenderNames = ['slotkeeper', 'slotkeeper-fast', 'patroni', 'patroni-fast', 'native'] as const;
+export type ContenderName = (typeof contenderNames)[number];
+
+export interface Contender {
+  readonly title: string;
+  /** Null for PostgreSQL's own slot synchronization. */
+  readonly agent: 'slotkeeper' | 'patroni' | null;
+  /** The cluster settings that differ from the defaults. */
+  readonly dcs: Readonly<Record<string, unknown>>;
+}
+
+export const contenders: Readonly<Record<ContenderName, Contender>> = {
+  slotkeeper: { title: 'slotkeeper', agent: 'slotkeeper', dcs: {} },
+  'slotkeeper-fast': { title: 'slotkeeper, fastest', agent: 'slotkeeper', dcs: fastestSettings.slotkeeper },
+  patroni: { title: 'Patroni', agent: 'patroni', dcs: {} },
+  'patroni-fast': { title: 'Patroni, fastest', agent: 'patroni', dcs: fastestSettings.patroni },
+  native: { title: 'native', agent: null, dcs: {} },
+};

@@ -1,0 +1,67 @@
+import yargs from 'yargs';
+import { mostSlots } from '../../../src/domain/slot-limit.ts';
+import { nativeSince } from '../../../src/view/slots/method.ts';
+import { integer } from '../../support/network/integer-option.ts';
+import { contenderNames, type ContenderName } from './contenders.ts';
+import { rowNames } from './rows.ts';
+
+export interface Comparison {
+  readonly folder: string;
+  readonly contenders: readonly ContenderName[];
+  readonly rows: readonly string[];
+  readonly slots: readonly number[];
+  readonly runs: number;
+  readonly slotRuns: number;
+  readonly seconds: number;
+  readonly timeoutSeconds: number;
+  readonly labs: number;
+  readonly major: number;
+  readonly repeat: boolean;
+  readonly writeDocs: boolean;
+  /** The command line for the report, without the name of the folder. */
+  readonly command: string;
+  readonly print: (line: string) => void;
+}
+
+function slotCounts(counts: readonly number[]): number[] {
+  if (counts.some((count) => !Number.isInteger(count) || count < 1 || count > mostSlots))
+    throw new Error(`--slots must list integers from 1 to ${mostSlots}`);
+  return [...new Set(counts)];
+}
+
+/** Throws for invalid arguments. */
+export function comparisonOf(args: readonly string[], print: Comparison['print']): Comparison {
+  const list = { array: true, requiresArg: true } as const;
+  const parsed = yargs(args)
+    .scriptName('npm run compare --')
+    .usage('$0 FOLDER [options]\n\nCompare slotkeeper with Patroni and native slot synchronization.')
+    .epilog('An earlier run in FOLDER is continued. docs/benchmarks.md describes the method.')
+    .parserConfiguration({ 'parse-positional-numbers': false })
+    .options({
+      contenders: { ...list, choices: contenderNames, describe: 'Only these contenders' },
+      rows: { ...list, choices: rowNames, describe: 'Only these rows' },
+      slots: { ...list, type: 'number', default: [1, 100, 1_000], coerce: slotCounts, describe: 'Numbers of slots' },
+      runs: { ...integer('runs', 'Runs of each event', 0), default: 3 },
+      'slot-runs': { ...integer('slot-runs', 'Runs with each number of slots', 0), default: 1 },
+      seconds: { ...integer('seconds', 'How long lag and cost are measured', 4), default: 20 },
+      timeout: { ...integer('timeout', 'Seconds to wait for copies; an event gets twice as long'), default: 120 },
+      labs: { ...integer('labs', 'Clusters at once, for runs that wait for a timeout'), default: 6 },
+      major: { ...integer('major', "PostgreSQL's major version", nativeSince), default: 18 },
+      repeat: { type: 'boolean', default: false, describe: 'First discard the earlier results of the selection' },
+      'write-docs': { type: 'boolean', default: false, describe: 'Put the table and the chart into docs/' },
+    })
+    .demandCommand(1, 1, 'Name a folder for the results, before the options', 'Name only one folder')
+    .strictOptions()
+    .version(false)
+    .fail(false)
+    .parseSync();
+  const { slots, runs, slotRuns, seconds, labs, major, repeat, writeDocs } = parsed;
+  const folder = String(parsed._[0]);
+  return {
+    ...{ folder, slots, runs, slotRuns, seconds, labs, major, repeat, writeDocs, print },
+    contenders: contenderNames.filter((name) => parsed.contenders?.includes(name) ?? true),
+    rows: parsed.rows ?? rowNames,
+    timeoutSeconds: parsed.timeout,
+    command: ['npm run compare -- FOLDER', ...args.toSpliced(args.indexOf(folder), 1)].join(' '),
+  };
+}

@@ -1,0 +1,85 @@
+// The lines of the table and of the chart.
+
+import { contenders, type ContenderName } from './contenders.ts';
+import type { Figure, Result } from './results.ts';
+import { eventRows, slotContenders, slotCountsIn, slotRow, type EventRow } from './rows.ts';
+
+export interface Line {
+  readonly title: string;
+  readonly figure: Figure;
+  /** The results of these rows are pooled. */
+  readonly rows: readonly string[];
+  /** For whom the figure exists. */
+  readonly contenders: readonly ContenderName[];
+}
+
+export interface Section {
+  readonly title: string;
+  /** `measure` and `count` show the median and the range, `total` the sum of all runs. */
+  readonly kind: 'measure' | 'count' | 'total';
+  readonly isCharted: boolean;
+  readonly lines: readonly Line[];
+}
+
+const hasAgent = (name: ContenderName): boolean => contenders[name].agent !== null;
+const withAgent = (line: Line): Line => ({ ...line, contenders: line.contenders.filter(hasAgent) });
+
+function eventLine(figure: Figure, title: string, rows: readonly EventRow[]): Line {
+  const all = rows.flatMap(({ alone, inParallel }) => [...alone, ...inParallel]);
+  return { title, figure, rows: rows.map(({ name }) => name), contenders: [...new Set(all)] };
+}
+
+/** Only the lines whose rows have results, and only sections with lines. */
+export function sectionsOf(results: readonly Result[]): Section[] {
+  const ran = results.map(({ row }) => row);
+  const perEvent = (figure: Figure): Line[] => eventRows.map((row) => eventLine(figure, row.title, [row]));
+  const named = (name: string): EventRow[] => eventRows.filter((row) => row.name === name);
+  const perCount = (figure: Figure): Line[] =>
+    slotCountsIn(ran).map((slots) => ({
+      title: `${slots.toLocaleString('en-US')} ${slots === 1 ? 'slot' : 'slots'}`,
+      figure,
+      rows: [slotRow(slots)],
+      contenders: slotContenders,
+    }));
+  const charted = (title: string, lines: Line[], kind: Section['kind'] = 'measure'): Section => ({
+    ...{ title, kind, lines },
+    isCharted: true,
+  });
+  const listed = (...args: Parameters<typeof charted>): Section => ({ ...charted(...args), isCharted: false });
+  const sections = [
+    charted('Time without writes, s', perEvent('withoutWrites').map(withAgent)),
+    listed("Consul's election within that time, s", [
+      eventLine('election', 'dead host that also led Consul', named('dead-host-and-consul-leader')),
+    ]),
+    charted('Until the old primary streams again, s', [eventLine('rejoin', 'switchover', named('switchover'))]),
+    listed('Rows repeated at the consumer', perEvent('repeated'), 'count'),
+    listed('Rows missing at the consumer', perEvent('missing'), 'total'),
+    listed(
+      'Other harm',
+      [
+        eventLine('lost', 'acknowledged rows lost, all events', eventRows),
+        withAgent(eventLine('twoPrimaries', 'two writable primaries, all events', eventRows)),
+        eventLine('failovers', "primary stopped, Consul's leader lost", named('consul-leader')),
+      ],
+      'total',
+    ),
+    charted('Slot lag, s', perCount('lag')),
+    charted('Time to protect a new slot, s', perCount('newSlot')),
+    listed('Time to create and copy all slots, s', perCount('setup')),
+    charted('CPU of both agents, s per minute', perCount('agentsCpu').map(withAgent)),
+    charted('CPU of the standby server, s per minute', perCount('standbyCpu')),
+    listed('CPU of the primary server, s per minute', perCount('primaryCpu')),
+    charted('Memory of both agents, MiB', perCount('memory').map(withAgent), 'count'),
+    charted('Consul writes per minute', perCount('consulWrites').map(withAgent), 'count'),
+  ];
+  return sections
+    .map((section) => ({
+      ...section,
+      lines: section.lines.filter(({ rows }) => rows.some((row) => ran.includes(row))),
+    }))
+    .filter(({ lines }) => lines.length > 0);
+}
+
+export function resultsOf(results: readonly Result[], { rows }: Line, contender: ContenderName): Result[] {
+  return results.filter((one) => one.contender === contender && rows.includes(one.row));
+}

@@ -1,0 +1,58 @@
+import { markdown } from '../../support/network/table-report.ts';
+import { contenderNames, contenders, type ContenderName } from './contenders.ts';
+import { formatSample, samplesOf, spreadOf, valueOf, type Result, type Sample } from './results.ts';
+import { resultsOf, sectionsOf, type Line, type Section } from './sections.ts';
+
+const plural = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
+
+function describeSpread(samples: readonly Sample[], isCount: boolean): string | null {
+  const spread = spreadOf(samples);
+  if (spread === null) return null;
+  const [least, median, most] = [spread.least, spread.median, spread.most].map((one) => formatSample(one, isCount));
+  return least === most ? median! : `${median} (${least} to ${most})`;
+}
+
+function cell(all: readonly Result[], { kind }: Section, line: Line, contender: ContenderName): string {
+  if (!line.contenders.includes(contender)) return '–';
+  const results = resultsOf(all, line, contender);
+  const samples = samplesOf(results, line.figure);
+  const failed = results.filter(({ failure, figures }) => failure !== undefined && !(line.figure in figures)).length;
+  if (samples.length === 0) return failed > 0 ? 'failed' : 'not run';
+  const total = samples.reduce<number>((sum, sample) => sum + valueOf(sample), 0);
+  const text =
+    kind === 'total'
+      ? `${formatSample(total, true)} in ${plural(samples.length, 'run')}`
+      : describeSpread(samples, kind === 'count')!;
+  return failed === 0 ? text : `${text}; ${failed} failed`;
+}
+
+/** What the figures were measured with. A resumed run can have several of each. */
+function conditions(results: readonly Result[]): string[] {
+  const distinct = (of: (result: Result) => string | readonly string[]): string[] => [...new Set(results.flatMap(of))];
+  const loads = [false, true].flatMap((inParallel) => {
+    const samples = results.filter((one) => one.inParallel === inParallel).map(({ load }) => load);
+    const spread = describeSpread(samples, false);
+    return spread === null ? [] : `${spread} with ${inParallel ? 'several clusters' : 'one cluster'}`;
+  });
+  const failures = distinct(({ contender, row, failure }) =>
+    failure === undefined ? [] : `Failed: ${contenders[contender].title}, \`${row}\`: ${failure}.`,
+  );
+  return [
+    `Command: ${distinct(({ environment }) => `\`${environment.command}\``).join(', then ')}.`,
+    `Hardware: ${distinct(({ environment }) => environment.hardware).join('; ')}.`,
+    `Versions: ${distinct(({ environment }) => environment.versions).join(', ')}.`,
+    `Load average: ${loads.join('; ')}.`,
+    ...failures,
+  ];
+}
+
+export function comparisonTable(results: readonly Result[]): string {
+  if (results.length === 0) return 'Nothing has been measured.\n';
+  const rows = sectionsOf(results).flatMap((section) => [
+    [`**${section.title}**`, ...contenderNames.map(() => '')],
+    ...section.lines.map((line) => [line.title, ...contenderNames.map((name) => cell(results, section, line, name))]),
+  ]);
+  const head = ['median (range); lower is better', ...contenderNames.map((name) => contenders[name].title)];
+  const notes = conditions(results).map((text) => `- ${text}`);
+  return `${markdown(head, rows)}\n\n${notes.join('\n')}\n`;
+}

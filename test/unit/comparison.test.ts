@@ -1,0 +1,170 @@
+import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { comparisonChart } from '../bench/compare/chart.ts';
+import type { ContenderName } from '../bench/compare/contenders.ts';
+import { writeDocs } from '../bench/compare/docs.ts';
+import { comparisonOf, type Comparison } from '../bench/compare/options.ts';
+import { planOf } from '../bench/compare/plan.ts';
+import { defectsIn, type Result } from '../bench/compare/results.ts';
+import { runComparison } from '../bench/compare/run.ts';
+import { comparisonTable } from '../bench/compare/table.ts';
+import { rowFigures } from '../bench/compare/workload.ts';
+
+const environment = { command: 'npm run compare -- FOLDER', hardware: '2 cores', versions: ['PostgreSQL 18.1'] };
+
+function ran(contender: ContenderName, row: string, figures: Result['figures'], over: Partial<Result> = {}): Result {
+  return { contender, row, figures, inParallel: false, load: 0.5, environment, ...over };
+}
+
+function parse(...args: readonly string[]): Comparison {
+  return comparisonOf(args, () => undefined);
+}
+
+async function aFolder(): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-test-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  return folder;
+}
+
+const results = [
+  ...[0.31, 0.2, 1.24].map((seconds) => ran('slotkeeper', 'switchover', { withoutWrites: [seconds], missing: [0] })),
+  ran('patroni', 'switchover', { withoutWrites: [10], missing: [3] }, { inParallel: true, load: 4 }),
+  ran('patroni', 'switchover', {}, { failure: 'no healthy cluster within 240 s' }),
+  ran('slotkeeper', 'slots:1000', { newSlot: [1, 2, { over: 60 }], memory: [1_250] }),
+  ran('patroni', 'slots:1000', { setup: [{ over: 60 }] }, { failure: 'the standby lacked slots after 60 s' }),
+  ran('native', 'slots:1000', { newSlot: [20, { over: 60 }] }),
+];
+
+describe('the table', () => {
+  const lines = comparisonTable(results).split('\n');
+
+  test('has the median and the range, and tells failed, not run and not applicable apart', () => {
+    expect(lines).toContain('| switchover | 0.31 (0.20 to 1.2) | – | 10.0; 1 failed | not run | – |');
+    expect(lines).toContain('| 1,000 slots | 1,250 | – | failed | not run | – |');
+    expect(lines).toContain('- Failed: Patroni, `switchover`: no healthy cluster within 240 s.');
+  });
+
+  test('never shows a timeout as a measured time', () => {
+    expect(lines).toContain(
+      '| 1,000 slots | 2.0 (1.0 to over 60) | – | failed | not run | over 40 (20.0 to over 60) |',
+    );
+    expect(lines).toContain('| 1,000 slots | not run | – | over 60 | not run | not run |');
+  });
+
+  test('adds up harm, so that a median cannot hide it', () => {
+    expect(lines).toContain('| switchover | 0 in 3 runs | – | 3 in 1 run; 1 failed | not run | – |');
+  });
+
+  test('records the conditions', () => {
+    expect(lines).toEqual(
+      expect.arrayContaining([
+        '- Command: `npm run compare -- FOLDER`.',
+        '- Hardware: 2 cores.',
+        '- Versions: PostgreSQL 18.1.',
+        '- Load average: 0.50 with one cluster; 4.0 with several clusters.',
+      ]),
+    );
+  });
+});
+
+describe('the chart', () => {
+  const dead = (contender: ContenderName, seconds: number): Result =>
+    ran(contender, 'dead-host', { withoutWrites: [seconds] });
+
+  test('puts each median on its tick of a logarithmic scale', () => {
+    const chart = comparisonChart([dead('slotkeeper', 0.1), dead('patroni', 100), dead('patroni-fast', 1)]);
+    const ticks = new Map(
+      [...chart.matchAll(/x="(\d+)"[^>]*text-anchor="middle"\s*>\s*([\d.]+)\s*</g)].map(([, x, tick]) => [tick, x]),
+    );
+    expect([...ticks.keys()]).toEqual(['0.1', '1', '10', '100']);
+    const markers = [...chart.matchAll(/class="marker" transform="translate\((\d+) /g)].map(([, x]) => x);
+    expect(markers.slice(-3)).toEqual(['0.1', '100', '1'].map((tick) => ticks.get(tick)));
+  });
+
+  test('has a legend, and labels timeouts and failures', () => {
+    const chart = comparisonChart(results);
+    for (const text of ['Patroni, fastest', 'native', 'over 40', 'failed']) expect(chart).toContain(`>${text}<`);
+  });
+
+  test.each([[[]], [[dead('slotkeeper', 0)]], [results]])('has only finite coordinates (%#)', (some) => {
+    expect(comparisonChart(some)).not.toMatch(/NaN|Infinity|undefined/);
+  });
+});
+
+test.each([
+  [[], 'Name a folder'],
+  [['a', 'b'], 'Name only one folder'],
+  [['a', '--runs', '1.5'], '--runs must be an integer of at least 0'],
+  [['a', '--major', '16'], '--major must be an integer of at least 17'],
+  [['a', '--slots', '1', '1001'], '--slots must list integers from 1 to 1000'],
+  [['a', '--slots', 'many'], '--slots must list integers from 1 to 1000'],
+  [['a', '--contenders', 'stolon'], /Given: "stolon", Choices: "slotkeeper"/],
+  [['a', '--rows', 'fire'], /Given: "fire", Choices: "kill-server"/],
+  [['a', '--rows'], 'Not enough arguments following: rows'],
+  [['a', '--quick'], 'Unknown argument: quick'],
+])('the arguments %j are refused', (args, message) => {
+  expect(() => parse(...args)).toThrow(message);
+});
+
+test('the recorded command does not name the folder', () => {
+  expect(parse('/home/me/results', '--runs', '5').command).toBe('npm run compare -- FOLDER --runs 5');
+});
+
+test('a run continues earlier results, and --repeat discards only those of the selection', () => {
+  const selection = ['a', '--rows', 'switchover', '--contenders', 'slotkeeper', 'patroni'];
+  expect(planOf(parse(...selection), results)).toMatchObject({ kept: results, runs: [{ contender: 'patroni' }] });
+  const { kept, runs } = planOf(parse(...selection, '--repeat'), results);
+  expect(kept).toEqual(results.filter(({ row }) => row === 'slots:1000'));
+  expect(runs).toHaveLength(6);
+});
+
+test('only events that wait for a timeout run in parallel', () => {
+  const parallel = planOf(parse('a', '--contenders', 'slotkeeper'), []).runs.filter(({ inParallel }) => inParallel);
+  expect(new Set(parallel.map(({ row }) => row))).toEqual(
+    new Set(['dead-host', 'dead-host-and-consul-leader', 'consul-leader']),
+  );
+});
+
+test('a row that the new primary lacks is lost, and one that only the consumer lacks is missing', () => {
+  const acknowledged = [1, 2, 3, 4].map((id) => ({ id }));
+  const consumers = [{ slot: 'direct', firstRow: 1, received: new Set([1]) }];
+  expect(rowFigures({ acknowledged, kept: new Set([1, 2, 3]), consumers }, 7)).toEqual({
+    repeated: [7],
+    missing: [2],
+    lost: [1],
+  });
+});
+
+test("only slotkeeper's failures and harm are defects", () => {
+  expect(defectsIn(results)).toEqual([]);
+  expect(defectsIn([ran('slotkeeper-fast', 'dead-host', { lost: [1], missing: [0] })])).toEqual([
+    'slotkeeper-fast, dead-host: acknowledged rows were lost',
+  ]);
+});
+
+test('a damaged line of the results is named', async () => {
+  const folder = await aFolder();
+  await writeFile(join(folder, 'results.jsonl'), `${JSON.stringify(results[0])}\n{"row":`);
+  await expect(runComparison(parse(folder))).rejects.toThrow(/line 2 of .*results\.jsonl is not a result/);
+});
+
+test('--write-docs replaces only the marked region, and refuses a page without it', async () => {
+  const folder = await aFolder();
+  const page = join(folder, 'benchmarks.md');
+  await copyFile(new URL('../../docs/benchmarks.md', import.meta.url), page);
+  const outside = (text: string): string => text.replace(/<!-- comparison:start -->.*<!-- comparison:end -->/s, '');
+  const before = await readFile(page, 'utf8');
+  await writeDocs(folder, [ran('patroni', 'dead-host', { withoutWrites: [4_321] })]);
+  expect(await readFile(page, 'utf8')).toContain('4,321');
+  await writeDocs(folder, results);
+  const after = await readFile(page, 'utf8');
+  expect(after).toContain('0.31 (0.20 to 1.2)');
+  expect(after).not.toContain('4,321');
+  expect(outside(after)).toBe(outside(before));
+  expect(await readFile(join(folder, 'comparison.svg'), 'utf8')).toBe(comparisonChart(results));
+
+  await writeFile(page, '# Benchmarks\n');
+  await expect(writeDocs(folder, results)).rejects.toThrow('must contain <!-- comparison:start -->');
+});
