@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { restoreSlotsCommand } from '../../../src/cli/backup/restore-slots.ts';
+import type { Terminal } from '../../../src/cli/terminal/terminal.ts';
 import { readSlotBackup } from '../../../src/postgres/backup/slot-backup.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { childrenOf, commandLineOf } from '../../../src/process/process-table.ts';
@@ -194,6 +196,29 @@ describe.each((await eachPostgresSince(13)).slice(-1))('a restored server, Postg
     command.kill('SIGTERM');
     await eventually(() => command.exitCode !== null, { what: 'the command to end', timeoutMs: 30_000 });
     expect(await restored.postmasterPid()).toBeUndefined();
+
+    // On a terminal, it shows how far the replay is.
+    await rm(asked);
+    const [shown, ending]: [string[], AbortController] = [[], new AbortController()];
+    const terminal: Terminal = {
+      ...{
+        out: (line) => void shown.push(line),
+        err: (line) => void shown.push(line),
+        columns: 80,
+        colour: false,
+        env: {},
+      },
+      ...{ onHangup: () => undefined, stop: ending.signal, confirm: null, readInput: () => Promise.resolve('') },
+    };
+    const { dataDir, binDir } = restored;
+    const options = { dataDir, binDir, configDir: null, username: 'postgres', beyond: '0/9000000', json: false };
+    await Promise.all([
+      expect(restoreSlotsCommand(options, terminal)).rejects.toThrow(),
+      eventually(() => existsSync(asked) && /^Replaying WAL on [^]*\b16 MB/.test(shown.join('\n')), {
+        what: 'the progress of the replay',
+        timeoutMs: 30_000,
+      }).finally(() => ending.abort()),
+    ]);
 
     // In the checkpoint at the end of the recovery.
     await rm(asked);
