@@ -8,7 +8,7 @@ import { recordWorkingSettings } from './working-settings.ts';
 export async function restartObstacle(work: ManagedContext, signal: AbortSignal): Promise<string | null> {
   const inFiles = await startObstacle(work, configOptions(work), signal);
   try {
-    const inHba = await work.alone(() => recordWorkingSettings(work, 'running', signal));
+    const inHba = await recordWorkingSettings(work, 'running', signal);
     return inFiles ?? inHba;
   } catch (error) {
     if (error instanceof ServerError && error.trouble === 'refused') return inFiles ?? error.message;

@@ -1,6 +1,7 @@
 import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
+import type { Connection } from '../connection/client.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
 import { isOfRecovery, settingsOfSafety } from '../managed/conf-text.ts';
@@ -55,44 +56,55 @@ function isRevertible(name: string): boolean {
 
 /**
  * Records what the running server uses, and resolves to the error in its `hba_file`, if any. Only a start proves all TLS
- * settings. Later they are recorded only as far as they can be checked.
+ * settings. Later they are recorded only as far as they can be checked. At a start, the caller holds `work.alone`.
  */
 export async function recordWorkingSettings(
   work: ManagedContext,
   moment: 'started' | 'running',
   signal: AbortSignal,
 ): Promise<string | null> {
+  // Before the lock is taken, because the write barrier makes a new connection wait.
   const connection = await connectLocally(work, signal).catch(() => null);
   // A restart or a new configuration may be what lets the agent connect again. The former record stays.
   if (connection === null) return null;
+  const record = (): Promise<string | null> => recordThrough(connection, work, moment, signal);
   try {
-    const running = await connection.run(runningSettings(), signal);
-    const entries = await connection.run(fileEntries(), signal);
-    const hbaError = await connection.run(hbaObstacle(), signal);
-    const before = await readWorkingSettings(work);
-    const now = new Map(running.map(({ name, value }) => [name, value]));
-    const isTlsValid = (await tlsObstacle(work.place.directory.root, now)) === null;
-    const recorded = running.flatMap(({ name, value, needsRestart }) => {
-      const isProven = needsRestart || moment === 'started' || (isTlsValid && tlsSettings.includes(name));
-      return isRevertible(name) ? [[name, isProven ? value : (before?.values[name] ?? value)] as const] : [];
-    });
-    const hba = running.filter(({ name }) => name === 'hba_file').map(({ value }) => value);
-    const included = [...new Set(entries.map(({ file }) => file))].filter((file) => isOperators(work, file));
-    const areValid = !entries.some(({ file, hasError }) => hasError && included.includes(file));
-    await onWorkingFiles(work, 'save', [...(hbaError === null ? hba : []), ...(areValid ? included : [])]);
-    const note = {
-      member: work.settings.member,
-      major: await majorOf(work),
-      values: Object.fromEntries(recorded),
-      files: [...hba, ...included],
-      reverted: before?.reverted ?? null,
-    };
-    // A full disk must not prevent a restart or a change of the configuration. The former note stays usable.
-    await writeWorkingSettings(work, note).catch(() => undefined);
-    return hbaError;
+    return await (moment === 'started' ? record() : work.alone(record));
   } finally {
     await connection.close();
   }
+}
+
+async function recordThrough(
+  connection: Connection,
+  work: ManagedContext,
+  moment: 'started' | 'running',
+  signal: AbortSignal,
+): Promise<string | null> {
+  const running = await connection.run(runningSettings(), signal);
+  const entries = await connection.run(fileEntries(), signal);
+  const hbaError = await connection.run(hbaObstacle(), signal);
+  const before = await readWorkingSettings(work);
+  const now = new Map(running.map(({ name, value }) => [name, value]));
+  const isTlsValid = (await tlsObstacle(work.place.directory.root, now)) === null;
+  const recorded = running.flatMap(({ name, value, needsRestart }) => {
+    const isProven = needsRestart || moment === 'started' || (isTlsValid && tlsSettings.includes(name));
+    return isRevertible(name) ? [[name, isProven ? value : (before?.values[name] ?? value)] as const] : [];
+  });
+  const hba = running.filter(({ name }) => name === 'hba_file').map(({ value }) => value);
+  const included = [...new Set(entries.map(({ file }) => file))].filter((file) => isOperators(work, file));
+  const areValid = !entries.some(({ file, hasError }) => hasError && included.includes(file));
+  await onWorkingFiles(work, 'save', [...(hbaError === null ? hba : []), ...(areValid ? included : [])]);
+  const note = {
+    member: work.settings.member,
+    major: await majorOf(work),
+    values: Object.fromEntries(recorded),
+    files: [...hba, ...included],
+    reverted: before?.reverted ?? null,
+  };
+  // A full disk must not prevent a restart or a change of the configuration. The former note stays usable.
+  await writeWorkingSettings(work, note).catch(() => undefined);
+  return hbaError;
 }
 
 /** The other files contain the role, the upstream and the synchronous standbys, so an old version is never restored. */
