@@ -13,31 +13,50 @@ import { privateOwnership, type ServerUser } from '../control/server-user.ts';
  * the server's user if the parent of the data directory is not writable. An existing file is found in either place.
  */
 export async function sidePath(root: string, name: string, user: ServerUser): Promise<string> {
-  const found = await existingSidePaths(root, name, user);
-  for (const path of found) if (await mayWriteIn(dirname(path), user)) return path;
-  const beside = `${root}.slotkeeper-${name}`;
-  if (await mayWriteIn(dirname(root), user)) return found[0] ?? beside;
+  return (await sidePaths(root, user))(name);
+}
+
+/** `sidePath` for several files at one moment. The directories are examined only once. */
+export async function sidePaths(root: string, user: ServerUser): Promise<(name: string) => Promise<string>> {
+  const [folders, isBesideWritable] = await Promise.all([existingFolders(user), mayWriteIn(dirname(root), user)]);
+  return async (name) => {
+    const found = await existingIn(folders, root, name);
+    const beside = `${root}.slotkeeper-${name}`;
+    for (const path of found)
+      if (path === beside ? isBesideWritable : await mayWriteIn(dirname(path), user)) return path;
+    return (isBesideWritable ? null : await privatePath(root, name, user, found[0])) ?? found[0] ?? beside;
+  };
+}
+
+/** Null = no private directory can be provided. `readOnly`: where the file exists and cannot be changed. */
+async function privatePath(root: string, name: string, user: ServerUser, readOnly?: string): Promise<string | null> {
   for (const folder of privateFolders(user)) {
     if (!(await providePrivate(folder, user))) continue;
     const path = pathIn(folder, root, name);
-    const [readOnly] = found;
     if (readOnly === undefined) return path;
     // A marker or a note that cannot be deleted would come back after its copy is deleted.
     return neverDeleted.has(name) && (await copied(readOnly, path, user)) ? path : readOnly;
   }
-  return found[0] ?? beside;
+  return null;
 }
 
 const neverDeleted: ReadonlySet<string> = new Set(['pgpass', 'surroundings', 'agent']);
 
 /** Every place where that file exists. Creates nothing. */
 export async function existingSidePaths(root: string, name: string, user: ServerUser): Promise<readonly string[]> {
-  const beside = `${root}.slotkeeper-${name}`;
-  const found = (await exists(beside)) ? [beside] : [];
-  for (const folder of privateFolders(user)) {
-    const path = pathIn(folder, root, name);
-    if ((await isPrivate(folder, user)) && (await exists(path))) found.push(path);
-  }
+  return existingIn(await existingFolders(user), root, name);
+}
+
+async function existingIn(folders: readonly string[], root: string, name: string): Promise<readonly string[]> {
+  const found: string[] = [];
+  for (const path of [`${root}.slotkeeper-${name}`, ...folders.map((folder) => pathIn(folder, root, name))])
+    if (await exists(path)) found.push(path);
+  return found;
+}
+
+async function existingFolders(user: ServerUser): Promise<readonly string[]> {
+  const found: string[] = [];
+  for (const folder of privateFolders(user)) if (await isPrivate(folder, user)) found.push(folder);
   return found;
 }
 

@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import { type DataDirectory, dataDirectory } from '../files/data-directory.ts';
 import type { ServerUser } from '../control/server-user.ts';
-import { sidePath } from '../files/side-files.ts';
+import { sidePaths } from '../files/side-files.ts';
 import type { ManagedServerSettings } from './settings.ts';
 
 /**
@@ -53,9 +53,10 @@ export async function withSideFiles(place: Place, user: ServerUser): Promise<Pla
   const prefix = `${root}.slotkeeper-`;
   const located = { ...place };
   const keys = ['configNote', 'environment', 'unfinished', 'program', 'pgpass', 'keptLayout', 'walSpool'] as const;
+  const sidePath = await sidePaths(root, user);
   await Promise.all(
     keys.map(async (key) => {
-      if (place[key].startsWith(prefix)) located[key] = await sidePath(root, place[key].slice(prefix.length), user);
+      if (place[key].startsWith(prefix)) located[key] = await sidePath(place[key].slice(prefix.length));
     }),
   );
   return located;

@@ -30,10 +30,12 @@ export async function promoteClosed(
   signal: AbortSignal,
   warn?: SkipWarning,
 ): Promise<void> {
-  await closeForWrites(work, signal);
-  // The postmaster reloads as soon as it is resumed, so the connections that were waiting can write.
+  await work.alone(() => writeClosedFile(work, 'closed'));
+  // A suspended postmaster reloads as soon as it is resumed, before it accepts the connections that were waiting.
+  const beforeRequest = (isBarred: boolean): Promise<void> =>
+    isBarred ? signalReload(work) : closeForWrites(work, signal);
   const beforeOpening = async (): Promise<void> => {
-    // Not through `alone`: its holder may be waiting for a connection, which the barrier blocks. No other work writes this file now.
+    // Not through `alone`: connections are blocked until this is done, and no other work writes this file now.
     await writeClosedFile(work, 'open');
     await signalReload(work);
   };
@@ -41,7 +43,16 @@ export async function promoteClosed(
   try {
     const { place, settings } = work;
     await promoteBeyond(
-      { directory: place.directory, clock: settings.clock, connection, beyond, request, beforeOpening, warn },
+      {
+        directory: place.directory,
+        clock: settings.clock,
+        connection,
+        beyond,
+        request,
+        beforeRequest,
+        beforeOpening,
+        warn,
+      },
       signal,
     );
   } finally {

@@ -21,12 +21,14 @@ export interface PromotionSteps {
   readonly beyond: Lsn;
   /** Resolves once the promotion has been requested, as by `pg_ctl promote -W`. */
   readonly request: () => Promise<unknown>;
+  /** Runs just before the request. `isBarred`: whether the barrier could be raised. */
+  readonly beforeRequest?: (isBarred: boolean) => Promise<void>;
   /** Runs after the skip, just before the barrier is lifted. */
   readonly beforeOpening?: () => Promise<void>;
   readonly warn: SkipWarning | undefined;
 }
 
-const pollMs = 10;
+const pollMs = 5;
 /** A promotion that makes no progress for this long may be waiting for the postmaster. */
 const stalledMs = 30_000;
 const backlogBytes = 16n * 2n ** 20n;
@@ -63,6 +65,7 @@ export async function promoteBeyond(steps: PromotionSteps, signal: AbortSignal):
 
 async function requestPromotion(steps: PromotionSteps, barrier: Barrier | null, signal: AbortSignal): Promise<void> {
   try {
+    await steps.beforeRequest?.(barrier !== null);
     signal.throwIfAborted();
     await steps.request();
   } catch (error) {

@@ -9,10 +9,12 @@ export async function missingLibraries(
   postgres: string | null,
   values: ReadonlyMap<string, string>,
 ): Promise<readonly string[]> {
+  const names = librariesIn(values.get('shared_preload_libraries') ?? '');
+  if (names.length === 0) return [];
   const libdir = (postgres === null ? null : await libraryFolder(postgres)) ?? '$libdir';
   const folders = (values.get('dynamic_library_path') ?? '$libdir').split(':');
   const missing: string[] = [];
-  for (const name of librariesIn(values.get('shared_preload_libraries') ?? '')) {
+  for (const name of names) {
     const places = name.includes('/') ? [name] : folders.map((folder) => join(folder, name));
     const paths = places.map((place) => place.replace(/^\$libdir/, () => libdir));
     if (!paths.every((path) => isAbsolute(path))) continue;
