@@ -51,6 +51,7 @@ import {
   fenceMarginMs,
   usualLeaseMs,
 } from './view/lead/lease.ts';
+import { isOutageNew } from './view/lead/outage.ts';
 import { type Observation, partsOf } from './view/observation.ts';
 import { isAdvance } from './view/slots/advances.ts';
 import { movedSlot } from './view/slots/moved-slots.ts';
@@ -155,6 +156,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         ...{ consul, keys, decodeConfig: settings.decodeConfig, clock, random },
         // A Consul server can also die without any other request noticing it.
         ...{ recovered$, waitMs: 10_000, overdueMs: 1_000 },
+        isUrgent: () => isOutageNew(last.view),
         doubt$: merge(
           silenceToConfirm(views$),
           // The refusal shows a change that the running blocking query should have returned.

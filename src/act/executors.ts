@@ -160,6 +160,7 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       await server.alterSettings([], signal);
       return null;
     },
+    reconnect: (_action, signal) => done(server.alterSettings([], signal)),
     alter_settings: async ({ changes }, signal) => {
       await server.alterSettings(changes, signal);
       return null;

@@ -61,6 +61,8 @@ export interface ActionKinds {
   set_feedback: { fields: { mode: FeedbackMode }; result: null };
   /** Makes the standby send feedback now, by a reload, instead of within wal_receiver_status_interval (10 s). */
   hurry_feedback: { fields: object; result: null };
+  /** Makes the standby connect to its upstream now, by a reload, instead of within wal_retrieve_retry_interval (5 s). */
+  reconnect: { fields: object; result: null };
   /** Uses ALTER SYSTEM and a reload. `why`: for the log. */
   alter_settings: { fields: { changes: readonly SettingChange[]; why: string }; result: null };
   /** Adds the database that PostgreSQL's own synchronisation needs to `primary_conninfo`; the rest stays as it is. */
@@ -304,6 +306,7 @@ export function laneOf(action: Action): string {
     case 'configure_server':
     case 'set_feedback':
     case 'hurry_feedback':
+    case 'reconnect':
     case 'reserve_wal':
     case 'alter_settings':
     case 'set_upstream_database':
@@ -377,6 +380,7 @@ export function letsWrite(action: Action): boolean {
     case 'start_after_copy':
     case 'set_feedback':
     case 'hurry_feedback':
+    case 'reconnect':
     case 'reserve_wal':
     case 'alter_settings':
     case 'set_upstream_database':

@@ -33,6 +33,7 @@ const backoffOf: Readonly<Record<ActionKind, BackoffPolicy>> = {
   start_after_copy: { firstMs: 1_000, factor: 2, maxMs: 60_000 },
   set_feedback: slotBackoff,
   hurry_feedback: slotBackoff,
+  reconnect: slotBackoff,
   alter_settings: slotBackoff,
   reserve_wal: slotBackoff,
   set_upstream_database: slotBackoff,

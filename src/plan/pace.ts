@@ -4,11 +4,13 @@ import { hasPatroni, leaderName } from '../domain/cluster.ts';
 import { maxLsn } from '../domain/lsn.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import { leasedTerm } from '../view/lead/lease.ts';
+import { isOutageNew } from '../view/lead/outage.ts';
 import { awaitsReply } from '../view/lead/replies.ts';
 import { untilTokenMs } from '../view/memory.ts';
 import { holdsLeader, membersWaiting, reportsPromptly } from '../view/select.ts';
-import type { View } from '../view/view.ts';
+import type { LeadMemory, View } from '../view/view.ts';
 import type { Hold } from './intent.ts';
+import { needsFinalLook } from './lead/race.ts';
 import { untilRemoteReadMs } from './lead/remote-slots.ts';
 import { snapshotEveryMs } from './slots/snapshots.ts';
 
@@ -32,6 +34,7 @@ const loadedForMs = 5_000;
 
 /** This server may be promoted when the leader is gone, and its promotion must be noticed at once. */
 const leaderlessMs = 50;
+const endOfStreamMs = 25;
 const settlingMs = 200;
 /** How long the agent looks faster than usual for a slot that is missing or was just copied. */
 const settlingForMs = 30_000;
@@ -83,6 +86,8 @@ function nextLook(view: View): number | Pick<LookAgain, 'afterMs' | 'glance'> {
   // PostgreSQL logs every refused login.
   if (view.nowMs - (view.local.health.lockedOutSinceMs ?? Infinity) >= emptyMs) return emptyMs;
   if (contact.kind !== 'good') return look === null ? quietMs : settlingMs;
+  // The end of the promotion causes a look. Earlier ones would only start work that competes with it.
+  if (view.running.get('server')?.action.kind === 'promote') return quietMs;
   const { ballot, replies } = view.memory.lead;
   if (ballot !== null) return leaderlessMs;
   if (look?.role === 'standby') return awaitsReply(replies) ? settlingMs : standbyMs(view);
@@ -124,13 +129,21 @@ function competesWithPatroni({ self, local, consul: { keys } }: View): boolean {
 /** A standby acts on what it reads from Consul. It looks often only until its own actions are done. */
 function standbyMs(view: View): number {
   const { keys } = view.consul;
-  if ((keys !== null && leaderName(keys) === null) || competesWithPatroni(view)) return leaderlessMs;
+  if (needsFinalLook(view)) return 0;
+  if (competesWithPatroni(view)) return leaderlessMs;
+  if (isOutageNew(view)) return awaitsEndOfStream(view.memory.lead) ? endOfStreamMs : settlingMs;
+  if (keys !== null && leaderName(keys) === null) return leaderlessMs;
   const { missing, copies, native } = view.memory;
   const begunAtMs = [...copies.values()].map(({ lastAtMs }) => lastAtMs);
   if (missing.names !== '') begunAtMs.push(missing.sinceMs);
   if (native.waiting.slots.size > 0) begunAtMs.push(native.waiting.sinceMs);
   if (begunAtMs.some((atMs) => view.nowMs - atMs < settlingForMs)) return settlingMs;
   return reportsPromptly(view) || !isFollowingClosely(view) ? emptyMs : longestRestMs;
+}
+
+/** An election needs the end of the old stream, and so does the reconnection to a restarted leader. */
+function awaitsEndOfStream({ streamless, followed, outage }: LeadMemory): boolean {
+  return streamless === null && (followed?.atMs ?? -Infinity) < (outage?.sinceMs ?? -Infinity);
 }
 
 /**

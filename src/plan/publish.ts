@@ -19,6 +19,7 @@ import { lastVerdicts } from '../view/slots/last-verdicts.ts';
 import { nativeWantsSnapshot } from '../view/slots/native.ts';
 import { closedBecause } from '../view/slots/positions.ts';
 import { usableTemplates, waitsForSnapshot } from '../view/slots/templates.ts';
+import { isOutageNew } from '../view/lead/outage.ts';
 import type { View, ConsulView } from '../view/view.ts';
 import type { Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
@@ -144,6 +145,8 @@ export function planMember(view: View, member: Member): readonly Intent[] {
   const before = own?.session === session ? own.value : null;
   if (before !== null) {
     if (equal(before, withoutDrift(before, member))) return [];
+    // Every write costs all agents a turn, while clients are waiting for them.
+    if (isOutageNew(view) && equal(standingOf(before), standingOf(member))) return [];
     const { memberWrittenAtMs, movedAtMs } = view.memory;
     const isTime = view.nowMs - (memberWrittenAtMs ?? -Infinity) >= timesOf(view).loopWait * 1_000;
     // Once slots are at rest, their final positions are written once.
@@ -152,6 +155,11 @@ export function planMember(view: View, member: Member): readonly Intent[] {
     if (!isTime && !isOldPosition && equal(withoutDetails(before), withoutDetails(member))) return [];
   }
   return [act({ kind: 'publish_member', session, former, member })];
+}
+
+/** What an election, a handover and clients need to know of a member at once. */
+function standingOf({ state, role, isPromoting, extras }: Member): unknown {
+  return { state, role, isPromoting, bid: extras?.bid, candidacy: extras?.candidacy };
 }
 
 /** The member with its published positions where these have hardly changed. */

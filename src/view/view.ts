@@ -276,6 +276,13 @@ export interface ConfiguredMemory {
   readonly review?: SettingsReview;
 }
 
+/** The latest period in which Consul showed no leader with a running server. It affects only timing, never who may lead. */
+export interface Outage {
+  readonly sinceMs: number;
+  /** Null = it continues. */
+  readonly endedAtMs: number | null;
+}
+
 /** What must be remembered to lead, or to take part in the race for it (`lead-memory.ts`). */
 export interface LeadMemory {
   /** Null = somebody holds the leader key, or the keys are not known yet. */
@@ -296,6 +303,9 @@ export interface LeadMemory {
   readonly gaveUp: { readonly term: number; readonly why: Reason } | null;
   /** Since when the server has not served clients; null = it does, even if it refuses the agent. */
   readonly downSinceMs: number | null;
+  readonly outage?: Outage | null;
+  /** When this standby was last told to reconnect to its upstream. */
+  readonly reconnectedAtMs?: number;
   /** Since when this standby receives no stream. `from`: the WAL position that the leader had published by then. */
   readonly streamless: { readonly sinceMs: number; readonly from: Lsn | null } | null;
   /**

@@ -23,6 +23,8 @@ export interface PrefixWatch {
   readonly recovered$?: Observable<unknown>;
   /** A blocking read that is this late is sent again, and only a failure of that one is trouble. */
   readonly overdueMs?: number;
+  /** Whether clients are waiting for the next change. A read that brought news is then followed by the next one at once. */
+  readonly isUrgent?: () => boolean;
 }
 
 const usualWaitMs = 55_000;
@@ -144,7 +146,8 @@ async function follow(watch: PrefixWatch, held: HeldRead, emit: Emit, stop: Abor
     empty = news === null && (read.index > index || isGivenUp) ? empty + 1 : 0;
     // The index is lower than before: Consul was restored or restarted, so what we know may be wrong. Start again.
     index = read.index < index || isGivenUp ? 0 : read.index;
-    await pause(clock, Math.min(longestPauseMs, shortestPauseMs * 2 ** empty) + pauseJitterMs * random(), stop);
+    const pauseMs = Math.min(longestPauseMs, shortestPauseMs * 2 ** empty) + pauseJitterMs * random();
+    if (news === null || watch.isUrgent?.() !== true) await pause(clock, pauseMs, stop);
   }
 }
 

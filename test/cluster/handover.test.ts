@@ -97,6 +97,23 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
       );
     });
 
+    test('is not needed after a crash, and the standbys reconnect without waiting for their retry interval', async () => {
+      const alter = async (change: string): Promise<void> => {
+        for (const { server } of [candidate, third]) {
+          await server.query(`alter system ${change}`);
+          await server.query('select pg_reload_conf()');
+        }
+      };
+      await alter(`set wal_retrieve_retry_interval = '1h'`);
+      await leader.server.kill();
+      await eventually(
+        async () => (await leader.server.query(`select from pg_stat_replication where state = 'streaming'`)).length > 1,
+        { what: 'both standbys to stream again', timeoutMs },
+      );
+      await alter('reset wal_retrieve_retry_interval');
+      expect(await untilWhole(cluster())).toBe(leader.name);
+    });
+
     test('does not stop the primary for a dead candidate', async () => {
       const started = await startOf(leader);
       await whileFrozen(candidate, switchOver);

@@ -1,6 +1,6 @@
 import { equal } from '../../base/equal.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
-import { freshLook } from '../../view/select.ts';
+import { freshLook, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -8,18 +8,31 @@ import { awaitsRemoteLine, isToFollowAnother } from './remote-line.ts';
 
 /** A reload takes effect within a fraction of a second. One without effect is repeated only after this time. */
 const againAfterMs = 10_000;
+/** By default, PostgreSQL itself has tried again after this time. */
+const usualRetryMs = 5_000;
 
 /** Points a running standby at its proper upstream and its slot there. */
 export function planFollow(view: View, plan: ServerPlan): readonly Intent[] {
   const look = freshLook(view.local);
   const { upstream } = plan;
   if (look?.role !== 'standby' || upstream === null) return [];
-  if (!isToFollowAnother(look, upstream)) return [];
+  if (!isToFollowAnother(look, upstream)) return isToReconnect(view) ? [act({ kind: 'reconnect' })] : [];
   if (awaitsRemoteLine(view)) return [hold('follow', { code: 'remote_timeline_unknown' })];
   const { followed } = view.memory.lead;
   if (followed !== null && equal(followed.upstream, upstream) && view.nowMs - followed.atMs < againAfterMs)
     return [hold('follow', { code: 'upstream_overruled', upstream: upstream.member })];
   return [act({ kind: 'follow', plan })];
+}
+
+/**
+ * Whether the leader's server is back, and this standby has not tried to reach it since. PostgreSQL would wait for
+ * `wal_retrieve_retry_interval`, and synchronous commits would wait too, or continue without this standby.
+ */
+function isToReconnect(view: View): boolean {
+  const { outage, streamless, followed, reconnectedAtMs = -Infinity } = view.memory.lead;
+  const backAtMs = outage?.endedAtMs ?? -Infinity;
+  if (streamless === null || view.nowMs - backAtMs >= usualRetryMs || isPaused(view)) return false;
+  return Math.max(reconnectedAtMs, followed?.atMs ?? -Infinity) < backAtMs;
 }
 
 /** A rewound standby accepts no connections before it has received more WAL. If the leader changes meanwhile, it must still follow. */

@@ -70,6 +70,12 @@ function isFinalLook({ local, memory: { lead } }: View, vacantSinceMs: number): 
   return (local.lookedAtMs ?? -Infinity) >= Math.max(vacantSinceMs, endedMs);
 }
 
+/** Whether the stream has ended, so that one more look makes the bid final. */
+export function needsFinalLook(view: View): boolean {
+  const { vacant, streamless } = view.memory.lead;
+  return vacant !== null && streamless !== null && !isFinalLook(view, vacant.sinceMs);
+}
+
 /** A restarted standby shows how much WAL it has only by replaying it. That may never end, so the wait is limited. */
 function isCatchingUp(view: View, vacantSinceMs: number): boolean {
   const look = freshLook(view.local);

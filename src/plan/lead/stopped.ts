@@ -3,6 +3,7 @@ import type { DiskState } from '../../domain/disk.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { isManualFailover } from '../../view/lead/handover.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
+import { briefOutageMs } from '../../view/lead/outage.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
@@ -10,6 +11,7 @@ import { act, hold } from '../intent.ts';
 import { foreignBecause } from '../refusal.ts';
 import { slotsBeforeStart } from '../slots/first-slots.ts';
 import { isMendable, planDiverged, remedyFor } from './diverged.ts';
+import { haveAllDeclined } from './failed-handover.ts';
 import { conflictWithoutLeader, relationOnDisk } from './history-relation.ts';
 import { leaseWaits, termWaits } from './promote.ts';
 import { releaseBecause } from './release.ts';
@@ -28,6 +30,7 @@ export function startAlone(view: View, plan: ServerPlan): readonly Intent[] {
     // meanwhile.
     const isOver = view.memory.lead.deposed?.term === keys?.leader?.modifyIndex;
     if (isHeld && !isOver) return [hold('server', { code: 'earlier_run_holds_key' })];
+    if (awaitsSuccessor(view)) return [hold('server', { code: 'handed_over' })];
     // With a `restore_command`, diverged data may not even start, so this member would never lead and be rewound.
     if (awaitsRemoteLine(view) || remoteLine(view)?.isPrimary === true) {
       const relation = relationOnDisk(view, disk);
@@ -41,6 +44,13 @@ export function startAlone(view: View, plan: ServerPlan): readonly Intent[] {
       ? [act({ kind: 'start_server', plan: withRemoteSource(view, disk, plan), term: null })]
       : [hold('server', { code: 'unproven_without_leader', cause: conflict })];
   });
+}
+
+/** After a handover, a server that starts with its new upstream streams sooner than one that is started first and reconfigured. */
+function awaitsSuccessor(view: View): boolean {
+  const { unfinishedHandover, vacant } = view.memory.lead;
+  if (unfinishedHandover === null || vacant === null) return false;
+  return view.nowMs - vacant.sinceMs < briefOutageMs && !haveAllDeclined(view);
 }
 
 /**

@@ -37,6 +37,7 @@ const attempts: Readonly<Record<ActionKind, readonly [what: string, told: ToldCa
   start_after_copy: ['start PostgreSQL after the slot copy', 'problem'],
   set_feedback: ['change hot_standby_feedback', 'postgresql'],
   hurry_feedback: ['trigger hot standby feedback', 'postgresql'],
+  reconnect: ['reconnect to the upstream server', 'postgresql'],
   alter_settings: ['change settings', 'postgresql'],
   set_upstream_database: ['add dbname to primary_conninfo', 'postgresql'],
   sync_slots: ["run PostgreSQL's native slot synchronization", 'postgresql'],

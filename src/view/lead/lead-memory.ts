@@ -21,6 +21,7 @@ import { heldTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs, longestLeaseMs,
 import { memberSlotsAfter } from './member-slots.ts';
 import { memberStreamsAfter } from './member-streams.ts';
 import { quorumAfter } from './quorum-proof.ts';
+import { outageAfter } from './outage.ts';
 import { ownAfterPublish } from './own-lease.ts';
 import { remoteAfter } from './remote-slots.ts';
 import { backlogAfter } from './replay.ts';
@@ -83,6 +84,7 @@ export function leadAfterStart(view: View, action: Action): LeadMemory {
   if (action.kind === 'publish_lease')
     return { ...lead, lease: { ...lead.lease, own: ownAfterPublish(ownLease(view), action, view.nowMs) } };
   if (action.kind === 'follow') return { ...lead, followed: { upstream: action.plan.upstream, atMs: view.nowMs } };
+  if (action.kind === 'reconnect') return { ...lead, reconnectedAtMs: view.nowMs };
   // If writing the term's record fails, only the disk shows whether it exists.
   const data = { ...lead.data, isUnled: false };
   if (action.kind === 'record_term') return { ...lead, data };
@@ -278,6 +280,7 @@ export function rememberLead(before: View, view: View): View {
     deposed: deposedAfter(before, view),
     lastLeader: lastLeaderAfter(view),
     downSinceMs: servingServer(view.local) !== null ? null : (view.memory.lead.downSinceMs ?? view.nowMs),
+    outage: outageAfter(before, view),
     streamless: streamlessAfter(view),
     request: requestAfter(view),
     unfinishedHandover: unfinishedHandoverAfter(view),

@@ -39,6 +39,7 @@ function follow(
   steps: readonly Step[],
   random = 0,
   decodeConfig: DecodeConfig = () => ({ config: null, problems: [] }),
+  isUrgent = () => false,
 ) {
   const script = [...steps];
   const consul: Pick<ConsulPort, 'readPrefix'> = {
@@ -51,13 +52,22 @@ function follow(
       return { index: step.index, entries: step.entries ?? [] };
     },
   };
-  leave = run.follow(watchPrefix({ consul, keys, decodeConfig, clock: run.clock, random: () => random, doubt$ }));
+  leave = run.follow(
+    watchPrefix({ consul, keys, decodeConfig, clock: run.clock, random: () => random, doubt$, isUrgent }),
+  );
 }
 
 const indexes = (): number[] => calls.map(({ index }) => index);
 const down = new ConsulError('connection refused', null);
 
 describe('news', () => {
+  test('are followed by the next read at once while clients wait, and an empty answer is not', async () => {
+    const steps = [1, 2].map((index) => ({ index, entries: [status] }));
+    follow(steps, 0, undefined, () => true);
+    await run.until(100);
+    expect(calls.map(({ atMs }) => atMs)).toEqual([0, 0, 10]);
+  });
+
   test('the first answer is news, also when nothing is there: absent is not the same as not received', async () => {
     follow([{ error: down }, { afterMs: 10, index: 5 }]);
     await run.until(0);
