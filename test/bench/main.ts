@@ -134,7 +134,7 @@ async function measureManySlots(): Promise<readonly object[]> {
         measureScale(sandbox, { major, slots, keeper, seconds, probesStalls: true, endsWithFailover }),
       );
       if (!values.json) console.log(scaleLine(manager, slots, result));
-      if (manager === 'current' && 'failure' in result) process.exitCode = 1;
+      if (manager === 'current' && ('failure' in result || !result.isWarm)) process.exitCode = 1;
       reports.push({ postgres: major, manager, slots, ...result });
     }
   }

@@ -5,6 +5,7 @@ import { findPostgres } from '../sandbox/locate.ts';
 import { type PostgresServer, startPrimary } from '../sandbox/postgres-server.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
 import { eventually } from '../support/eventually.ts';
+import { withClient } from '../support/network/sql.ts';
 import { patroniOf, writeCommonFile } from '../support/patroni/agent.ts';
 import { fetchPatroni } from '../support/patroni/fetch.ts';
 import { startSyncingStandby } from './native.ts';
@@ -36,9 +37,13 @@ export interface Pair {
     readonly leaderPid: number;
     readonly standbyPid: number;
   } | null;
-  /** Adds pgoutput slots, given as name and database, in the keeper's usual way. An agent creates them later. */
-  addSlots(slots: readonly (readonly [name: string, database: string])[]): Promise<void>;
+  /** Has the keeper copy the slots of `createSlots`. */
+  protect(slots: readonly PlacedSlot[]): Promise<void>;
+  /** Adds a protected pgoutput slot in the keeper's usual way. An agent creates it later. */
+  addSlot(name: string, database: string): Promise<void>;
 }
+
+export type PlacedSlot = readonly [name: string, database: string];
 
 export function startPair(sandbox: Sandbox, options: PairOptions): Promise<Pair> {
   return options.keeper.kind === 'native' ? startNative(sandbox, options) : startManaged(sandbox, options);
@@ -52,7 +57,9 @@ async function startManaged(sandbox: Sandbox, options: PairOptions): Promise<Pai
     postgresql: { parameters: { max_replication_slots: options.maxReplicationSlots, wal_level: 'logical' } },
   };
   const cluster = await startCluster(sandbox, {
-    ...{ scope: 'scale', ha: 'manage', major, dynamicConfig: config },
+    ...{ scope: 'scale', ha: 'manage', major },
+    // Until the first declaration, Patroni would drop the slots and slotkeeper would copy them.
+    dynamicConfig: { ...config, ignore_slots: [{ plugin: 'pgoutput' }] },
     agentUser: keeper.kind === 'patroni' ? 'server' : 'self',
     members: ['node1', 'node2'].map((name) => ({ name, upstream: null })),
   });
@@ -69,14 +76,16 @@ async function startManaged(sandbox: Sandbox, options: PairOptions): Promise<Pai
   await options.prepare(primary.server);
   const standbyPid = await start(standby);
   const slots: Record<string, unknown> = {};
+  const declare = (added: readonly PlacedSlot[]): Promise<void> => {
+    for (const [name, database] of added) slots[name] = { type: 'logical', database, plugin: 'pgoutput' };
+    return cluster.configure({ ...config, slots });
+  };
   return {
     primary: primary.server,
     standby: standby.server,
     managed: { cluster, members: [primary, standby], leaderPid, standbyPid },
-    addSlots: (added) => {
-      for (const [name, database] of added) slots[name] = { type: 'logical', database, plugin: 'pgoutput' };
-      return cluster.configure({ ...config, slots });
-    },
+    protect: declare,
+    addSlot: (name, database) => declare([[name, database]]),
   };
 }
 
@@ -90,16 +99,45 @@ async function startNative(sandbox: Sandbox, options: PairOptions): Promise<Pair
     synchronized_standby_slots: standby.slotName,
     synchronous_standby_names: options.synchronous ? standby.name : null,
   });
-  const create = `SELECT pg_create_logical_replication_slot(name, 'pgoutput', failover => true) FROM unnest($1::text[]) name`;
   return {
     primary,
     standby,
     managed: null,
-    addSlots: async (added) => {
-      for (const database of new Set(added.map(([, each]) => each)))
-        await primary.query(create, [added.filter(([, each]) => each === database).map(([name]) => name)], database);
+    protect: async (slots) => {
+      for (const [database, names] of byDatabase(slots)) {
+        await withClient({ connectionString: `${primary.connUrl(database)}?replication=database` }, async (client) => {
+          for (const name of names)
+            await client.query(`ALTER_REPLICATION_SLOT ${client.escapeIdentifier(name)} (FAILOVER)`);
+        });
+      }
+    },
+    addSlot: async (name, database) => {
+      const create = "SELECT pg_create_logical_replication_slot($1, 'pgoutput', failover => true)";
+      await primary.query(create, [name], database);
     },
   };
+}
+
+/**
+ * Creates slots that nobody protects yet. Each database's first slot is copied, because every pg_create_logical_replication_slot
+ * writes a WAL record that all earlier slots must process: the work would grow with the square of their number.
+ */
+export async function createSlots({ primary }: Pair, slots: readonly PlacedSlot[]): Promise<void> {
+  for (const [database, [first, ...others]] of byDatabase(slots)) {
+    await primary.withClient(async (client) => {
+      await client.query("SELECT pg_create_logical_replication_slot($1, 'pgoutput')", [first]);
+      await client.query('SELECT pg_copy_logical_replication_slot($1, name) FROM unnest($2::text[]) name', [
+        first,
+        others,
+      ]);
+    }, database);
+  }
+}
+
+function byDatabase(slots: readonly PlacedSlot[]): ReadonlyMap<string, readonly string[]> {
+  const names = new Map<string, string[]>();
+  for (const [name, database] of slots) names.set(database, [...(names.get(database) ?? []), name]);
+  return names;
 }
 
 export async function untilSynchronous({ primary }: Pair, timeoutMs: number): Promise<void> {

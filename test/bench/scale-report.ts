@@ -17,7 +17,7 @@ export const scaleHeading = line([
 export function scaleLine(manager: string, slots: number, result: ScaleResult): string {
   if ('failure' in result) return `${line([manager, slots])}  ${result.failure}`;
   const { lagMedianMs, agentCpu, serverCpu, leaderCpu, stallMs, rssMiB, setupSeconds, failoverSeconds, load } = result;
-  return line([
+  const figures = line([
     manager,
     slots,
     lagMedianMs,
@@ -30,6 +30,7 @@ export function scaleLine(manager: string, slots: number, result: ScaleResult): 
     failoverSeconds ?? '-',
     load,
   ]);
+  return result.isWarm ? figures : `${figures}  the warm-up timed out`;
 }
 
 function line(cells: readonly (string | number)[]): string {

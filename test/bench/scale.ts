@@ -6,7 +6,7 @@ import type { Sandbox } from '../sandbox/processes.ts';
 import { slotNames } from '../support/many-slots.ts';
 import { type Move, moveSlots, watchCopies } from './moving-slots.ts';
 import { failOverWithSlots } from './scale-failover.ts';
-import { type Keeper, type Pair, type PairOptions, startPair, untilSynchronous } from './scale-pair.ts';
+import { createSlots, type Keeper, type Pair, type PairOptions, startPair, untilSynchronous } from './scale-pair.ts';
 import { agentsRssMiB, type PairUsage, usageOfPair } from './scale-usage.ts';
 import { stallProbe } from './stall-probe.ts';
 import { describeSeries, round } from './statistics.ts';
@@ -20,17 +20,21 @@ export interface ScaleBench extends Partial<Pick<PairOptions, 'synchronous' | 'd
   readonly seconds: number;
   /** Only slotkeeper's stalls can be measured. */
   readonly probesStalls?: boolean;
-  /** Up to so many slots are added afterwards, one at a time. None is added once that has taken `seconds`. */
+  /** Up to so many slots are added afterwards, one at a time. None is added once that has taken half of `seconds`. */
   readonly newSlots?: number;
   readonly endsWithFailover?: boolean;
-  /** The limit of each wait for copies. */
+  /** The limit for a move or a new slot to reach the standby. */
   readonly timeoutMs?: number;
+  /** The limit of the setup, and of the warm-up. */
+  readonly setupTimeoutMs?: number;
 }
 
 /** CPU time is in seconds per minute. A name without `leader` or `primary` concerns the standby. */
 export interface ScaleCost {
   /** From the declaration until the standby has every slot. */
   readonly setupSeconds: number;
+  /** False if the warm-up timed out, so that the figures include catching up with the setup. */
+  readonly isWarm: boolean;
   readonly failoverSeconds: number | null;
   readonly lagMedianMs: number;
   /** Of every move in the measurement; null = it had not arrived after the timeout. */
@@ -51,13 +55,13 @@ export interface ScaleCost {
   readonly load: number;
 }
 
-export type ScaleResult = ScaleCost | { readonly failure: string; readonly timedOut?: 'setup' | 'lag' };
+export type ScaleResult = ScaleCost | { readonly failure: string; readonly isSetupTimeout?: true };
 
 const mostDatabases = 20;
 
 /** A primary and one standby, with slots that all move every two seconds. */
 export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise<ScaleResult> {
-  const { major, slots, seconds, synchronous = false, dcs = {}, timeoutMs = 240_000 } = bench;
+  const { major, slots, seconds, synchronous = false, dcs = {}, timeoutMs = 240_000, setupTimeoutMs = 480_000 } = bench;
   const probe =
     bench.keeper.kind === 'slotkeeper' && bench.probesStalls === true
       ? await stallProbe(await sandbox.makeFolder('probe', 'self'), bench.keeper.program, seconds * 500)
@@ -90,18 +94,19 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
     return Promise.all(background);
   };
   try {
-    sandbox.progress('creating the slots');
+    sandbox.progress('creating and copying the slots');
     const names = slotNames(slots);
+    const placed = names.map((name, index) => [name, databases[index % databases.length]!] as const);
+    await createSlots(pair, placed);
     const declaredAtMs = performance.now();
-    await pair.addSlots(names.map((name, index) => [name, databases[index % databases.length]!]));
+    await pair.protect(placed);
     // From the start, because some methods need a slot to advance before they can copy it.
     inBackground(moveSlots(pair.primary, databases, moves, stopMoving.signal));
-    if (!(await untilCopied(pair, names, declaredAtMs + timeoutMs - performance.now(), 250))) {
+    if (!(await untilCopied(pair, names, declaredAtMs + setupTimeoutMs - performance.now(), 250))) {
       if (failures.length > 0) throw failures[0];
-      return { failure: `the standby lacked slots after ${timeoutMs / 1_000} s`, timedOut: 'setup' };
+      return { failure: `the standby lacked slots after ${setupTimeoutMs / 1_000} s`, isSetupTimeout: true };
     }
     const setupSeconds = round((performance.now() - declaredAtMs) / 1_000);
-    sandbox.progress('warming up');
     let samplerPid = 0;
     inBackground(watchCopies(pair.standby, moves, (pid) => (samplerPid = pid), stopWatching.signal));
     // Each slot reads the WAL of the setup twice before its restart position has passed it.
@@ -110,9 +115,11 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
         moves.some(({ database, atMs, copiedAtMs }) => database === name && atMs > sinceMs && copiedAtMs !== null),
       );
     const warmUp = delay(seconds * 500);
-    for (let pass = 0; pass < 3; pass += 1) {
-      if (!(await within(timeoutMs, areCopied(performance.now()))))
-        return { failure: `the copies did not follow within ${timeoutMs / 1_000} s`, timedOut: 'lag' };
+    const warmByMs = performance.now() + setupTimeoutMs;
+    let isWarm = true;
+    for (let pass = 1; pass <= 3 && isWarm; pass += 1) {
+      sandbox.progress(`warming up, pass ${pass} of 3`);
+      isWarm = await within(warmByMs - performance.now(), areCopied(performance.now()));
     }
     if (synchronous) await untilSynchronous(pair, timeoutMs);
     await warmUp;
@@ -133,6 +140,7 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
     if (bench.newSlots !== undefined) sandbox.progress('adding slots');
     const cost = {
       setupSeconds,
+      isWarm,
       lagMedianMs: Math.round(describeSeries(lagsMs.map((ms) => ms ?? timeoutMs)).median),
       lagsMs,
       newSlotsMs: await measureNewSlots(pair, bench, databases[0]!, timeoutMs),
@@ -173,7 +181,7 @@ async function measureNewSlots(
   database: string,
   timeoutMs: number,
 ): Promise<(number | null)[]> {
-  const deadlineMs = performance.now() + seconds * 1_000;
+  const deadlineMs = performance.now() + seconds * 500;
   const tookMs: (number | null)[] = [];
   for (const name of slotNames(slots + newSlots).slice(slots)) {
     tookMs.push(await measureNewSlot(pair, name, database, timeoutMs));

@@ -54,7 +54,7 @@ export async function measureNewSlot(
   database: string,
   timeoutMs: number,
 ): Promise<number | null> {
-  await pair.addSlots([[name, database]]);
+  await pair.addSlot(name, database);
   await pair.primary.withClient((client) =>
     eventually(async () => (await positionsOf(client, [name])).has(name), {
       what: `the slot ${name} on the primary`,

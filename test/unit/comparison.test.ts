@@ -34,7 +34,7 @@ const results = [
   ran('patroni', 'switchover', {}, { failure: 'no healthy cluster within 240 s' }),
   ran('slotkeeper', 'slots:1000', { newSlot: [1, 2, { over: 60 }], memory: [1_250] }),
   ran('patroni', 'slots:1000', { setup: [{ over: 60 }] }, { failure: 'the standby lacked slots after 60 s' }),
-  ran('native', 'slots:1000', { newSlot: [20, { over: 60 }] }),
+  ran('native', 'slots:1000', { newSlot: [20, { over: 60 }] }, { remark: 'it was cold' }),
 ];
 
 describe('the table', () => {
@@ -62,6 +62,7 @@ describe('the table', () => {
       expect.arrayContaining([
         '- Command: `npm run compare -- FOLDER`.',
         '- Hardware: 2 cores.',
+        '- native, `slots:1000`: it was cold.',
         '- Versions: PostgreSQL 18.1.',
         '- Load average: 0.50 with one cluster; 4.0 with several clusters.',
       ]),

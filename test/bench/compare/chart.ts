@@ -8,7 +8,7 @@ import { resultsOf, sectionsOf, type Section } from './sections.ts';
 const width = 960;
 const margin = 16;
 const panelWidth = (width - 3 * margin) / 2;
-const plot = { left: 178, right: panelWidth - 52 };
+const plot = { left: 196, right: panelWidth - 52 };
 const markHeight = 13;
 const lineGap = 8;
 const headHeight = 84;
@@ -140,16 +140,18 @@ function drawPanel(results: readonly Result[], section: Section): Panel {
   const { ticks, x } = scaleOf(spreads.flatMap(({ least, most }) => [valueOf(least), valueOf(most)]));
   const top = 22;
   let bottom = top;
-  const drawn = lines.map(({ title, marks }, index) => {
-    const [y, height] = [bottom, Math.max(1, marks.length) * markHeight + lineGap];
-    bottom += height;
-    const markY = (place: number): number => y + lineGap / 2 + (place + 0.5) * markHeight;
-    return [
-      index % 2 === 0 ? html`<rect class="band" y="${y}" width="${panelWidth}" height="${height}" />` : null,
-      html`<text x="4" y="${y + height / 2}">${title}</text>`,
-      marks.map((mark, place) => drawMark(mark, x, markY(place), section.kind === 'count')),
-    ];
-  });
+  const drawn = lines
+    .filter(({ marks }) => marks.length > 0)
+    .map(({ title, marks }, index) => {
+      const [y, height] = [bottom, marks.length * markHeight + lineGap];
+      bottom += height;
+      const markY = (place: number): number => y + lineGap / 2 + (place + 0.5) * markHeight;
+      return [
+        index % 2 === 0 ? html`<rect class="band" y="${y}" width="${panelWidth}" height="${height}" />` : null,
+        html`<text x="4" y="${y + height / 2}">${title}</text>`,
+        marks.map((mark, place) => drawMark(mark, x, markY(place), section.kind === 'count')),
+      ];
+    });
   const axis = ticks.map(
     (tick) =>
       html`<path class="grid" d="M${x(tick)},${top}V${bottom + 3}" />

@@ -20,7 +20,7 @@ export async function measureNativeCrash(sandbox: Sandbox, major: number, timeou
   });
   const { primary, standby } = pair;
   await untilSynchronous(pair, timeoutMs);
-  await pair.addSlots([['direct', 'postgres']]);
+  await pair.addSlot('direct', 'postgres');
   const serverOf = (member: Member): PostgresServer => (member === 'n1' ? primary : standby);
   const writer = new Writer(pace);
   const consumer = consumerBehind(writer, (member) => serverOf(member).connUrl());

@@ -13,7 +13,10 @@ export interface Comparison {
   readonly runs: number;
   readonly slotRuns: number;
   readonly seconds: number;
+  /** For one advance or one new slot. */
   readonly timeoutSeconds: number;
+  /** For a setup, a warm-up, or an event with its recovery. */
+  readonly longTimeoutSeconds: number;
   readonly labs: number;
   readonly major: number;
   readonly repeat: boolean;
@@ -44,7 +47,10 @@ export function comparisonOf(args: readonly string[], print: Comparison['print']
       runs: { ...integer('runs', 'Runs of each event', 0), default: 3 },
       'slot-runs': { ...integer('slot-runs', 'Runs with each number of slots', 0), default: 1 },
       seconds: { ...integer('seconds', 'How long lag and cost are measured', 4), default: 20 },
-      timeout: { ...integer('timeout', 'Seconds to wait for copies; an event gets twice as long'), default: 120 },
+      timeout: {
+        ...integer('timeout', 'Seconds to wait for a copy; a setup or an event gets four times as long'),
+        default: 60,
+      },
       labs: { ...integer('labs', 'Clusters at once, for runs that wait for a timeout'), default: 6 },
       major: { ...integer('major', "PostgreSQL's major version", nativeSince), default: 18 },
       repeat: { type: 'boolean', default: false, describe: 'First discard the earlier results of the selection' },
@@ -62,6 +68,7 @@ export function comparisonOf(args: readonly string[], print: Comparison['print']
     contenders: contenderNames.filter((name) => parsed.contenders?.includes(name) ?? true),
     rows: parsed.rows ?? rowNames,
     timeoutSeconds: parsed.timeout,
+    longTimeoutSeconds: 4 * parsed.timeout,
     command: ['npm run compare -- FOLDER', ...args.toSpliced(args.indexOf(folder), 1)].join(' '),
   };
 }

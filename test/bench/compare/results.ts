@@ -25,6 +25,8 @@ export const result = z.object({
   figures: z.partialRecord(z.enum(figures), z.array(sample).readonly()),
   /** Why some or all figures are absent. */
   failure: z.string().optional(),
+  /** What a reader of the figures must know. */
+  remark: z.string().optional(),
   /** What the lab's verdict objected to. */
   findings: z.array(z.string()).readonly().optional(),
   logs: z.string().optional(),
@@ -35,7 +37,7 @@ export const result = z.object({
 });
 export type Result = z.infer<typeof result>;
 
-export type Measured = Pick<Result, 'figures' | 'failure' | 'findings' | 'logs'>;
+export type Measured = Pick<Result, 'figures' | 'failure' | 'remark' | 'findings' | 'logs'>;
 
 export interface Spread {
   readonly least: Sample;

@@ -95,14 +95,17 @@ function* takeEach(queue: Run[]): Generator<Run> {
 }
 
 /** Null for a run that needs no lab. */
-function labJobOf(run: Run, { major, timeoutSeconds }: Comparison): (LabJob<Measured> & { readonly run: Run }) | null {
+function labJobOf(
+  run: Run,
+  { major, longTimeoutSeconds }: Comparison,
+): (LabJob<Measured> & { readonly run: Run }) | null {
   const { agent, dcs } = contenders[run.contender];
   if (agent === null || !('event' in run)) return null;
   return {
     run,
     row: run.row,
     options: labOptionsOf(agent, dcs, run.event, major),
-    measure: (lab) => measureEvent(lab, run.event, 2 * timeoutSeconds),
+    measure: (lab) => measureEvent(lab, run.event, longTimeoutSeconds),
   };
 }
 
@@ -113,7 +116,7 @@ async function measureInSandbox(run: Run, comparison: Comparison): Promise<Measu
   try {
     return await ('slots' in run
       ? measureSlots(sandbox, contenders[run.contender], run.slots, comparison)
-      : measureNativeCrash(sandbox, comparison.major, comparison.timeoutSeconds * 1_000));
+      : measureNativeCrash(sandbox, comparison.major, comparison.longTimeoutSeconds * 1_000));
   } finally {
     await sandbox.close();
   }

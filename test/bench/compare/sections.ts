@@ -65,7 +65,7 @@ export function sectionsOf(results: readonly Result[]): Section[] {
     ),
     charted('Slot lag, s', perCount('lag')),
     charted('Time to protect a new slot, s', perCount('newSlot')),
-    listed('Time to create and copy all slots, s', perCount('setup')),
+    listed('Time to copy all slots, s', perCount('setup')),
     charted('CPU of both agents, s per minute', perCount('agentsCpu').map(withAgent)),
     charted('CPU of the standby server, s per minute', perCount('standbyCpu')),
     listed('CPU of the primary server, s per minute', perCount('primaryCpu')),

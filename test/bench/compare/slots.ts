@@ -15,18 +15,19 @@ export async function measureSlots(
   sandbox: Sandbox,
   { agent, dcs }: Contender,
   slots: number,
-  { major, seconds, timeoutSeconds }: Comparison,
+  { major, seconds, timeoutSeconds, longTimeoutSeconds }: Comparison,
 ): Promise<Measured> {
   const keeper: Keeper =
     agent === 'slotkeeper' ? { kind: agent, program: slotkeeperScript() } : { kind: agent ?? 'native' };
   const cost = await measureScale(sandbox, {
     ...{ major, keeper, dcs, seconds, newSlots, synchronous: true, timeoutMs: timeoutSeconds * 1_000 },
+    setupTimeoutMs: longTimeoutSeconds * 1_000,
     // The new slots must fit within slotkeeper's limit.
     slots: Math.min(slots, mostSlots - newSlots),
   });
   const over = { over: timeoutSeconds };
   if ('failure' in cost)
-    return { figures: cost.timedOut === undefined ? {} : { [cost.timedOut]: [over] }, failure: cost.failure };
+    return { figures: cost.isSetupTimeout ? { setup: [{ over: longTimeoutSeconds }] } : {}, failure: cost.failure };
   const inSeconds = (ms: number | null): Sample => (ms === null ? over : round(ms / 1_000, 3));
   const ofAgents = {
     agentsCpu: [round(cost.leaderCpu + cost.agentCpu, 2)],
@@ -42,5 +43,6 @@ export async function measureSlots(
       standbyCpu: [cost.serverCpu],
       ...(agent === null ? {} : ofAgents),
     },
+    ...(cost.isWarm ? {} : { remark: `the copies were still catching up after a warm-up of ${longTimeoutSeconds} s` }),
   };
 }

@@ -37,11 +37,15 @@ function conditions(results: readonly Result[]): string[] {
   const failures = distinct(({ contender, row, failure }) =>
     failure === undefined ? [] : `Failed: ${contenders[contender].title}, \`${row}\`: ${failure}.`,
   );
+  const remarks = distinct(({ contender, row, remark }) =>
+    remark === undefined ? [] : `${contenders[contender].title}, \`${row}\`: ${remark}.`,
+  );
   return [
     `Command: ${distinct(({ environment }) => `\`${environment.command}\``).join(', then ')}.`,
     `Hardware: ${distinct(({ environment }) => environment.hardware).join('; ')}.`,
     `Versions: ${distinct(({ environment }) => environment.versions).join(', ')}.`,
     `Load average: ${loads.join('; ')}.`,
+    ...remarks,
     ...failures,
   ];
 }
