@@ -5,6 +5,7 @@ import { defaultConfig } from '../../../src/domain/default-config.ts';
 import type { Problem } from '../../../src/domain/problem.ts';
 import type { Progress } from '../../../src/domain/progress.ts';
 import { sentenceOf, type Reason } from '../../../src/domain/reason.ts';
+import type { Tenure } from '../../../src/domain/records.ts';
 import type { SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
 import type { Turn } from '../../../src/plan/plan.ts';
 import type { AgentEvent } from '../../../src/report/event.ts';
@@ -150,6 +151,7 @@ function keysOf({
     status: aKey({ ...status, extras: { ...status.extras!, timeline: 4, logical, ...extras } }),
     history: aKey(pastFailovers),
     slotHistory: aKey(pastSlots(slots)),
+    leaderHistory: aKey(pastTenures),
     ...keys,
   });
 }
@@ -179,6 +181,17 @@ const pastFailovers: readonly HistoryEntry[] = [
     newLeader: 'node1',
   },
 ];
+
+const pastTenures: readonly Tenure[] = (
+  [
+    ['node2', 'node1', 'switchover', 500, 40 * 1_440],
+    ['node3', 'node2', 'host_lost', 14_000, 1_444],
+    ['node1', 'node3', 'server_crash', 1_100, 41],
+  ] as const
+).map(([leader, from, cause, ms, minutesAgo], index) => ({
+  ...{ leader, from, cause, timeline: index + 2, systemIdentifier: '1', major: 16, endedBy: null },
+  ...{ sinceWallMs: nowWallMs - minutesAgo * minutes, downtime: { ms, isLowerBound: false } },
+}));
 
 function pastSlots(slots: readonly string[]): readonly SlotHistoryEntry[] {
   const verdicts = slots.map((slot): SlotVerdict => ({ slot, type: 'logical', verdict: ready, position: 40n * gib }));
