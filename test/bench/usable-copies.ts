@@ -29,17 +29,20 @@ export function untilCopied(
   const deadlineMs = performance.now() + timeoutMs;
   return primary.withClient(async (onPrimary) => {
     const watch = async (onStandby: pg.Client): Promise<boolean> => {
-      for (; performance.now() < deadlineMs; await delay(intervalMs)) {
+      while (performance.now() < deadlineMs) {
         const copies = await positionsOf(onStandby, names);
-        if (copies.size < names.length) continue;
-        const originals = await positionsOf(onPrimary, names);
-        if ([...copies].every(([name, position]) => position <= (originals.get(name) ?? -1n))) return true;
+        if (copies.size === names.length) {
+          const originals = await positionsOf(onPrimary, names);
+          if ([...copies].every(([name, position]) => position <= (originals.get(name) ?? -1n))) return true;
+        }
+        await delay(intervalMs);
       }
       return false;
     };
-    for (; performance.now() < deadlineMs; await delay(intervalMs)) {
+    while (performance.now() < deadlineMs) {
       // The standby may restart for a copy.
       if (await standby.withClient(watch).catch(() => false)) return true;
+      await delay(intervalMs);
     }
     // A server that is down is a failure, not a slow copy.
     await onPrimary.query('SELECT');
