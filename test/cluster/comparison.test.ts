@@ -1,0 +1,28 @@
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { comparisonOf } from '../bench/compare/options.ts';
+import { runComparison } from '../bench/compare/run.ts';
+
+test('the comparison counts rows through a real crash, and does not measure it again when it is resumed', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-test-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const args = [folder, ...'--contenders native --rows kill-server-and-agent --runs 1'.split(' ')];
+  const run = (): Promise<number> => runComparison(comparisonOf(args, () => undefined));
+  const read = (name: string): Promise<string> => readFile(join(folder, name), 'utf8');
+
+  expect(await run(), await read('table.md')).toBe(0);
+  const table = await read('table.md');
+  const cells = [...table.matchAll(/^\| (?:server and agent killed|acknowledged rows lost).* \| (.+) \|$/gm)];
+  // The time without writes, and the rows repeated, missing and lost.
+  expect(
+    cells.map(([, native]) => native),
+    table,
+  ).toEqual(['–', expect.stringMatching(/^[\d,]+$/), '0 in 1 run', '0 in 1 run']);
+  expect(table).toMatch(/Versions: PostgreSQL 18\./);
+
+  const results = await read('results.jsonl');
+  expect(await run()).toBe(0);
+  expect(await read('results.jsonl')).toBe(results);
+});
