@@ -80,11 +80,15 @@ function rowOf(
   const verdict = found === undefined ? absent : saidVerdict(found.verdict);
   const vain = undone
     .filter(({ slot }) => slot === name)
-    .map((range) => `its consumer has read ${describeRange(range)} of the former primary, which this one never had`);
+    .map(
+      (range) => `its consumer has read ${describeRange(range)} from the former primary, which the new primary lacks`,
+    );
   const doubt = vain.length === 0 && unverified?.slots.includes(name) === true ? [unverifiedText(unverified)] : [];
   const unread: Cell = doubt.length === 0 ? 'nothing' : { text: 'unknown', colour: 'yellow' };
   if (possibleGap !== undefined)
-    doubt.push(`it was not seen to resume; if it does so from there, it also misses ${describeRange(possibleGap)}`);
+    doubt.push(
+      `its consumer was not seen to resume; if it resumes from there, it also misses ${describeRange(possibleGap)}`,
+    );
   const text = possibleGap === undefined ? 'changes already read' : 'changes already read, unknown';
   const withoutGap: Cell = vain.length === 0 ? unread : { text, colour: 'red' };
   const reasons = new Set([

@@ -72,7 +72,7 @@ function toldOf(
   told: SlotVerdict | null,
   published: Lsn | null,
 ): Pick<SlotRow, 'verdict' | 'position' | 'lag_bytes' | 'method' | 'code' | 'reason'> {
-  if (told === null) return { ...nothing, verdict: 'unknown', reason: 'the member does not say' };
+  if (told === null) return { ...nothing, verdict: 'unknown', reason: 'the member does not report it' };
   const { verdict, position, method = null } = told;
   const lag = lagBytes(position, published);
   return {

@@ -14,9 +14,9 @@ export function entryOn(code: string): Html | null {
   if (entry === null) return null;
   const { means, byItself, toDo, over } = entry;
   const points = [
-    ['By itself', byItself],
-    ['To do', toDo],
-    ['Over when', over],
+    ['Automatic', byItself],
+    ['Action', toDo],
+    ['Resolved when', over],
   ] as const;
   return html`<p>${prose(means)}</p>
     <dl>

@@ -21,13 +21,13 @@ describe('slots', () => {
     expect(rows).toEqual([
       ['audit', 'pg1', 'not_ready', null, null, 'not on the primary yet'],
       ['audit', 'pg2', 'ready', 'template', null, ''],
-      ['audit', 'pg3', 'unknown', null, null, 'the member does not say'],
+      ['audit', 'pg3', 'unknown', null, null, 'the member does not report it'],
       ['gone', 'pg1', 'lost', null, null, 'it was dropped'],
-      ['gone', 'pg2', 'unknown', null, null, 'the member does not say'],
-      ['gone', 'pg3', 'unknown', null, null, 'the member does not say'],
+      ['gone', 'pg2', 'unknown', null, null, 'the member does not report it'],
+      ['gone', 'pg3', 'unknown', null, null, 'the member does not report it'],
       ['orders', 'pg1', 'primary', null, null, ''],
       ['orders', 'pg2', 'not_ready', 'template', 1_048_576, 'waits for a restart'],
-      ['orders', 'pg3', 'unknown', null, null, 'the member does not say'],
+      ['orders', 'pg3', 'unknown', null, null, 'the member does not report it'],
     ]);
   });
 
@@ -49,7 +49,7 @@ describe('slots', () => {
   it('prints positions as PostgreSQL does', () => {
     const line = slotLines(slotRows(keys), plain).find((it) => it.includes('waits'));
     expect(line).toBe(
-      '| orders | logical | pg2    | not ready | template | 0/1C00000 |      1048576 | waits for a restart     |',
+      '| orders | logical | pg2    | not ready | template | 0/1C00000 |      1048576 | waits for a restart           |',
     );
     expect(toJson(slotRows(keys))).toContain('"position": "0/1C00000"');
   });
