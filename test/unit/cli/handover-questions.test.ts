@@ -28,8 +28,8 @@ describe('before a switchover', () => {
       '+--------+-----------+-----------+-------------+-------------------------------+',
       '| pg2    | streaming |        12 |      1 of 2 | orders (waits for a restart)  |',
       '| pg3    | unknown   |   unknown |      0 of 2 | audit (the member does not    |',
-      '|        |           |           |             | say), orders (the member does |',
-      '|        |           |           |             | not say)                      |',
+      '|        |           |           |             | report it), orders (the       |',
+      '|        |           |           |             | member does not report it)    |',
       '+--------+-----------+-----------+-------------+-------------------------------+',
     ]);
   });

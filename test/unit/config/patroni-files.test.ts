@@ -131,7 +131,7 @@ describe('sources', () => {
     const missing = join(await directory({}), 'missing');
     expect(configOf(await loadAgentConfig(missing, variables)).name).toBe('e');
     expect(errorsOf(await loadAgentConfig(missing, { PATRONI_SCOPE: 's' }))).toMatch(
-      /cannot be read[^]*name is missing/,
+      /could not read the file[^]*name is missing/,
     );
   });
 
