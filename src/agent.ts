@@ -55,7 +55,7 @@ import { isOutageNew } from './view/lead/outage.ts';
 import { type Observation, partsOf } from './view/observation.ts';
 import { isAdvance } from './view/slots/advances.ts';
 import { movedSlot } from './view/slots/moved-slots.ts';
-import { reportsPromptly } from './view/select.ts';
+import { holdsLeader, reportsPromptly } from './view/select.ts';
 import type { Self, View } from './view/view.ts';
 import { keepLease } from './watch/lease.ts';
 import { watchLocal } from './watch/local.ts';
@@ -156,7 +156,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         ...{ consul, keys, decodeConfig: settings.decodeConfig, clock, random },
         // A Consul server can also die without any other request noticing it.
         ...{ recovered$, waitMs: 10_000, overdueMs: 1_000 },
-        isUrgent: () => isOutageNew(last.view),
+        isUrgent: () => isOutageNew(last.view) && (last.view.memory.lead.vacant !== null || holdsLeader(last.view)),
         doubt$: merge(
           silenceToConfirm(views$),
           // The refusal shows a change that the running blocking query should have returned.

@@ -26,7 +26,7 @@ import { act, hold } from './intent.ts';
 import { isFormerRunOver } from './lead/former-run.ts';
 import { answeringState, memberRole, managedState } from './lead/member-state.ts';
 import { ownVote } from './lead/quorum-votes.ts';
-import { ownBid, ownCandidacy } from './lead/race.ts';
+import { needsFinalLook, ownBid, ownCandidacy } from './lead/race.ts';
 import { handoverWaits } from './lead/switchover.ts';
 import { isTakenByAnother, mayPublish, severalPrimaries } from './leadership.ts';
 import { publishedConsumers, withPublishedGrowth } from './slots/consumer-reports.ts';
@@ -146,7 +146,7 @@ export function planMember(view: View, member: Member): readonly Intent[] {
   if (before !== null) {
     if (equal(before, withoutDrift(before, member))) return [];
     // Every write costs all agents a turn, while clients are waiting for them.
-    if (isOutageNew(view) && equal(standingOf(before), standingOf(member))) return [];
+    if (isOutageNew(view) && !isAwaited(view, before, member)) return [];
     const { memberWrittenAtMs, movedAtMs } = view.memory;
     const isTime = view.nowMs - (memberWrittenAtMs ?? -Infinity) >= timesOf(view).loopWait * 1_000;
     // Once slots are at rest, their final positions are written once.
@@ -157,9 +157,13 @@ export function planMember(view: View, member: Member): readonly Intent[] {
   return [act({ kind: 'publish_member', session, former, member })];
 }
 
-/** What an election, a handover and clients need to know of a member at once. */
-function standingOf({ state, role, isPromoting, extras }: Member): unknown {
-  return { state, role, isPromoting, bid: extras?.bid, candidacy: extras?.candidacy };
+/** Whether clients or an election wait for this change: the server starts or stops serving, or there is a new bid. */
+function isAwaited(view: View, before: Member, member: Member): boolean {
+  const served = ({ state, role, isPromoting }: Member): unknown => (state === 'running' ? [role, isPromoting] : null);
+  if (!equal(served(before), served(member))) return true;
+  const bid = member.extras?.bid ?? null;
+  // A bid that the running look makes final would only delay the final one.
+  return bid !== null && !equal(before.extras?.bid, bid) && !needsFinalLook(view);
 }
 
 /** The member with its published positions where these have hardly changed. */
