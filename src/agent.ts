@@ -51,7 +51,7 @@ import {
   fenceMarginMs,
   usualLeaseMs,
 } from './view/lead/lease.ts';
-import { isOutageNew } from './view/lead/outage.ts';
+import { isJustInterrupted } from './view/lead/interruption.ts';
 import { type Observation, partsOf } from './view/observation.ts';
 import { isAdvance } from './view/slots/advances.ts';
 import { movedSlot } from './view/slots/moved-slots.ts';
@@ -156,7 +156,8 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         ...{ consul, keys, decodeConfig: settings.decodeConfig, clock, random },
         // A Consul server can also die without any other request noticing it.
         ...{ recovered$, waitMs: 10_000, overdueMs: 1_000 },
-        isUrgent: () => isOutageNew(last.view) && (last.view.memory.lead.vacant !== null || holdsLeader(last.view)),
+        isUrgent: () =>
+          isJustInterrupted(last.view) && (last.view.memory.lead.vacant !== null || holdsLeader(last.view)),
         doubt$: merge(
           silenceToConfirm(views$),
           // The refusal shows a change that the running blocking query should have returned.

@@ -4,7 +4,7 @@ import { hasPatroni, leaderName } from '../domain/cluster.ts';
 import { maxLsn } from '../domain/lsn.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import { leasedTerm } from '../view/lead/lease.ts';
-import { isOutageNew } from '../view/lead/outage.ts';
+import { isJustInterrupted } from '../view/lead/interruption.ts';
 import { awaitsReply } from '../view/lead/replies.ts';
 import { untilTokenMs } from '../view/memory.ts';
 import { holdsLeader, membersWaiting, reportsPromptly } from '../view/select.ts';
@@ -131,7 +131,7 @@ function standbyMs(view: View): number {
   const { keys } = view.consul;
   if (needsFinalLook(view)) return 0;
   if (competesWithPatroni(view)) return leaderlessMs;
-  if (isOutageNew(view)) return awaitsEndOfStream(view.memory.lead) ? endOfStreamMs : settlingMs;
+  if (isJustInterrupted(view)) return awaitsEndOfStream(view.memory.lead) ? endOfStreamMs : settlingMs;
   if (keys !== null && leaderName(keys) === null) return leaderlessMs;
   const { missing, copies, native } = view.memory;
   const begunAtMs = [...copies.values()].map(({ lastAtMs }) => lastAtMs);
@@ -142,8 +142,8 @@ function standbyMs(view: View): number {
 }
 
 /** An election needs the end of the old stream, and so does the reconnection to a restarted leader. */
-function awaitsEndOfStream({ streamless, followed, outage }: LeadMemory): boolean {
-  return streamless === null && (followed?.atMs ?? -Infinity) < (outage?.sinceMs ?? -Infinity);
+function awaitsEndOfStream({ streamless, followed, interruption }: LeadMemory): boolean {
+  return streamless === null && (followed?.atMs ?? -Infinity) < (interruption?.sinceMs ?? -Infinity);
 }
 
 /**

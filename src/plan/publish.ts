@@ -19,7 +19,7 @@ import { lastVerdicts } from '../view/slots/last-verdicts.ts';
 import { nativeWantsSnapshot } from '../view/slots/native.ts';
 import { closedBecause } from '../view/slots/positions.ts';
 import { usableTemplates, waitsForSnapshot } from '../view/slots/templates.ts';
-import { isOutageNew } from '../view/lead/outage.ts';
+import { isJustInterrupted } from '../view/lead/interruption.ts';
 import type { View, ConsulView } from '../view/view.ts';
 import type { Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
@@ -146,7 +146,7 @@ export function planMember(view: View, member: Member): readonly Intent[] {
   if (before !== null) {
     if (equal(before, withoutDrift(before, member))) return [];
     // Every write costs all agents a turn, while clients are waiting for them.
-    if (isOutageNew(view) && !isAwaited(view, before, member)) return [];
+    if (isJustInterrupted(view) && !isAwaited(view, before, member)) return [];
     const { memberWrittenAtMs, movedAtMs } = view.memory;
     const isTime = view.nowMs - (memberWrittenAtMs ?? -Infinity) >= timesOf(view).loopWait * 1_000;
     // Once slots are at rest, their final positions are written once.

@@ -277,7 +277,7 @@ export interface ConfiguredMemory {
 }
 
 /** The latest period in which Consul showed no leader with a running server. It affects only timing, never who may lead. */
-export interface Outage {
+export interface Interruption {
   readonly sinceMs: number;
   /** Null = it continues. */
   readonly endedAtMs: number | null;
@@ -303,7 +303,7 @@ export interface LeadMemory {
   readonly gaveUp: { readonly term: number; readonly why: Reason } | null;
   /** Since when the server has not served clients; null = it does, even if it refuses the agent. */
   readonly downSinceMs: number | null;
-  readonly outage?: Outage | null;
+  readonly interruption?: Interruption | null;
   /** When this standby was last told to reconnect to its upstream. */
   readonly reconnectedAtMs?: number;
   /** Since when this standby receives no stream. `from`: the WAL position that the leader had published by then. */

@@ -3,7 +3,7 @@ import type { ServerPlan } from '../../domain/managed.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isOverruled } from '../../view/lead/lead-memory.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
-import { isOutageNew } from '../../view/lead/outage.ts';
+import { isJustInterrupted } from '../../view/lead/interruption.ts';
 import { freshLook, holdsLeader, isUnconfirmed } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
@@ -34,7 +34,7 @@ export function planConfiguration(view: View, plan: ServerPlan): readonly Intent
 /** Whether the only change is one that matters after the promotion, which it would delay. */
 function followsPromotion(view: View, look: ServerLook, plan: ServerPlan): boolean {
   const written = view.memory.lead.configured.plan;
-  if (look.role !== 'standby' || !holdsLeader(view) || !isOutageNew(view) || written === null) return false;
+  if (look.role !== 'standby' || !holdsLeader(view) || !isJustInterrupted(view) || written === null) return false;
   const parameters = { ...written.parameters, restart_after_crash: 'off' };
   return (
     plan.upstream === null && equal({ ...written, parameters, upstream: null }, plan) && !isOverruled(look, written)

@@ -29,8 +29,8 @@ export function planFollow(view: View, plan: ServerPlan): readonly Intent[] {
  * `wal_retrieve_retry_interval`, and synchronous commits would wait too, or continue without this standby.
  */
 function isToReconnect(view: View): boolean {
-  const { outage, streamless, followed, reconnectedAtMs = -Infinity } = view.memory.lead;
-  const backAtMs = outage?.endedAtMs ?? -Infinity;
+  const { interruption, streamless, followed, reconnectedAtMs = -Infinity } = view.memory.lead;
+  const backAtMs = interruption?.endedAtMs ?? -Infinity;
   if (streamless === null || view.nowMs - backAtMs >= usualRetryMs || isPaused(view)) return false;
   return Math.max(reconnectedAtMs, followed?.atMs ?? -Infinity) < backAtMs;
 }

@@ -2,7 +2,7 @@ import { shell, typed } from '../../base/command.ts';
 import type { ConfigureMode, ServerPlan } from '../../domain/managed.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { isOutageNew } from '../../view/lead/outage.ts';
+import { isJustInterrupted } from '../../view/lead/interruption.ts';
 import { answeredFailure, freshLook } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { act, type Intent } from '../intent.ts';
@@ -24,7 +24,7 @@ export function planRecheck(view: View, look: ServerLook, plan: ServerPlan): rea
 
 function dueMode(view: View, readAtWallMs: number | null): ConfigureMode | null {
   if (view.running.has('server') || view.running.has('fence') || view.memory.requests.restart !== null) return null;
-  if (isOutageNew(view)) return null;
+  if (isJustInterrupted(view)) return null;
   // The failed attempt may have left the files of another plan.
   if (view.failures.has('configure_server')) return 'apply';
   const { review } = view.memory.lead.configured;

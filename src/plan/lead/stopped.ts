@@ -3,7 +3,7 @@ import type { DiskState } from '../../domain/disk.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { isManualFailover } from '../../view/lead/handover.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
-import { briefOutageMs } from '../../view/lead/outage.ts';
+import { briefInterruptionMs } from '../../view/lead/interruption.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
@@ -50,7 +50,7 @@ export function startAlone(view: View, plan: ServerPlan): readonly Intent[] {
 function awaitsSuccessor(view: View): boolean {
   const { unfinishedHandover, vacant } = view.memory.lead;
   if (unfinishedHandover === null || vacant === null) return false;
-  return view.nowMs - vacant.sinceMs < briefOutageMs && !haveAllDeclined(view);
+  return view.nowMs - vacant.sinceMs < briefInterruptionMs && !haveAllDeclined(view);
 }
 
 /**

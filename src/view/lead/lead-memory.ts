@@ -21,7 +21,7 @@ import { heldTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs, longestLeaseMs,
 import { memberSlotsAfter } from './member-slots.ts';
 import { memberStreamsAfter } from './member-streams.ts';
 import { quorumAfter } from './quorum-proof.ts';
-import { outageAfter } from './outage.ts';
+import { interruptionAfter } from './interruption.ts';
 import { ownAfterPublish } from './own-lease.ts';
 import { remoteAfter } from './remote-slots.ts';
 import { backlogAfter } from './replay.ts';
@@ -280,7 +280,7 @@ export function rememberLead(before: View, view: View): View {
     deposed: deposedAfter(before, view),
     lastLeader: lastLeaderAfter(view),
     downSinceMs: servingServer(view.local) !== null ? null : (view.memory.lead.downSinceMs ?? view.nowMs),
-    outage: outageAfter(before, view),
+    interruption: interruptionAfter(before, view),
     streamless: streamlessAfter(view),
     request: requestAfter(view),
     unfinishedHandover: unfinishedHandoverAfter(view),

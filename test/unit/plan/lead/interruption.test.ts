@@ -22,8 +22,8 @@ import {
 import { after, kindsOf, later } from '../../../support/situations.ts';
 import { aKey, aMember, nowMs, sessionOf } from '../../../support/turns.ts';
 
-const young = { outage: { sinceMs: nowMs - 100, endedAtMs: null } };
-const old = { outage: { sinceMs: nowMs - 1_000, endedAtMs: null } };
+const young = { interruption: { sinceMs: nowMs - 100, endedAtMs: null } };
+const old = { interruption: { sinceMs: nowMs - 1_000, endedAtMs: null } };
 const leaderIs = (over: Partial<Member>, index: number) =>
   ({
     kind: 'keys',
@@ -42,7 +42,7 @@ describe("a standby whose leader's server is back", () => {
     expect(kindsOf({ ...begun, running: new Map() })).not.toContain('reconnect');
   });
 
-  test('is not reloaded if it streams, in a pause, or without an outage', () => {
+  test('is not reloaded if it streams, in a pause, or without an interruption', () => {
     const back = after(streamless, crashAndReturn);
     expect(kindsOf(after(managed('beta'), crashAndReturn))).not.toContain('reconnect');
     expect(kindsOf({ ...back, config: leadConfig({}, { pause: true }) })).not.toContain('reconnect');
@@ -50,7 +50,7 @@ describe("a standby whose leader's server is back", () => {
   });
 });
 
-describe('in the first second of an outage', () => {
+describe('in the first second of an interruption', () => {
   test('a bid that needs one more look gets it at once', () => {
     const racing = (lookedAtMs: number): View =>
       managed('beta', {
