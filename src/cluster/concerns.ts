@@ -36,6 +36,7 @@ export function concernsIn(keys: ClusterKeys): readonly Concern[] {
   return [
     ...unreadableKeys(keys),
     ...leaderConcerns(keys),
+    ...abandonedLeader(keys),
     ...missingMembersIn(keys).map(missingConcern),
     ...slotConcerns(keys),
     ...consumerConcerns(keys),
@@ -69,6 +70,18 @@ function leaderConcerns(keys: ClusterKeys): readonly Concern[] {
   if (split === null) return concerns;
   const found = `more than one member reports a running primary: ${split.primaries.join(', ')}`;
   return [...concerns, ofCluster('primaries', 'error', found, split.fix)];
+}
+
+/** A dead leader's key still says `running` until its lease is over. Its standbys notice it sooner. */
+function abandonedLeader(keys: ClusterKeys): readonly Concern[] {
+  const leader = leaderName(keys);
+  if (leader === null || keys.members.get(leader)?.value?.state !== 'running') return [];
+  const standbys = [...keys.members.values()]
+    .flatMap(({ value }) => value ?? [])
+    .filter(({ state, tags, extras }) => state === 'running' && !tags.nostream && extras?.upstream === leader);
+  if (standbys.length === 0 || standbys.some(({ replicationState }) => replicationState === 'streaming')) return [];
+  const found = `no standby streams from the leader, ${leader}; it may be down or unreachable`;
+  return [ofCluster('streams', 'warning', found, "check its host, and the standbys' logs")];
 }
 
 function missingConcern({ name, lastSeenWallMs }: MissingMember): Concern {

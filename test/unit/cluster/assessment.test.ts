@@ -36,6 +36,8 @@ function withGamma(over: Partial<Member>): ClusterKeys {
 }
 
 const uncreated = someKeys({ config: aKey(aConfig({ slots: new Map([['audit', declared]]) })) });
+const disconnected = aMember('beta', { replicationState: null });
+const abandoned = someKeys({ members: membersOf({ alpha: aMember('alpha'), beta: disconnected }) });
 const withProblem = withGamma({ extras: { ...aMember('gamma').extras!, problems: ['fsync'] } });
 
 test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
@@ -44,6 +46,12 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
   ['a declared slot is absent', uncreated, 'warning', 'declared but not created on the primary: audit'],
   ['a spare standby is down', withGamma({ state: 'stopped' }), 'warning', 'gamma: PostgreSQL is not running (stopped)'],
   ['an agent reports a problem', withProblem, 'warning', 'gamma: fsync'],
+  [
+    'no standby streams',
+    abandoned,
+    'warning',
+    'no standby streams from the leader, alpha; it may be down or unreachable',
+  ],
   ['there is no leader', someKeys({ leader: null }), 'critical', 'no member holds the leader lock'],
 ])('every report agrees when %s', ([, keys, health, problem]) => {
   const summary = summarize('demo', keys, []);
