@@ -182,6 +182,10 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
     test('is attempted once if pre_promote fails on the synchronous standby', async () => {
       await slotkeeper(leader, 'edit-config', '--force', '--set', 'synchronous_mode=true');
       const [synchronous = ''] = await untilStandbysAreSynchronous(cluster());
+      const other = synchronous === third.name ? candidate : third;
+      await expect(slotkeeper(leader, 'switchover', '--force', '--candidate', other.name)).rejects.toThrow(
+        `only a synchronous standby can take over: ${synchronous}`,
+      );
       candidate = cluster().member(synchronous);
       await writeFile(flag(candidate, 'no-promotion'), '');
       const before = (await cluster().read()).terms?.value?.length;

@@ -1,5 +1,6 @@
 import { shell } from '../../base/command.ts';
 import { titled } from '../../base/titled.ts';
+import { assess } from '../../cluster/assessment.ts';
 import { configIn, isPausedIn } from '../../cluster/config.ts';
 import {
   heldBackBecause,
@@ -8,6 +9,7 @@ import {
   isPromotionOpen,
   withReason,
 } from '../../cluster/handover-refusal.ts';
+import { standbysUnder } from '../../cluster/sync.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { encodeFailover } from '../../consul/codec/lead.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
@@ -38,6 +40,8 @@ type Action = 'switchover' | 'failover';
 
 /** As long as Patroni's REST API waits for the result, with its default `loop_wait`. */
 const timeoutMs = 20_000;
+/** A new leader has no successor until a standby follows it. The final list waits this long for that. */
+const settlingMs = 3_000;
 
 /** Writes the request to the key `failover`, where the agents find it even if no REST interface can be reached. */
 export function handOver(action: Action, options: HandoverOptions, terminal: Terminal): Promise<ExitCode> {
@@ -101,7 +105,11 @@ function refuse(action: Action, request: FailoverRequest, keys: ClusterKeys): vo
   if (scheduledAt !== null && (readTimestamp(scheduledAt)?.atWallMs ?? 0) < Date.now())
     throw new UsageError('Cannot schedule switchover in the past');
   const why = impossibleBecause(request, keys, config);
-  if (why !== null) throw new Error(why);
+  if (why === null) return;
+  const synchronous = standbysUnder(keys, leaderName(keys));
+  const isPassedOver =
+    action === 'switchover' && candidate !== null && synchronous.length > 0 && !synchronous.includes(candidate);
+  throw new Error(isPassedOver ? `${why}; only a synchronous standby can take over: ${synchronous.join(', ')}` : why);
 }
 
 async function untilDone(
@@ -129,6 +137,10 @@ async function untilDone(
   terminal.out(
     candidate === null || candidate === leader ? `Successfully ${done}` : `${titled(done)} instead of "${candidate}"`,
   );
-  for (const line of listLines(summarize(access.scope, keys, []), terminal)) terminal.out(line);
+  const settled = await waitForKeys(reading, settlingMs, terminal.stop, (seen) => ({
+    isEnough: assess(seen).health !== 'critical',
+    seen,
+  })).catch(() => keys);
+  for (const line of listLines(summarize(access.scope, settled, []), terminal)) terminal.out(line);
   return exitCodes.ok;
 }
