@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.scope }} has no primary'
-          description: Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`, which may lose commits that the candidate lacks. If the cluster is paused, run `slotkeeper resume`.
+          description: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`, or with `ha: observe`, `slotkeeper promote` on the standby that `slotkeeper status` names. Commits that this member lacks are lost. If the cluster is paused, run `slotkeeper resume`.'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#no_leader'
       - alert: SlotkeeperTwoPrimaries
         expr: max by (scope) (slotkeeper_problems{code="two_primaries"}) > 0

@@ -135,7 +135,7 @@ export function describePromotion(entry: SlotHistoryEntry): string {
   const logical = slots.filter(({ type }) => type === 'logical');
   const ready = logical.filter(({ verdict }) => verdict.kind === 'ready').length;
   const unknown = unknownSlots({ undone, unverified }).size;
-  const doubt = unknown === 0 ? '' : `, unknown for ${unknown} whether consumers hold changes that the cluster lost`;
+  const doubt = unknown === 0 ? '' : `; the consumers of ${unknown} may hold changes that the cluster lost`;
   const noGap = unknown + possibleGaps(entry).length === 0 ? 'no gap' : 'no known gap';
   const none = unknown + undone.length === 0 ? 'nothing lost' : noGap;
   const lost = gaps.length === 0 ? none : `lost: ${gaps.map(({ slot }) => slot).join(', ')}`;

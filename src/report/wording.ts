@@ -76,7 +76,8 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
       `Consul rejects the session TTL of ${wantedSeconds} s derived from ttl; with ${ttlSeconds} s, a dead member is detected ${ttlSeconds > wantedSeconds ? 'later' : 'sooner'}`,
     ),
   consul_unreachable: ({ why, ageMs, leadsForMs }, member) => {
-    const leads = leadsForMs === null ? '' : `; ${member} remains the leader for ${duration(leadsForMs)} without it`;
+    const leads =
+      leadsForMs === null ? '' : `; ${member} remains the leader for at least ${duration(leadsForMs)} without it`;
     return aging(ageMs, `Consul does not answer${since(ageMs)}: ${why}${leads}`);
   },
   consul_reachable: ({ outageMs }) =>

@@ -102,6 +102,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     const [at, printed] = await Promise.all([firstWrite('beta'), slotkeeper(member('beta'), 'promote')]);
     expect(at).toBeGreaterThan(ceiling);
     expect(printed).toContain('nothing committed');
+    expect(printed).toContain('point primary_conninfo of the other standbys');
     await expect(slotkeeper(member('gamma'), 'promote')).rejects.toThrow(/beta is still running as a primary/);
     await follow('beta', ['gamma', 'delta']);
     expect(await gaps()).toEqual([]);

@@ -33,6 +33,9 @@ const connectMs = 5_000;
 /** How long `--prepare` keeps the barrier up for a promotion that does not come. */
 const requestWithinMs = 5_000;
 
+const nextSteps =
+  'Next, point primary_conninfo of the other standbys to this server, and run slotkeeper slots --history.';
+
 /** Promotes the local standby or, with `prepare`, guards the caller's promotion of it. Throws if it is not promoted. */
 export async function promoteStandby(options: Options, terminal: Terminal): Promise<void> {
   const { stop } = terminal;
@@ -84,6 +87,7 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       await request();
       while (await connection.run(isInRecovery(), stop)) await pause(clock, pollMs, stop);
       terminal.out(`Promoted ${name} without a WAL skip.`);
+      terminal.out(nextSteps);
       return;
     }
     await promoteBeyond({ directory, clock, connection, beyond, request, warn }, stop);
@@ -91,6 +95,7 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     const commits = (await server.look(stop).catch(() => null))?.skipWindow?.commits;
     if (commits === 'none') terminal.out('Verified: nothing committed before the skip.');
     else if (commits !== undefined) warn('consumers that were ahead may miss changes; see slotkeeper slots --history');
+    if (!options.prepare) terminal.out(nextSteps);
   } finally {
     await Promise.all([connection?.close(), server.close()]);
   }

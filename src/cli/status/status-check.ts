@@ -3,6 +3,7 @@ import { printable } from '../../base/printable.ts';
 import { assess, type ClusterHealth, healthCodes } from '../../cluster/assessment.ts';
 import { isHarmless } from '../../cluster/outlook.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
+import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
 import { concernText, healthWord } from '../../report/assessment-words.ts';
@@ -21,7 +22,7 @@ export interface PluginResult {
 /** `slotkeeper status --check`: always prints one line, and exits like a monitoring plugin (Nagios, Icinga, Checkmk). */
 export async function statusCheck(options: AccessOptions, terminal: Terminal): Promise<ExitCode> {
   const { health, text, figures } = await withCluster(options, terminal, ({ keys }) => checkResult(keys)).catch(
-    (error: unknown): PluginResult => ({ health: 'unknown', text: redact(describeError(error)), figures: [] }),
+    (error: unknown): PluginResult => ({ health: 'unknown', text: failureText(error), figures: [] }),
   );
   // In the output of a plugin, everything after a `|` is figures.
   const words = text.replaceAll(/\s+/g, ' ').replaceAll('|', '/');
@@ -29,6 +30,10 @@ export async function statusCheck(options: AccessOptions, terminal: Terminal): P
     `SLOTKEEPER ${healthWord({ health })} - ${words}${figures.length === 0 ? '' : ` | ${figures.join(' ')}`}`,
   );
   return healthCodes[health];
+}
+
+function failureText(error: unknown): string {
+  return `${error instanceof ConsulError ? 'Consul: ' : ''}${redact(describeError(error))}`;
 }
 
 /** Monitoring systems cut long lines. */

@@ -4,8 +4,9 @@ import type { Entry } from './entry.ts';
 export const clusterProblems = {
   no_leader: {
     means: 'There is no leader, so the cluster accepts no writes. The message says why this member cannot take over.',
-    byItself: 'A member takes over as soon as one is eligible.',
-    toDo: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`, which may lose commits that the candidate lacks. If the cluster is paused, run `slotkeeper resume`.',
+    byItself:
+      'With `ha: manage`, a member takes over as soon as one is eligible. In the other modes slotkeeper promotes nothing.',
+    toDo: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`, or with `ha: observe`, `slotkeeper promote` on the standby that `slotkeeper status` names. Commits that this member lacks are lost. If the cluster is paused, run `slotkeeper resume`.',
     over: '`slotkeeper list` shows a leader.',
   },
   watchdog_unusable: {

@@ -87,7 +87,7 @@ export function copiedWords({ slots, skipped, downMs }: EventOf<'slots_copied'>)
 
 export function promotedWords({ slots, unready }: EventOf<'promoted'>, member: string): Words {
   if (slots === 0) return debug(`${member} was promoted, without logical slots`);
-  const all = slots === 1 ? 'Its logical slot was' : `All ${slots} logical slots were`;
+  const all = slots === 1 ? 'The logical slot was' : `All ${slots} logical slots were`;
   if (unready.length === 0) return info(`${all} ready when ${member} was promoted; consumers can resume`);
   const which = unready.map(({ slot, verdict }) => `${slot} (${verdict.reason ?? verdict.kind})`);
   const text = `${unready.length} of ${slots} logical slots were not ready when ${member} was promoted, and their consumers may miss changes: ${listed(which)}`;

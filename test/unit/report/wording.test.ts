@@ -91,7 +91,7 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   consul_unreachable: [
     { why: 'connection refused', ageMs: 0, leadsForMs: 6_540 },
     'info',
-    'Consul does not answer: connection refused; node2 remains the leader for 6.5 s without it',
+    'Consul does not answer: connection refused; node2 remains the leader for at least 6.5 s without it',
   ],
   consul_reachable: [{ outageMs: 65_000 }, 'info', 'Consul answers again, after 65 s'],
   server_unreachable: [
