@@ -51,7 +51,7 @@ export function comparisonOf(args: readonly string[], print: Comparison['print']
         ...integer('timeout', 'Seconds to wait for a copy; a setup or an event gets four times as long'),
         default: 60,
       },
-      labs: { ...integer('labs', 'Clusters at once, for runs that wait for a timeout'), default: 3 },
+      labs: { ...integer('labs', 'Clusters at once, for runs that wait for a timeout'), default: 6 },
       major: { ...integer('major', "PostgreSQL's major version", nativeSince), default: 18 },
       repeat: { type: 'boolean', default: false, describe: 'First discard the earlier results of the selection' },
       'write-docs': { type: 'boolean', default: false, describe: 'Put the table and the chart into docs/' },
