@@ -31,6 +31,8 @@ export async function promoteClosed(
   warn?: SkipWarning,
 ): Promise<void> {
   await work.alone(() => writeClosedFile(work, 'closed'));
+  // Before the session begins: the WAL reserve must see a wal_keep_size that was altered but not yet loaded.
+  await signalReload(work);
   // A suspended postmaster reloads as soon as it is resumed, before it accepts the connections that were waiting.
   const beforeRequest = (isBarred: boolean): Promise<void> =>
     isBarred ? signalReload(work) : closeForWrites(work, signal);
