@@ -33,9 +33,9 @@ export async function promoteClosed(
   await work.alone(() => writeClosedFile(work, 'closed'));
   // Before the session begins: the WAL reserve must see a wal_keep_size that was altered but not yet loaded.
   await signalReload(work);
+  // Only without a barrier must the reload be awaited.
+  const withoutBarrier = (): Promise<void> => closeForWrites(work, signal);
   // A suspended postmaster reloads as soon as it is resumed, before it accepts the connections that were waiting.
-  const beforeRequest = (isBarred: boolean): Promise<void> =>
-    isBarred ? signalReload(work) : closeForWrites(work, signal);
   const beforeOpening = async (): Promise<void> => {
     // Not through `alone`: connections are blocked until this is done, and no other work writes this file now.
     await writeClosedFile(work, 'open');
@@ -51,7 +51,7 @@ export async function promoteClosed(
         connection,
         beyond,
         request,
-        beforeRequest,
+        withoutBarrier,
         beforeOpening,
         warn,
       },

@@ -21,8 +21,8 @@ export interface PromotionSteps {
   readonly beyond: Lsn;
   /** Resolves once the promotion has been requested, as by `pg_ctl promote -W`. */
   readonly request: () => Promise<unknown>;
-  /** Runs just before the request. `isBarred`: whether the barrier could be raised. */
-  readonly beforeRequest?: (isBarred: boolean) => Promise<void>;
+  /** Runs just before the request if the barrier could not be raised. */
+  readonly withoutBarrier?: () => Promise<void>;
   /** Runs after the skip, just before the barrier is lifted. */
   readonly beforeOpening?: () => Promise<void>;
   readonly warn: SkipWarning | undefined;
@@ -65,7 +65,7 @@ export async function promoteBeyond(steps: PromotionSteps, signal: AbortSignal):
 
 async function requestPromotion(steps: PromotionSteps, barrier: Barrier | null, signal: AbortSignal): Promise<void> {
   try {
-    await steps.beforeRequest?.(barrier !== null);
+    if (barrier === null) await steps.withoutBarrier?.();
     signal.throwIfAborted();
     await steps.request();
   } catch (error) {
