@@ -5,7 +5,7 @@ import { Duplex } from 'node:stream';
 /** Room for a few requests. */
 const pieceBytes = 2_048;
 
-/** How long a client may go on sending a request that has been refused. */
+/** How long a client may continue to send a refused request. */
 const lingerMs = 5_000;
 
 interface Waiting {
