@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest';
 import { exitCodes } from '../../src/cli/exit-code.ts';
 import { eventKinds } from '../../src/report/wording.ts';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
-import { oneStandby, useCluster } from '../support/cluster.ts';
+import { useCluster } from '../support/cluster.ts';
 import { readyMembers } from '../support/patroni/beside.ts';
-import { commandFields, declaredSurface, restSurface } from '../support/surface.ts';
+import { commandFields, declaredSurface, restSurface, surfaceCluster } from '../support/surface.ts';
 
 /** What released versions offer. A release adds lines; none is ever removed. */
 const released = readFileSync(new URL('released-surface.txt', import.meta.url), 'utf8')
@@ -27,13 +27,7 @@ test('no released command, option, setting, exit status or event code is removed
 });
 
 describe('on a running cluster', () => {
-  const cluster = useCluster({
-    members: oneStandby,
-    major: 15,
-    ha: 'manage',
-    agentConfig: { log: { format: 'json' } },
-    dynamicConfig: { slots: { orders: { type: 'logical', database: 'postgres', plugin: 'pgoutput' } } },
-  });
+  const cluster = useCluster(surfaceCluster);
 
   test('no released route, metric, JSON field or line of the JSON log is removed', async () => {
     const alpha = cluster().member('alpha');

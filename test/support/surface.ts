@@ -1,8 +1,21 @@
 // What programs can rely on, as one line for each item. It is observed from outside, so it works for released versions too.
 
 import process from 'node:process';
-import type { SandboxAgent } from '../sandbox/cluster.ts';
+import type { ClusterOptions, SandboxAgent } from '../sandbox/cluster.ts';
 import { run } from '../sandbox/run.ts';
+
+/** The cluster whose routes, fields and metrics are recorded and compared. */
+export const surfaceCluster: ClusterOptions = {
+  scope: 'test',
+  members: [
+    { name: 'alpha', upstream: null },
+    { name: 'beta', upstream: 'alpha' },
+  ],
+  major: 15,
+  ha: 'manage',
+  agentConfig: { log: { format: 'json' } },
+  dynamicConfig: { slots: { orders: { type: 'logical', database: 'postgres', plugin: 'pgoutput' } } },
+};
 
 /** The commands of `program`, their options, and its settings. */
 export async function declaredSurface(program: string): Promise<readonly string[]> {

@@ -6,7 +6,9 @@ import { decodeDynamicConfig } from '../../src/config/dynamic.ts';
 import { decodeKeys } from '../../src/consul/codec.ts';
 import { encodeHistory, encodeSlotHistory } from '../../src/consul/codec/history.ts';
 import { encodeTerms } from '../../src/consul/codec/lead.ts';
+import { encodeLease } from '../../src/consul/codec/lease.ts';
 import { encodeMember } from '../../src/consul/codec/member.ts';
+import { encodeLeaderHistory, encodeRoster } from '../../src/consul/codec/records.ts';
 import { encodeStatus } from '../../src/consul/codec/status.ts';
 import { scopeKeys } from '../../src/consul/keys.ts';
 import { removalOperations } from '../../src/consul/removals.ts';
@@ -108,6 +110,9 @@ describe.each(releases)('what release %s stored', (commit) => {
       [names.history]: encodeHistory(keys.history!.value!),
       [names.slotHistory]: encodeSlotHistory(keys.slotHistory!.value!),
       [names.terms]: encodeTerms(keys.terms!.value!),
+      ...(keys.roster === null ? {} : { [names.roster]: encodeRoster(keys.roster.value!) }),
+      ...(keys.leaderHistory === null ? {} : { [names.leaderHistory]: encodeLeaderHistory(keys.leaderHistory.value!) }),
+      ...(keys.lease === null ? {} : { [names.lease]: encodeLease(keys.lease.value!) }),
       ...Object.fromEntries(
         [...keys.members].map(([name, key]) => [names.membersPrefix + name, encodeMember(key.value!)]),
       ),
@@ -120,7 +125,9 @@ describe.each(releases)('what release %s stored', (commit) => {
     async (name, text) => {
       const identifier = values[names.initialize]!;
       const [work, path] = await holding(name, text, identifier);
-      expect(await readers[name]?.(work, identifier)).toMatchObject(json(await readFile(path, 'utf8')));
+      // The version describes the file, and is not part of what a reader returns.
+      const contents = Object.entries(json(await readFile(path, 'utf8'))).filter(([key]) => key !== 'format_version');
+      expect(await readers[name]?.(work, identifier)).toMatchObject(Object.fromEntries(contents));
       expect(await newerFilesOf(work.place.directory)).toEqual([]);
     },
   );

@@ -10,7 +10,7 @@ import { rowsThrough } from '../../support/rows-through.ts';
 import { agentOf } from './agent-of.ts';
 
 /** The version that people have: a commit. */
-const from = process.env['SLOTKEEPER_UPGRADE_FROM'] ?? '8279f3e';
+const from = process.env['SLOTKEEPER_UPGRADE_FROM'] ?? 'a3254266';
 /** The first release does not handle SIGUSR2. */
 const needsPause = from.startsWith('498a554');
 const slot = 'orders';

@@ -9,7 +9,7 @@ export interface Recording {
   readonly restorePoints: readonly string[];
 }
 
-export const releases: readonly string[] = ['498a554', '8279f3e'];
+export const releases: readonly string[] = ['498a554', '8279f3e', 'a3254266'];
 
 export function recordingOf(commit: string): Recording {
   return JSON.parse(readFileSync(new URL(`${commit}.json`, import.meta.url), 'utf8')) as Recording;
