@@ -34,6 +34,7 @@ import { misplacedFinding, misplacedKeys, withMisplacedValues } from './misplace
 import { reportUnknownKeys, withLastGoodValues } from './misspelled-keys.ts';
 import { reservedSlotName } from './names.ts';
 import { pathText, problemsOf, type Wording } from './problems.ts';
+import { readPublications } from './publications.ts';
 import { readTimes, timeSettings } from './times.ts';
 import { reportFalseStrings } from './truthy-switches.ts';
 
@@ -121,7 +122,7 @@ export function decodeEstablishedConfig(raw: string, reader: Reader): DecodedCon
 const olderSlotKeys: readonly string[] = ['permanent_replication_slots', 'permanent_slots'];
 /** Settings of Patroni that slotkeeper does not implement. */
 const patroniKeys: readonly string[] = ['primary_race_backoff'];
-const slotKeys: readonly string[] = ['type', 'database', 'plugin', 'failover', 'cluster_type'];
+const slotKeys: readonly string[] = ['type', 'database', 'plugin', 'failover', 'publications', 'cluster_type'];
 
 /** The settings that this reader uses, at the top level and in its sections. */
 function settingPaths(reader: Reader): readonly (readonly string[])[] {
@@ -195,8 +196,8 @@ const ignoreSlots = list(
 
 /** Each slot of `slots` is read by `readSlot`. */
 const declaredSlots = described<null>(() => null, {
-  says: 'the slots that must survive a failover; `failover: true` marks one for the native synchronization of PostgreSQL 17 and later',
-  allowed: '{type: physical} or {type: logical, database, plugin}, also with failover: true',
+  says: 'the slots that must survive a failover; `failover: true` marks one for the native synchronization of PostgreSQL 17 and later; a slot with `publications` is created once they exist',
+  allowed: '{type: physical} or {type: logical, database, plugin}, also with failover: true and publications: [names]',
   fallback: null,
 });
 
@@ -305,8 +306,11 @@ function readSlot(name: string, value: unknown, place: Place): DeclaredSlot | ty
   const database = read('database', catalogName('the database of the logical slot'));
   const plugin = read('plugin', catalogName('the output plugin of the logical slot'));
   const failover = read('failover', optional(bool, false));
+  const publications = readPublications(ownValue(value, 'publications'), child(place, 'publications'));
   if (!named || clusterType === wrong || database === wrong || plugin === wrong || failover === wrong) return wrong;
-  return { type, database, plugin, ...(failover ? { failover } : {}) };
+  if (publications === wrong) return wrong;
+  const awaited = publications.length === 0 ? {} : { publications };
+  return { type, database, plugin, ...(failover ? { failover } : {}), ...awaited };
 }
 
 function isDeclarable(name: string, place: Place): boolean {

@@ -109,6 +109,8 @@ export type DeclaredSlot =
       readonly plugin: string;
       /** PostgreSQL 17+: the slot gets the `failover` mark with every `method`, so that PostgreSQL synchronises it. */
       readonly failover?: boolean;
+      /** The slot is created only once these exist in its database. Absent = none. */
+      readonly publications?: readonly string[];
     }
   | { readonly type: 'physical' };
 
