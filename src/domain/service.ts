@@ -15,7 +15,15 @@ export interface ServiceState {
 export interface CheckState {
   readonly status: 'passing' | 'warning' | 'critical';
   readonly output: string;
+  /**
+   * What the output is about, without figures that drift, such as sizes and positions. A change of these alone is not worth a write
+   * to the catalog. Absent where nothing is reported to Consul.
+   */
+  readonly gist?: string;
 }
+
+/** Whether commits on the primary wait for a standby, as the tag of its service. */
+export type CommitRole = 'sync' | 'quorum' | 'async';
 
 /** The service name for a scope, by Patroni's rule. The limit leaves room for a tag and the domain in a DNS name. */
 export function serviceName(scope: string): string {
