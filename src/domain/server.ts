@@ -78,6 +78,8 @@ export interface ServerSettings {
   readonly walKeepBytes?: bigint;
   /** Skipped WAL that is kept in addition to that limit; absent = none. */
   readonly walReserve?: HeldReserve;
+  /** `recovery_min_apply_delay` is set. */
+  readonly delaysReplay?: true;
   /** `allow_alter_system` is off. */
   readonly forbidsAlterSystem?: true;
   readonly synchronousStandbyNames: string;

@@ -97,6 +97,7 @@ function settingsOf(row: LookRow['settings']): ServerSettings {
     maxSlotWalKeepBytes: limitBytes,
     ...(limitBytes !== null && walKeepBytes > limitBytes ? { walKeepBytes } : {}),
     ...(walReserve === undefined ? {} : { walReserve }),
+    ...(row.delaysReplay === true ? { delaysReplay: true } : {}),
     ...(row.allowAlterSystem === false ? { forbidsAlterSystem: true } : {}),
     synchronousStandbyNames: row.synchronousStandbyNames,
     synchronousCommit: row.synchronousCommit,

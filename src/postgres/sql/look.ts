@@ -59,6 +59,7 @@ const lookRow = z.object({
     primarySlotName: z.string().nullable(),
     closedToWriters: z.boolean(),
     walReserve: z.string().nullish(),
+    delaysReplay: z.boolean().nullish(),
     allowAlterSystem: z.boolean().nullish(),
     restoreCommand: z.boolean(),
     primaryConninfo: z.string().nullable(),
@@ -287,6 +288,7 @@ SELECT (pg_catalog.json_build_object(
     'primarySlotName', pg_catalog.current_setting('primary_slot_name', true),
     'closedToWriters', coalesce(pg_catalog.current_setting('slotkeeper.closed', true), '') = 'on',
     'walReserve', pg_catalog.current_setting('slotkeeper.wal_reserve', true),
+    'delaysReplay', pg_catalog.current_setting('recovery_min_apply_delay', true) <> '0',
     'allowAlterSystem', pg_catalog.current_setting('allow_alter_system', true)::boolean,
     'restoreCommand', coalesce(pg_catalog.current_setting('restore_command', true), '') <> '',
     'primaryConninfo', CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE')
