@@ -54,7 +54,7 @@ export const slotProblems = {
   wal_retention: {
     means:
       'A slot retains more WAL than `max_slot_wal_keep_size` allows. The next checkpoint may invalidate it, and its consumer then loses changes.',
-    toDo: 'If the disk has room, immediately raise `max_slot_wal_keep_size` (`ALTER SYSTEM`, then `SELECT pg_reload_conf()`). Then start the consumer, or find out why it is slow.',
+    toDo: 'If the disk has room, immediately raise `max_slot_wal_keep_size` (a reload is enough). Then start the consumer, or find out why it is slow.',
     over: "The slot's lag in `slotkeeper slots` decreases.",
   },
   restart_never: {
@@ -80,7 +80,7 @@ export const slotProblems = {
   idle_slot_wal: {
     means:
       'An unused physical slot retains WAL and can fill the disk. It is reported from 2 GiB, or from 64 MiB if its member cannot stream.',
-    toDo: 'Start or repair the standby; run `slotkeeper reinit` if the WAL that it needs is gone. `max_slot_wal_keep_size` limits what any slot retains.',
+    toDo: 'Start or repair the standby, or rebuild it if the WAL that it needs is gone. `max_slot_wal_keep_size` limits what any slot retains.',
     over: 'The warning disappears from `slotkeeper status`.',
   },
   idle_slot_xmin: {
@@ -90,16 +90,16 @@ export const slotProblems = {
   primary_slot_name: {
     means:
       'This standby streams without a physical slot. VACUUM on the primary may remove catalog rows that its logical slots need, so none of them is `ready`.',
-    toDo: 'Declare a physical slot for the member, and set `primary_slot_name` to it, as the message says.',
-    inShort: 'set `primary_slot_name` there (`slotkeeper doctor` says how)',
+    toDo: 'With `ha: observe`, declare a physical slot for the member and set `primary_slot_name` to it. In the other modes, enable `postgresql.use_slots`. The message has the commands.',
+    inShort: 'make it stream through a physical slot',
     over: slotsSayReady,
   },
   hot_standby_feedback: {
     means:
       '`hot_standby_feedback` is off on this standby, and the agent could not enable it. Without it, no logical slot here is `ready`.',
     byItself: 'The agent retries.',
-    toDo: 'Enable it with the statement in the message. If it stays off, remove the command-line option that overrides it.',
-    inShort: 'switch `hot_standby_feedback` on there (`slotkeeper doctor` says how)',
+    toDo: 'Enable it with the command in the message. If it stays off, remove the command-line option that overrides it.',
+    inShort: 'enable `hot_standby_feedback` there',
     over: slotsSayReady,
   },
   output_plugin_refused: {
@@ -126,7 +126,7 @@ export const slotProblems = {
   },
   native_setting: {
     means: "PostgreSQL's native slot synchronization needs a setting on this standby that the agent could not apply.",
-    toDo: 'Apply it with the statement in the message. If that has no effect, remove the command-line option that overrides it.',
+    toDo: 'Apply it with the command in the message. If that has no effect, remove the command-line option that overrides it.',
     over: slotsSayReady,
   },
   native_orphan: {
@@ -175,7 +175,7 @@ export const slotProblems = {
   },
   patroni_drops_slots: {
     means: 'Patroni drops the logical slots that slotkeeper creates on standbys, so they never stay `ready`.',
-    toDo: "Make Patroni ignore them: `slotkeeper edit-config --set 'ignore_slots=[{type: logical}]'`.",
+    toDo: "Make Patroni ignore them: `slotkeeper edit-config --set 'ignore_slots+={type: logical}'`. This keeps the other entries.",
     over: slotsSayReady,
   },
   patroni_copies_slots: {
@@ -185,7 +185,7 @@ export const slotProblems = {
   slots_ignored: {
     means:
       '`ignore_slots` matches all logical slots, as is required beside Patroni. Patroni no longer runs here, so the next failover loses them.',
-    toDo: 'Run `slotkeeper edit-config --set ignore_slots=null`.',
+    toDo: "Remove that entry, and keep the others: `slotkeeper edit-config --set 'ignore_slots-={type: logical}'`.",
     over: slotsSayReady,
   },
 } satisfies Readonly<Record<string, Entry>>;

@@ -15,7 +15,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   being_created: {
     means: 'PostgreSQL finishes creating the slot once the running transactions have ended.',
-    toDo: 'If this persists, end the oldest transaction. `slotkeeper doctor` names it.',
+    toDo: 'If this persists, end the oldest transaction on the primary. The problem `slot_waits_for_transaction` names it.',
   },
   no_wal_reserved: {
     means: 'This physical slot has not been used yet. It retains WAL from its first use.',
@@ -34,7 +34,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     means: 'The primary has removed WAL that the standby using this physical slot still needs.',
     byItself:
       'The slot is replaced; for an absent member, when that member returns. A standby with a `restore_command` fetches the WAL from the archive.',
-    toDo: 'Without an archive, clone the standby again with `slotkeeper reinit <member>`. To prevent this in future, raise `max_slot_wal_keep_size`.',
+    toDo: 'Without an archive, rebuild the standby from a new base backup. With `ha: manage`, `slotkeeper reinit <member>` does that. To prevent this in future, raise `max_slot_wal_keep_size`.',
   },
   wal_missing: {
     means:
@@ -98,7 +98,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   other_timeline: {
     means: "This standby has not switched to the new primary's timeline yet.",
-    toDo: 'If this persists, check the PostgreSQL log on this host, and run `slotkeeper doctor`.',
+    toDo: 'If this persists, check the PostgreSQL log on this host, and that `primary_conninfo` names the current primary.',
   },
   older_than_source: {
     means: 'This is a copy of an earlier slot with the same name. Catalog rows that it needs may have been removed.',
@@ -120,7 +120,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   plugin_not_listed: {
     means: 'This server refuses to load the output plugin, so the consumer could not read from it.',
-    toDo: 'Add the plugin to `output_plugin_libraries` on every member. `slotkeeper doctor` prints the command.',
+    toDo: 'Add the plugin to `output_plugin_libraries` on every member, and keep the other entries. The problem `output_plugin_refused` has the command.',
     inShort: 'add its output plugin to `output_plugin_libraries` there',
   },
   plugin_not_installed: {
@@ -136,7 +136,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   template_being_created: {
     means: 'The template slot is created once the transactions running on the primary have ended.',
-    toDo: 'If this persists, end the oldest transaction. `slotkeeper doctor` names it.',
+    toDo: 'If this persists, end the oldest transaction on the primary. The problem `slot_waits_for_transaction` names it.',
   },
   older_than_template: {
     means: 'The slot is older than the template slot on this standby, so it cannot be created from the template yet.',
@@ -205,7 +205,7 @@ export const standbyReasonEntries: Readonly<Record<keyof typeof standbyReasons, 
   no_physical_slot: {
     means:
       'The standby in the message streams without a physical slot. VACUUM on the primary may remove catalog rows that the slot needs.',
-    toDo: 'Declare a physical slot for it, and set `primary_slot_name` there. `slotkeeper doctor` prints the commands.',
+    toDo: 'See `slotkeeper explain primary_slot_name`.',
   },
   upstream_unknown: {
     means: 'It is unknown which member that standby streams from.',
@@ -221,7 +221,7 @@ export const standbyReasonEntries: Readonly<Record<keyof typeof standbyReasons, 
       'A physical slot between this standby and the primary is invalidated, so VACUUM may remove catalog rows that the copies need.',
     byItself:
       'Member slots and declared physical slots are replaced, unless the cluster is paused or `ignore_slots` covers them.',
-    toDo: 'Recreate any other slot yourself, or declare it: `slotkeeper edit-config --set slots.<name>.type=physical`.',
+    toDo: 'Recreate any other slot yourself. Except beside Patroni, you can instead declare it: `slotkeeper edit-config --set slots.<name>.type=physical`.',
   },
   link_protects_less: {
     means: 'A server between this standby and the primary protects fewer catalog rows than the slot needs.',

@@ -1,4 +1,3 @@
-import { shell, typed } from '../../base/command.ts';
 import { sizeText } from '../../base/size.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { positionOf, type ServerLook } from '../../domain/server.ts';
@@ -27,7 +26,7 @@ export function retainedWalProblems(view: View, look: ServerLook): readonly Prob
     const fix =
       broken === undefined
         ? 'start its standby, remove the slot, or set max_slot_wal_keep_size'
-        : `repair replication on ${broken}, or run ${typed(shell`slotkeeper reinit ${view.self.scope} ${broken}`)}`;
+        : `repair replication on ${broken}, which reports no_stream`;
     return [{ code: 'idle_slot_wal', subject: name, severity: 'warning', what, fix }];
   });
 }
