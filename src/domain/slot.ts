@@ -1,5 +1,5 @@
 import type { Lsn } from './lsn.ts';
-import type { Reason } from './reason.ts';
+import { codeOf, type Reason } from './reason.ts';
 import type { Xid } from './xid.ts';
 
 /** PostgreSQL's rule for slot names (`ReplicationSlotValidateName`). */
@@ -140,9 +140,17 @@ export interface SlotVerdict {
   readonly method?: Method;
 }
 
+/** The settings with which an operator leaves slots unprotected on purpose. */
+export type Exclusion = 'ignore_slots' | 'failover_slots.synchronize_slot_names';
+
+/** Whether the slot is unprotected by an operator's choice. Such a slot is named, but raises no alarm. */
+export function isExcluded({ verdict }: Pick<SlotVerdict, 'verdict'>): boolean {
+  return verdict.kind === 'unprotected' && codeOf(verdict.reason) === 'excluded';
+}
+
 /** Whether the slot's consumer could lose changes if this server were promoted. An orphan has no consumer. */
 export function isUnready({ type, verdict }: SlotVerdict): boolean {
-  return type === 'logical' && verdict.kind !== 'ready' && verdict.kind !== 'orphan';
+  return type === 'logical' && verdict.kind !== 'ready' && verdict.kind !== 'orphan' && !isExcluded({ verdict });
 }
 
 /**

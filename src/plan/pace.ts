@@ -2,7 +2,7 @@ import { currentStatus } from '../cluster/members.ts';
 import type { Action } from '../domain/action.ts';
 import { hasPatroni, leaderName } from '../domain/cluster.ts';
 import { maxLsn } from '../domain/lsn.ts';
-import type { SlotVerdict } from '../domain/slot.ts';
+import { isExcluded, type SlotVerdict } from '../domain/slot.ts';
 import { leasedTerm } from '../view/lead/lease.ts';
 import { isJustInterrupted } from '../view/lead/interruption.ts';
 import { awaitsReply } from '../view/lead/replies.ts';
@@ -178,7 +178,7 @@ export function standsForMs(view: View, actions: readonly Action[], holds: reado
 }
 
 function isUnready({ verdict }: SlotVerdict): boolean {
-  return verdict.kind !== 'ready';
+  return verdict.kind !== 'ready' && !isExcluded({ verdict });
 }
 
 /** Whether somebody leads, Consul and PostgreSQL answer, nothing is under way, and no operator has a request. */

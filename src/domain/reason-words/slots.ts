@@ -26,6 +26,8 @@ export const slotReasons = {
     `${why}; changes from ${formatLsn(from)} on`,
 
   unprotected: mendedByCommand('no standby has it, and the next failover loses it'),
+  excluded: ({ by }: { readonly by: string; readonly command: string }) =>
+    `${by} leaves it out, so the next failover loses it`,
   not_on_primary: () => 'the primary has no such slot to follow',
   consumers_own: () =>
     'a consumer created it directly on this standby; no other member has it, and slotkeeper does not change it',

@@ -6,7 +6,7 @@ const slotsSayReady = '`slotkeeper slots` shows the slot as `ready` on every sta
 export const slotProblems = {
   slot_unprotected: {
     means: 'A consumer created this slot, and no standby has a copy. The next failover loses it.',
-    toDo: 'Declare the slot with the command in the message. On PostgreSQL 15 and older, each standby restarts once to copy it. If the slot need not survive a failover, add it to `ignore_slots`.',
+    toDo: 'Run the command in the message. On PostgreSQL 15 and older, each standby restarts once to copy the slot. If the slot need not survive a failover, add its name to `ignore_slots`.',
     over: slotsSayReady,
   },
   slot_retiring: {

@@ -53,7 +53,12 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   unprotected: {
     means: 'A consumer created this slot, and no standby has a copy. The next failover loses it.',
-    toDo: 'Declare the slot with the command in the message. On PostgreSQL 15 and older, each standby restarts once to copy it.',
+    toDo: 'Run the command in the message. On PostgreSQL 15 and older, each standby restarts once to copy the slot.',
+  },
+  excluded: {
+    means:
+      '`ignore_slots` or `failover_slots.synchronize_slot_names` leaves this slot out, so the next failover loses it. This raises no alert.',
+    toDo: 'To protect the slot, declare it with the command in the message. A declaration overrides both settings.',
   },
   not_on_primary: {
     means: 'The slot exists on this standby, but not on the primary.',

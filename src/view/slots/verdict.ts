@@ -32,7 +32,7 @@ import { undecodableWith } from './output-plugins.ts';
 import { wantedPhysicalSlots } from './physical-slots.ts';
 import { unprotectedBecause } from './protection.ts';
 import { templateFor } from './templates.ts';
-import { protectingCommand, unprotectedSlots } from './unprotected.ts';
+import { excludedBy, protectionOf, unfollowedSlots } from './unprotected.ts';
 
 /**
  * The verdict on every followed, declared or left-over slot of this member (S2), sorted by name. Empty while the server does not
@@ -51,6 +51,7 @@ function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
   const lost: ReadonlyMap<string, LostSlot> = status?.extras?.lost ?? new Map<string, LostSlot>();
   const names = new Set([...(status?.extras?.logical.keys() ?? []), ...lost.keys()]);
   for (const [name, declared] of config?.slots ?? []) if (declared.type === 'logical') names.add(name);
+  for (const slot of logicalSlots(look)) if (isBeingCreated(view, slot)) names.add(slot.name);
   const verdicts: SlotVerdict[] = [];
   for (const name of names) {
     const slot = findSlot(look, name);
@@ -62,14 +63,23 @@ function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
       position: slot?.confirmedFlushLsn ?? null,
     });
   }
-  for (const slot of unprotectedSlots(view, look)) {
-    const verdict: Verdict = {
-      kind: 'unprotected',
-      reason: { code: 'unprotected', command: protectingCommand(slot) },
-    };
+  for (const slot of unfollowedSlots(view, look)) {
+    // A lost slot that its consumer has created again has a verdict until the loss leaves `status`.
+    if (names.has(slot.name)) continue;
+    const [by, { command }] = [excludedBy(view.config, slot), protectionOf(view, look, slot)];
+    const reason: Reason = by === null ? { code: 'unprotected', command } : { code: 'excluded', by, command };
+    const verdict: Verdict = { kind: 'unprotected', reason };
     verdicts.push({ slot: slot.name, type: 'logical', verdict, position: slot.confirmedFlushLsn });
   }
-  return [...verdicts, ...declaredPhysical(view, look)];
+  // A logical slot can have the name of a declared physical one, which is reported as a conflict.
+  const physical = declaredPhysical(view, look).filter(({ slot }) => !verdicts.some((other) => other.slot === slot));
+  return [...verdicts, ...physical];
+}
+
+/** PostgreSQL lists a slot while its creation waits for running transactions, which can take hours. */
+function isBeingCreated(view: View, slot: LogicalSlot): boolean {
+  if (slot.confirmedFlushLsn !== null || isTransient(slot) || isTemplateName(slot.name)) return false;
+  return excludedBy(view.config, slot) === null;
 }
 
 function verdictOnPrimary(slot: LogicalSlot | undefined, lost: LostSlot | undefined, leads: boolean): Verdict {
