@@ -16,6 +16,16 @@ acl {
   enabled        = true
   default_policy = "deny"
 
+  # Give this agent a token with write access to its own node. From Consul 1.15 on it removes services from the catalog with
+  # no other token, so without one a stopped member stays in DNS. To keep the tokens out of this file, run
+  # `consul acl set-agent-token agent TOKEN` instead.
+  # tokens {
+  #   agent = "from: consul acl token create -node-identity NODE:dc1"
+  #
+  #   # DNS queries carry no token. From Consul 1.17 on, set `dns` instead: `default` also applies to HTTP requests without one.
+  #   default = "a token with the rules of: slotkeeper policy reader"
+  # }
+
   # Tokens set by `consul acl set-agent-token` survive a restart of the agent.
   enable_token_persistence = true
 }

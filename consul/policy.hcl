@@ -1,34 +1,24 @@
-# The minimum permissions for the token of a slotkeeper agent. Replace the namespace "service" and the scope "demo" with yours.
-#
-#   consul acl policy create -name slotkeeper-demo -rules @policy.hcl
-#   consul acl token create -description "slotkeeper, scope demo" -policy-name slotkeeper-demo
+# Consul ACL rules for the agents of one cluster. `slotkeeper policy agent` prints them for your scope.
 
-# All keys that slotkeeper reads and writes. KEYS.md describes them.
+# The cluster's keys.
 key_prefix "service/demo/" {
   policy = "write"
 }
 
-# The session that the leader key and the member key are bound to. Write access to a node's sessions allows destroying
-# all of them, so each agent has its own node, slotkeeper-<scope>-<member>.
-node_prefix "slotkeeper-demo-" {
+# Each agent has a node for its session. Write access to a node's sessions allows destroying all of them.
+node_prefix "slotkeeper:demo:" {
   policy = "write"
 }
-session_prefix "slotkeeper-demo-" {
+session_prefix "slotkeeper:demo:" {
   policy = "write"
 }
 
-# Only with `consul.checks` in slotkeeper's configuration: such a session belongs to the node of the Consul agent on the host.
-# session "that-host" {
-#   policy = "write"
-# }
-
-# The service that the agent registers, with its checks. Not needed with register_service: false.
+# The service that routes clients to the servers.
 service "demo" {
   policy = "write"
 }
 
-# The service whose status is the health of the slots. Beside Patroni it is the only one that the agent registers. In the other
-# modes the agent works without it, and `slotkeeper doctor` warns.
+# The service whose check reports the cluster's health.
 service "demo-slots" {
   policy = "write"
 }

@@ -9,6 +9,7 @@ import { plainBootstrap } from './config/sections/bootstrap.ts';
 import { createConsulClient, type ConsulClient } from './consul/client.ts';
 import { memberKey, scopeKeys } from './consul/keys.ts';
 import { releasedRecord } from './consul/lease-writes.ts';
+import { sessionNodePrefix } from './consul/policy.ts';
 import type { ConsulSecrets } from './consul/request.ts';
 import { combined, type Credential } from './credentials/credential.ts';
 import type { LeadConfig } from './domain/config.ts';
@@ -88,7 +89,10 @@ export function openPorts(
   return {
     credential: combined([...Object.values(logins), ...(peers === null ? [] : [peers])]),
     superuser,
-    consul: createConsulClient({ ...config.consul, requestTimeoutMs: consulTimeoutMs }, () => latest().consul),
+    consul: createConsulClient(
+      { ...config.consul, requestTimeoutMs: consulTimeoutMs, serviceFallbacks: serviceFallbacks(config.scope) },
+      () => latest().consul,
+    ),
     server: createLocalServer({
       member: config.name,
       address: localAddress(postgresql),
@@ -122,6 +126,11 @@ export function openPorts(
     clock: systemClock,
     random: Math.random,
   };
+}
+
+/** A policy that was written by hand is likely to name the scope as it is: `pg_main` instead of `pg-main`. */
+function serviceFallbacks(scope: string): ReadonlyMap<string, string> {
+  return new Map([scope, `${scope}-slots`].map((service) => [serviceName(service), service]));
 }
 
 /** A server that another live agent manages is never stopped by this one, whatever the keys under its name say. */
@@ -296,7 +305,8 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
       consul.checks.length > 0
         ? null
         : {
-            name: `slotkeeper-${formerServiceName(config.scope)}-${formerServiceName(config.name)}`,
+            name: `${sessionNodePrefix(config.scope)}${formerServiceName(config.name)}`,
+            formerName: `slotkeeper-${formerServiceName(config.scope)}-${formerServiceName(config.name)}`,
             address: postgresql.connectAddress.host,
           },
   };

@@ -1,10 +1,10 @@
 import type { Argv } from 'yargs';
-import { configFileArgument } from './arguments/default-file.ts';
+import { configFileArgument, defaultConfigFile } from './arguments/default-file.ts';
 import type { ExitCode } from './exit-code.ts';
 import type { Run } from './operator-commands.ts';
 import type { Terminal } from './terminal/terminal.ts';
 
-/** What works on this host, with or without an agent: `init`, and `restore-slots`. Each is loaded only when it is called. */
+/** What works on this host, with or without an agent: `init`, `policy` and `restore-slots`. Each is loaded only when it is called. */
 export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Terminal): Argv<T> {
   const text = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const;
   const withRestore = program.command(
@@ -26,7 +26,37 @@ export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Termin
       return restoreSlotsCommand({ dataDir, username, json, ...places, beyond: args.beyond ?? null }, terminal);
     }),
   );
-  return withRestore.command(
+  const withPolicy = withRestore.command(
+    'policy <holder>',
+    "Print the Consul ACL rules for the cluster's agents, or for readers (DNS, watches, monitoring)",
+    (y) =>
+      y
+        .positional('holder', {
+          choices: ['agent', 'reader'] as const,
+          demandOption: true,
+          describe: 'Who gets the token',
+        })
+        .option('config', {
+          ...text(`Agent configuration file (default: ${defaultConfigFile}, if it exists)`),
+          alias: 'c',
+        })
+        .option('scope', text('Name of the cluster'))
+        .option('namespace', text('Key prefix in Consul (default: service)'))
+        .option('node', {
+          ...text("With consul.checks: a member's Consul node; can be repeated"),
+          array: true,
+          nargs: 1,
+        })
+        .example('$0 policy agent --scope shop', 'Pipe it to consul acl policy create -name slotkeeper-shop -rules -'),
+    run(async ({ holder, config = null, scope = null, namespace = null, node = [] }): Promise<ExitCode> => {
+      const { policy } = await import('./reference/policy.ts');
+      return policy(
+        { holder, nodes: node, configFile: config, scope, namespace, consul: null, tokenFile: null },
+        terminal,
+      );
+    }),
+  );
+  return withPolicy.command(
     'init [config]',
     "Write the agent's configuration file: detect settings from this host and Consul, and ask for the rest",
     (y) =>

@@ -4,7 +4,7 @@ import { Agent as HttpsAgent, type RequestOptions } from 'node:https';
 import Consul from 'consul';
 import { waitAtMost } from '../credentials/coalesced.ts';
 import { combined, type Credential } from '../credentials/credential.ts';
-import { toConsulError, toTtlRefusal } from './failure.ts';
+import { isAccessDenied, toConsulError, toTtlRefusal } from './failure.ts';
 import { localServicesIn, type LocalService } from './local-services.ts';
 import { ConsulError, type ConsulPort, type TxnResult } from './port.ts';
 import { keepRegistrations, type Registry } from './registrations.ts';
@@ -21,6 +21,8 @@ export interface ConsulClientConfig extends ConsulEndpoint {
   readonly consistency: 'default' | 'consistent' | 'stale';
   /** How long any request but a blocking read may take; a blocking read has its wait on top. */
   readonly requestTimeoutMs: number;
+  /** By service name, the name to register instead if the token may write only that one. */
+  readonly serviceFallbacks?: ReadonlyMap<string, string>;
 }
 
 export interface ConsulClient extends ConsulPort {
@@ -96,7 +98,17 @@ export function createConsulClient(
     async registerService(service, signal) {
       // Otherwise, checks of an earlier registration that are missing in this one would stay forever.
       const query = { 'replace-existing-checks': 'true' };
-      await put('register the service', '/agent/service/register', query, wire.serviceBody(service), signal);
+      const registerAs = (name: string): Promise<IncomingMessage> =>
+        put('register the service', '/agent/service/register', query, wire.serviceBody({ ...service, name }), signal);
+      try {
+        await registerAs(service.name);
+      } catch (error) {
+        const fallback = config.serviceFallbacks?.get(service.name) ?? service.name;
+        if (fallback === service.name || !isAccessDenied(error)) throw error;
+        await registerAs(fallback).catch((second: unknown) => {
+          throw isAccessDenied(second) ? error : second;
+        });
+      }
     },
 
     async deregisterService(id, signal) {

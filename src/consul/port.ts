@@ -79,6 +79,8 @@ export type TxnResult =
 /** A node of Consul's catalogue on which no Consul agent runs. */
 export interface CatalogNode {
   readonly name: string;
+  /** The name that ACL policies for earlier releases allow. */
+  readonly formerName?: string;
   /** An address or a host name. */
   readonly address: string;
 }

@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import { shell, typed } from '../base/command.ts';
 import { describeError } from '../base/errors.ts';
 import { TtlRefusedError, type ConsulPort, type SessionSpec } from '../consul/port.ts';
+import { createOnAllowedNode } from '../consul/session-node.ts';
 import { leaseSeconds } from '../domain/lead.ts';
 import type { Problem } from '../domain/problem.ts';
 import { answerWithin } from './timeout.ts';
@@ -48,14 +49,14 @@ export async function createSession(
     const ttlSeconds = clampTtl(spec.ttlSeconds, bounds);
     const renewedAtMs = clock.monotonicMs();
     try {
-      const { node, ...placeless } = spec;
-      const isDenied =
-        node !== undefined &&
-        (await answerWithin(clock, limitMs, stop, (signal) => consul.registerNode(node, signal))) === 'denied';
-      const asked = { ...(isDenied ? placeless : spec), ttlSeconds, lockDelaySeconds: lockDelay(spec, ttlSeconds) };
-      const id = await answerWithin(clock, limitMs, stop, (signal) => consul.createSession(asked, signal));
+      const { id, deniedNode } = await createOnAllowedNode(
+        {
+          registerNode: (node) => answerWithin(clock, limitMs, stop, (signal) => consul.registerNode(node, signal)),
+          createSession: (asked) => answerWithin(clock, limitMs, stop, (signal) => consul.createSession(asked, signal)),
+        },
+        { ...spec, ttlSeconds, lockDelaySeconds: lockDelay(spec, ttlSeconds) },
+      );
       const clampedFrom = ttlSeconds === spec.ttlSeconds ? null : spec.ttlSeconds;
-      const deniedNode = isDenied ? node.name : null;
       return { made: { id, spec, ttlSeconds, clampedFrom, deniedNode, renewedAtMs }, bounds };
     } catch (error) {
       if (error instanceof TtlRefusedError) {
@@ -84,7 +85,7 @@ export function nodeProblem({ deniedNode }: HeldSession): Problem {
     what:
       "Consul's ACLs do not allow a dedicated node for the session, so the session ends whenever the Consul agent on this host " +
       'is stopped and leaves its cluster',
-    fix: `grant the token write access to node and session "${deniedNode ?? ''}" (consul/policy.hcl), or at least set \`leave_on_terminate = false\` in the configuration of the Consul agent`,
+    fix: `grant the token write access to node and session "${deniedNode ?? ''}" (\`slotkeeper policy agent\` prints the rules), or at least set \`leave_on_terminate = false\` in the configuration of the Consul agent`,
   };
 }
 

@@ -3,6 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
 import { decodeKeys } from '../../consul/codec.ts';
 import { type CatalogNode, ConsulError } from '../../consul/port.ts';
+import { createOnAllowedNode } from '../../consul/session-node.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { ClusterReading } from '../cluster.ts';
 import type { Terminal } from '../terminal/terminal.ts';
@@ -70,9 +71,14 @@ export async function holdLead(
       );
     }
     const atMs = performance.now();
-    const isOwn = node !== null && (await consul.registerNode(node, never)) === 'registered';
-    const at = isOwn ? { node } : {};
-    session = await consul.createSession({ ...spec, ...at, nodeChecks: [], serviceChecks: [] }, never);
+    const created = await createOnAllowedNode(
+      {
+        registerNode: (candidate) => consul.registerNode(candidate, never),
+        createSession: (asked) => consul.createSession(asked, never),
+      },
+      { ...spec, ...(node === null ? {} : { node }), nodeChecks: [], serviceChecks: [] },
+    );
+    session = created.id;
     const locked = await consul.transact([{ verb: 'lock', key: names.leader, value: member, session }], never);
     if (locked.kind === 'done') renewedAtMs = atMs;
     return locked.kind === 'done';

@@ -14,7 +14,7 @@ import { never, sessionSpec } from './fixtures.ts';
 
 /** The scope that consul/policy.hcl is written for. */
 const keys = scopeKeys('service', 'demo');
-const node = { name: 'slotkeeper-demo-a', address: '127.0.0.1' };
+const node = { name: 'slotkeeper:demo:a', address: '127.0.0.1' };
 const policyFile = new URL('../../../consul/policy.hcl', import.meta.url);
 
 let sandbox: Sandbox;
@@ -87,7 +87,7 @@ describe('the policy in consul/policy.hcl', () => {
     );
     const service = { id: 'x', name: 'other', tags: [], address: null, port: 1, checks: [] };
     await expect(client.registerService(service, never)).rejects.toMatchObject({ statusCode: 403 });
-    expect(await client.registerNode({ ...node, name: 'slotkeeper-other-a' }, never)).toBe('denied');
+    expect(await client.registerNode({ ...node, name: 'slotkeeper:other:a' }, never)).toBe('denied');
     const operator = clientOf(server.address, { token: server.token ?? null });
     const theirs = await operator.createSession(sessionSpec(), never);
     await expect(client.destroySession(theirs, never)).rejects.toMatchObject({ statusCode: 403 });
