@@ -1,12 +1,13 @@
-import { inProse } from '../../base/command.ts';
+import { inProse, shell, typed } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { type ConsulClient, type ConsulClientConfig, createConsulClient } from '../../consul/client.ts';
 import { scopeKeys } from '../../consul/keys.ts';
-import { slotsCheckId } from '../../domain/service.ts';
+import { serviceName, slotsCheckId } from '../../domain/service.ts';
 import { redact } from '../../report/redact.ts';
 import type { Finding } from './checkup.ts';
 import { isAccessDenied } from '../../consul/failure.ts';
+import { ignoreSkipped, type Skip } from './skipped.ts';
 
 const requestTimeoutMs = 5_000;
 
@@ -16,13 +17,17 @@ type Place = Pick<AgentConfig, 'name' | 'namespace' | 'scope'> & {
 };
 
 /** What the Consul agent here allows, and how it is set up, as far as it matters. Changes nothing. Never rejects. */
-export async function consulFindings(config: Place, signal: AbortSignal): Promise<readonly Finding[]> {
+export async function consulFindings(
+  config: Place,
+  signal: AbortSignal,
+  skip: Skip = ignoreSkipped,
+): Promise<readonly Finding[]> {
   const consul = createConsulClient({ ...config.consul, requestTimeoutMs });
   try {
     return [
       await rightsFinding(config, consul, signal),
-      ...(await serviceFindings(config, consul, signal)),
-      ...(await setupFindings(config, consul, signal)),
+      ...(await serviceFindings(config, consul, signal, skip)),
+      ...(await setupFindings(config, consul, signal, skip)),
     ];
   } finally {
     consul.close();
@@ -59,26 +64,54 @@ async function rightsFinding(
       found: isRefused
         ? `it may not read and write the keys below ${prefix}, so they appear to be empty`
         : `cannot check write access below ${prefix}: ${redact(describeError(error))}`,
-      fix: isRefused
-        ? `grant it the permissions in consul/policy.hcl, with ${inProse(prefix)} as the key prefix`
-        : null,
+      fix: isRefused ? grantAdvice(namespace, scope) : null,
     };
   }
 }
 
 /** The agent tolerates a token that may not write `<scope>-slots`, but then no check changes status for a lost slot. */
 async function serviceFindings(
-  { name: member, scope }: Place,
+  { name: member, namespace, scope, consul: { registerService } }: Place,
   consul: ConsulClient,
   signal: AbortSignal,
+  skip: Skip,
 ): Promise<readonly Finding[]> {
-  // Other findings report that Consul does not answer.
-  const checks = await consul.localCheckIds(signal).catch((): readonly string[] => []);
-  const has = (service: string): boolean => checks.includes(slotsCheckId(`${service}/${member}`));
-  if (!has(scope) || has(`${scope}-slots`)) return [];
-  const found = `the service ${scope}-slots is not registered, so no Consul check changes status when a slot is lost`;
-  const fix = `allow the agent's token to write that service, as in consul/policy.hcl`;
-  return [{ member, subject: 'Consul service', state: 'warning', found, fix }];
+  if (!registerService) return [];
+  const subject = 'Consul service';
+  const services = await consul.localServices(signal).catch((error: unknown) => {
+    skip({ subject, why: redact(describeError(error)), fix: null });
+    return null;
+  });
+  if (services === null) return [];
+  // Patroni's service has the same id, but not this check.
+  const nameOf = (service: string): string | undefined =>
+    services.find(({ checks }) => checks.some(({ id }) => id === slotsCheckId(`${service}/${member}`)))?.name;
+  const monitoring = `${scope}-slots`;
+  if (nameOf(scope) === undefined && nameOf(monitoring) === undefined) {
+    const why = 'the agent has not registered its services, or the token may not read them';
+    skip({ subject, why, fix: 'run `slotkeeper doctor` again while the agent is running' });
+    return [];
+  }
+  const missing = `the service ${serviceName(monitoring)} is not registered, so no Consul check changes status when a slot is lost`;
+  const misnamed = [scope, monitoring]
+    .filter((service) => nameOf(service) === service && service !== serviceName(service))
+    .map((service) => `the token may not write the service ${serviceName(service)}, so it is registered as ${service}`);
+  const fix = grantAdvice(namespace, scope);
+  return [...(nameOf(monitoring) === undefined ? [missing] : []), ...misnamed].map((found) => ({
+    member,
+    subject,
+    state: 'warning',
+    found,
+    fix,
+  }));
+}
+
+function grantAdvice(namespace: string, scope: string): string {
+  const command =
+    namespace === 'service'
+      ? shell`slotkeeper policy agent --scope ${scope}`
+      : shell`slotkeeper policy agent --scope ${scope} --namespace ${namespace}`;
+  return `give the agent's token a policy with the rules that ${typed(command)} prints`;
 }
 
 /** A warning, because older versions of Consul allow it. */
@@ -103,11 +136,28 @@ async function setupFindings(
   { name: member, consul: { checks, registerService, dc }, scope }: Place,
   consul: ConsulClient,
   signal: AbortSignal,
+  skip: Skip,
 ): Promise<readonly Finding[]> {
   // Only a token with agent:read may ask, and an agent does without it.
-  const setup = await consul.agentSetup(signal).catch(() => null);
+  const setup = await consul.agentSetup(signal).catch((error: unknown) => {
+    const subject = [
+      'raft_multiplier',
+      ...(registerService ? ['dns_config'] : []),
+      ...(checks.length > 0 ? ['leave_on_terminate'] : []),
+      ...(dc === null ? [] : ['consul.dc']),
+    ].join(', ');
+    if (isAccessDenied(error)) {
+      const fix = 'add the rule agent_prefix "" { policy = "read" } to the token\'s policy';
+      skip({ subject, why: "the token may not read the Consul agent's configuration", fix });
+    } else skip({ subject, why: redact(describeError(error)), fix: null });
+    return null;
+  });
   if (setup === null) return [];
-  const ttlSeconds = setup.serviceTtlSeconds(scope);
+  if (setup.raftMultiplier === null) {
+    const fix = 'look for `performance { raft_multiplier = 1 }` in the configuration of each Consul server';
+    skip({ subject: 'raft_multiplier', why: "a Consul client agent does not know the servers' setting", fix });
+  }
+  const ttlSeconds = setup.serviceTtlSeconds(serviceName(scope));
   return [
     ...datacenterFindings(member, dc, setup.clientOf),
     ...raftFindings(member, setup.raftMultiplier),
