@@ -8,6 +8,7 @@ import type { PendingRestart } from './managed.ts';
 import type { Progress, UpgradeProgress } from './progress.ts';
 import type { Roster, Tenure } from './records.ts';
 import type { FormerSite, RemoteReport } from './remote-slots.ts';
+import type { CommitRole } from './service.ts';
 import type { Removals, RetiringSlot, SlotDrop } from './slot-drop.ts';
 import type { SlotRequests } from './slot-requests.ts';
 import type { Gap, SlotVerdict, Undone } from './slot.ts';
@@ -189,6 +190,8 @@ export interface MemberExtras {
   readonly vote?: Vote;
   /** Leader: the standbys that have stopped confirming WAL, each with the bytes that it lacks; absent = none. */
   readonly silentStandbys?: ReadonlyMap<string, bigint>;
+  /** Primary with `ha: observe`: its standbys by slot, or by application name if they have none; absent = none or unknown. */
+  readonly commitRoles?: ReadonlyMap<string, CommitRole>;
   /** Present while `slot_history` lacks what this member knows from its time as the primary. */
   readonly formerPrimary?: FormerPrimaryReport;
   /** Primary: the consumers of its logical slots, by slot; absent = none, or the agent does not report them. */
