@@ -1,5 +1,6 @@
+import { shell, typed } from '../base/command.ts';
 import { hasPatroni } from '../domain/cluster.ts';
-import { coversLogical } from '../domain/config.ts';
+import { coversLogical, type SlotMatcher } from '../domain/config.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
 import { majorOf } from '../domain/version.ts';
@@ -23,7 +24,7 @@ export function patroniProblems(view: View): readonly Problem[] {
       code: 'patroni_drops_slots',
       severity: 'error',
       what: 'Patroni drops the copies of logical slots on standbys, because ignore_slots does not cover them',
-      fix: "`slotkeeper edit-config --set 'ignore_slots=[{type: logical}]'`",
+      fix: "`slotkeeper edit-config --set 'ignore_slots+={type: logical}'`",
     });
   }
   if (patroni.copies.length > 0 && needsNoRestart) {
@@ -56,7 +57,17 @@ function leftByPatroni(view: View, look: ServerLook): readonly Problem[] {
       code: 'slots_ignored',
       severity: 'warning',
       what: `ignore_slots covers all logical slots, so these are not copied to standbys: ${names.map(({ name }) => name).join(', ')}`,
-      fix: '`slotkeeper edit-config --set ignore_slots=null`',
+      fix: stopIgnoring(config.ignoreSlots),
     },
   ];
+}
+
+/** Removes only the entries that cover all logical slots. An empty entry covers the physical slots too, which stay ignored. */
+function stopIgnoring(matchers: readonly SlotMatcher[]): string {
+  const types = new Set(matchers.filter(coversLogical).map(({ type }) => type));
+  const changes = [
+    ...(types.has('logical') ? ['ignore_slots-={type: logical}'] : []),
+    ...(types.has(undefined) ? ['ignore_slots-={}', 'ignore_slots+={type: physical}'] : []),
+  ];
+  return typed({ text: ['slotkeeper edit-config', ...changes.map((change) => shell`--set ${change}`.text)].join(' ') });
 }

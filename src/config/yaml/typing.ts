@@ -8,7 +8,9 @@ const names: ReadonlySet<string> = new Set([
 ]);
 
 /** The cluster configuration is stored as JSON, where Patroni would take the string "off" for true. */
-export const clusterTyping: Typing = (path) => !names.has(path.findLast((key) => !/^\d+$/.test(key)) ?? '');
+export const clusterTyping: Typing = (path) =>
+  // The path of `--set path+=value` includes the operator.
+  !names.has(path.findLast((key) => !/^\d+$/.test(key))?.replace(/\s*[+-]$/, '') ?? '');
 
 const numbers: ReadonlySet<string> = new Set([
   ...['consul.port', 'postgresql.pg_ctl_timeout', 'postgresql.connection_limit', 'watchdog.safety_margin'],

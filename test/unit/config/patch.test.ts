@@ -38,3 +38,29 @@ describe('a single setting', () => {
     expect(setInConfig(config, path, value)).toEqual(result);
   });
 });
+
+describe('a part of a list', () => {
+  const [barman, logical] = [{ name: 'barman', type: 'physical' }, { type: 'logical' }];
+
+  it.each([
+    [{}, 'l+', logical, { l: [logical] }],
+    [{ l: [barman] }, 'l+', logical, { l: [barman, logical] }],
+    [{ l: [barman] }, 'l +', [barman, logical], { l: [barman, logical] }],
+    [{ l: [barman] }, 'l+', { type: 'physical', name: 'barman' }, { l: [barman] }],
+    [{ l: [logical, barman, { ...logical, name: null }] }, 'l-', logical, { l: [barman] }],
+    [{ s: { l: ['a'] } }, 's.l-', 'a', {}],
+    [{ l: [barman] }, 'l-', logical, { l: [barman] }],
+    [{}, 'l-', logical, {}],
+    [{ l: [barman, { ...logical, extra: 1 }] }, 'l.1.extra', null, { l: [barman, logical] }],
+    [{ l: [barman, logical] }, 'l.0', null, { l: [logical] }],
+    [{ l: ['a', 'b'] }, 'l.1', 'c', { l: ['a', 'c'] }],
+    [{ l: [barman] }, 'l.5.name', null, { l: [barman] }],
+  ])('%j, %s= %j', (config, path, value, result) => {
+    expect(setInConfig(config, path, value)).toEqual(result);
+  });
+
+  it('refuses a setting that is not a list, and a missing entry', () => {
+    expect(() => setInConfig({ ttl: 30 }, 'ttl+', 1)).toThrow('ttl is not a list');
+    expect(() => setInConfig({ l: ['a'] }, 'l-', null)).toThrow('l-= needs an entry');
+  });
+});
