@@ -4,15 +4,27 @@ import type { AgentConfig } from '../../config/agent.ts';
 import { connect } from '../../postgres/connection/client.ts';
 import { localAddress } from '../../postgres/connection/local-address.ts';
 import { type UnreadSlot, type Upkeep, upkeep } from '../../postgres/sql/upkeep.ts';
+import type { View } from '../../view/view.ts';
 import type { Finding } from './checkup.ts';
+import { failoverFindings } from './failover/checkup.ts';
 
 const timeouts = { connectTimeoutMs: 5_000, statementTimeoutMs: 5_000 };
 /** From these limits on, a slot without a reader is reported: so much WAL, or so many transactions without vacuum. */
 const worthBytes = 1024 ** 3;
 const worthTransactions = 10_000_000;
 
-/** What has grown on this member's server: WAL and dead rows for idle slots, WAL that waits to be archived. Never rejects. */
-export async function upkeepFindings(config: AgentConfig, signal: AbortSignal): Promise<readonly Finding[]> {
+/** What the agent does not watch: what has grown on its server, and what a manual failover needs. Never rejects. */
+export async function upkeepFindings(
+  config: AgentConfig,
+  signal: AbortSignal,
+  view?: View,
+): Promise<readonly Finding[]> {
+  const ofFailover = view === undefined ? [] : await failoverFindings(view, config, signal);
+  return [...(await growthFindings(config, signal)), ...ofFailover];
+}
+
+/** WAL and dead rows for idle slots, and WAL that waits to be archived. */
+async function growthFindings(config: AgentConfig, signal: AbortSignal): Promise<readonly Finding[]> {
   const { name, postgresql } = config;
   try {
     const connection = await connect(localAddress(postgresql), postgresql.credentials, timeouts, signal);

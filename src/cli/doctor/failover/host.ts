@@ -1,0 +1,50 @@
+import { accessSync, constants } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { inProse } from '../../../base/command.ts';
+import { listed } from '../../../base/listed.ts';
+import type { AgentConfig } from '../../../config/agent.ts';
+import { findServer } from '../../../postgres/control/server-processes.ts';
+import type { Account } from '../../../postgres/control/server-user.ts';
+import type { Finding } from '../checkup.ts';
+import { warning } from './members.ts';
+
+/** What `slotkeeper promote` and a rejoin need on this host. The agent itself reports missing privileges in the database. */
+export async function hostFindings({ name, postgresql }: AgentConfig): Promise<readonly Finding[]> {
+  const { control, dataDir } = postgresql;
+  const path = (process.env['PATH'] ?? '').split(delimiter);
+  const binDir = control.kind === 'pg_ctl' ? control.binDir : null;
+  const tools = ['psql', 'pg_rewind', 'pg_basebackup'].filter(
+    (tool) => !isInstalled(tool, binDir === null ? path : [binDir, ...path]),
+  );
+  const findings: Finding[] = [];
+  if (tools.length > 0) {
+    const found = `a rejoin needs ${listed(tools)}, which ${binDir === null ? 'the PATH does' : `${binDir} and the PATH do`} not have`;
+    findings.push(warning(name, found, "install them, or correct postgresql.bin_dir in the agent's file"));
+  }
+  const guards = ['sh', 'timeout'].filter((program) => !isInstalled(program, ['/usr/bin', '/bin', ...path]));
+  if (guards.length > 0)
+    findings.push(warning(name, `slotkeeper promote needs ${listed(guards)}`, 'install a shell and coreutils'));
+  if ((await findServer(dataDir).catch(() => null))?.postmaster == null) {
+    const found = `slotkeeper promote must signal the server's processes, and none was found for ${dataDir}`;
+    findings.push(warning(name, found, 'run slotkeeper on the same host as the server, and in the same PID namespace'));
+  }
+  return findings;
+}
+
+/** Only root and the server's user can promote the server and read its password file. Null = this process is one of them. */
+export function accountFinding({ name, postgresql }: AgentConfig, owner: Account | null): Finding | null {
+  if (owner !== null && [0, owner.uid].includes(process.geteuid?.() ?? 0)) return null;
+  const found = `slotkeeper promote and the replication logins were not checked: this user has no access to ${postgresql.dataDir}`;
+  return warning(name, found, `run this command as root or as ${inProse(owner?.name ?? "the server's user")}`);
+}
+
+function isInstalled(program: string, folders: readonly string[]): boolean {
+  return folders.some((folder) => {
+    try {
+      accessSync(join(folder, program), constants.X_OK);
+      return true;
+    } catch {
+      return false;
+    }
+  });
+}

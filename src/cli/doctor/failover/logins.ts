@@ -1,0 +1,110 @@
+import { isIP } from 'node:net';
+import { inProse, shell, typed } from '../../../base/command.ts';
+import { describeError } from '../../../base/errors.ts';
+import { isSameHost } from '../../../domain/url.ts';
+import { NoPasswordError } from '../../../postgres/connection/client.ts';
+import type { Account } from '../../../postgres/control/server-user.ts';
+import type { ServerError } from '../../../postgres/port.ts';
+import type { Finding } from '../checkup.ts';
+import { type ExaminedMember, warning } from './members.ts';
+import { replication, type StreamLogin, streamLoginOf, tryLogin } from './stream-login.ts';
+
+/** A login from one member's host to another member's server. */
+export interface Attempt {
+  readonly from: ExaminedMember;
+  readonly to: ExaminedMember;
+  readonly user: string;
+  readonly database: string;
+  /** Advice for a missing or wrong password. */
+  readonly passwordFix: string;
+}
+
+const invalidAuthorization = '28000';
+const invalidPassword = '28P01';
+
+/** The advice depends on who refused: `pg_hba.conf` matters only if the server has answered. */
+export function loginFix({ from, to, user, database, passwordFix }: Attempt, failure: ServerError): string {
+  const there = `on ${inProse(to.name)}`;
+  if (failure.sqlstate === invalidPassword || lacksPassword(failure)) return passwordFix;
+  if (failure.sqlstate === invalidAuthorization) {
+    const host = to.facts?.clientAddress ?? from.address.host;
+    const source = host + (isIP(host) === 0 ? '' : isIP(host) === 4 ? '/32' : '/128');
+    const { hba_file: file, password_encryption: encryption } = to.facts?.settings ?? {};
+    const line = `host ${hbaWord(database)} ${hbaWord(user)} ${source} ${encryption === 'md5' ? 'md5' : 'scram-sha-256'}`;
+    const add = file === undefined ? `add "${inProse(line)}" to pg_hba.conf` : typed(shell`echo ${line} >> ${file}`);
+    return `${there}: ${add} (the line must precede any that rejects this login), then \`SELECT pg_reload_conf();\``;
+  }
+  if (failure.trouble === 'not_running' || failure.trouble === 'timeout')
+    return `${there}, add ${inProse(to.address.host)} to listen_addresses and restart the server; or correct the firewall, or postgresql.connect_address in its agent's file`;
+  return `fix that error; the PostgreSQL log ${there} may have details`;
+}
+
+function lacksPassword(error: unknown): boolean {
+  return error instanceof NoPasswordError || (error instanceof Error && lacksPassword(error.cause));
+}
+
+function hbaWord(name: string): string {
+  return /^\w+$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
+}
+
+/** Servers that this host cannot query. `pg_rewind` and the copying of slots need such a connection. */
+export function queryFindings(
+  from: ExaminedMember,
+  members: readonly ExaminedMember[],
+  login: Pick<Attempt, 'user' | 'database'>,
+): readonly Finding[] {
+  const passwordFix = `correct the password of ${inProse(login.user)} under postgresql.authentication in the agent's file`;
+  return members.flatMap((to) => {
+    if (to !== from && isSameHost(to.address.host, from.address.host) && to.address.port === from.address.port) {
+      const found = `${to.name} has the same address as ${from.name}, so neither can reach the other`;
+      return [warning(from.name, found, "set postgresql.connect_address in each agent's file to that host's address")];
+    }
+    if (to.failure === null) return [];
+    const found = `this host cannot query ${to.name}, which pg_rewind needs; its settings and its replication login were not checked: ${to.failure.message}`;
+    return [warning(from.name, found, loginFix({ ...login, from, to, passwordFix }, to.failure))];
+  });
+}
+
+/**
+ * Whether this host's server could stream from `to` after its promotion. A standby keeps its own `primary_conninfo` with a new
+ * address, and a former primary takes that of its successor.
+ */
+export async function streamFindings(
+  from: ExaminedMember,
+  to: ExaminedMember,
+  { account, dataDir }: { readonly account: Account; readonly dataDir: string },
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const owner = from.isPrimary ? to : from;
+  if (to.facts === null || owner.facts === null) return [];
+  const unchecked = (why: string, fix: string | null): readonly Finding[] => [
+    warning(from.name, `the replication login from this host to ${to.name} was not checked: ${why}`, fix),
+  ];
+  const { primary_conninfo: conninfo, sync_replication_slots: synchronizes } = owner.facts.settings;
+  if (conninfo === undefined)
+    return unchecked("the agent's role may not read primary_conninfo", "grant pg_monitor to the agent's role");
+  if (conninfo === '') return unchecked(`${owner.name} has no primary_conninfo`, `set it on ${inProse(owner.name)}`);
+  let login: StreamLogin;
+  try {
+    login = streamLoginOf(conninfo, account, dataDir);
+  } catch (error) {
+    return unchecked(describeError(error), null);
+  }
+  const { user } = login;
+  const passwordFix =
+    login.password === null
+      ? `on ${inProse(from.name)}, put the line *:*:*:${inProse(user)}:<password> first in ${inProse(login.passfile)}, which must belong to ${inProse(account.name ?? String(account.uid))} and have mode 0600`
+      : `correct the password in primary_conninfo on ${inProse(owner.name)}`;
+  const findings: Finding[] = [];
+  for (const database of new Set([
+    replication,
+    synchronizes === 'on' ? (login.database ?? replication) : replication,
+  ])) {
+    const failure = await tryLogin(login, { ...to.address, database }, account, signal);
+    if (failure === null) continue;
+    const what = database === replication ? 'stream' : 'synchronize slots';
+    const found = `this server could not ${what} from ${to.name} as ${user}: ${failure.message}`;
+    findings.push(warning(from.name, found, loginFix({ from, to, user, database, passwordFix }, failure)));
+  }
+  return findings;
+}
