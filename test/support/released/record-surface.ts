@@ -38,7 +38,8 @@ async function surfaceOfCluster(sandbox: Sandbox): Promise<readonly string[]> {
   await untilReady(cluster, ['orders'], ['beta'], 'alpha');
   return [
     ...(await restSurface(agent, [...subjectsOf('route'), ...newRoutes])),
-    ...(await commandFields(program, agent, subjectsOf('json'))),
+    // Which actions are pending depends on the moment.
+    ...(await commandFields(program, agent, subjectsOf('json'))).filter((line) => !line.includes(' .actions[].')),
   ];
 }
 
