@@ -1,5 +1,5 @@
 // Consul drops a service instance from DNS when any of its checks is critical, and from `?passing` when one warns. So the
-// health of slots is the status of a service of its own, and only the role check decides where clients connect.
+// health of the cluster is the status of a service of its own, and only the role check decides where clients connect.
 
 import { ConsulError, type CheckSpec, type ConsulPort, type ServiceSpec } from '../consul/port.ts';
 import { slotsCheckId, type CheckState, type ServiceState } from '../domain/service.ts';
@@ -21,6 +21,8 @@ export interface ServiceConfig extends Named {
   /** Base URL of the REST interface as Consul's agent reaches it, without a slash at its end. */
   readonly restUrl: string;
   readonly checkIntervalSeconds: number;
+  /** A standby is in service only while it streams and lags by at most this; absent = no such limit. */
+  readonly maxLagBytes?: number;
   readonly tlsSkipVerify: boolean;
   readonly tlsServerName: string | null;
 }
@@ -37,7 +39,7 @@ const patroniCheckId = (serviceId: string): string => `service:${serviceId}`;
 export interface ServiceReporter {
   /** Registers the member's services. A failure of the monitoring service does not fail the registration. */
   register(state: ServiceState, signal: AbortSignal): Promise<void>;
-  /** Reports the health of the slots. `unknown` = the services have to be registered again. */
+  /** Reports the health of the cluster. `unknown` = the services have to be registered again. */
   report(check: CheckState, signal: AbortSignal): Promise<'updated' | 'unknown'>;
 }
 
@@ -53,46 +55,67 @@ export function serviceReporter(
   const update = (id: string, { status, output }: CheckState, signal: AbortSignal): Promise<'updated' | 'unknown'> =>
     consul.updateTtlCheck(slotsCheckId(id), status, output, signal);
 
-  const registerWith = async (spec: ServiceSpec, check: CheckState, signal: AbortSignal): Promise<void> => {
-    await consul.registerService(spec, signal);
-    // A registration keeps the status of an existing check, which an older agent may have left critical.
-    await update(spec.id, check, signal);
-    // While the status stays the same, Consul keeps new text from the catalog for minutes (check_update_interval). A changed
-    // definition is copied at once, with the text.
-    const notes = `The health of the slots is the status of the service ${named(monitoring ?? service).name}.`;
+  /** The text that the catalog has for each service. */
+  const published = new Map<string, string>();
+  let revision = 0;
+
+  // While the status stays the same, Consul keeps new text from the catalog for minutes (check_update_interval). A changed
+  // definition is copied at once, with the text. A registration keeps the status of the existing checks.
+  const publishText = async (spec: ServiceSpec, { output }: CheckState, signal: AbortSignal): Promise<void> => {
+    if (published.get(spec.id) === output) return;
+    published.delete(spec.id);
+    revision += 1;
+    const notes = `The health of the cluster is the status of the service ${named(monitoring ?? service).name}. Revision ${revision}.`;
     const checks = spec.checks.map((each) => (each.kind === 'ttl' ? { ...each, notes } : each));
     await consul.registerService({ ...spec, checks }, signal);
+    published.set(spec.id, output);
   };
+  const reportTo = async (
+    spec: ServiceSpec,
+    check: CheckState,
+    signal: AbortSignal,
+  ): Promise<'updated' | 'unknown'> => {
+    const result = await update(spec.id, check, signal);
+    if (result === 'updated') await publishText(spec, check, signal);
+    return result;
+  };
+  const registerWith = async (spec: ServiceSpec, check: CheckState, signal: AbortSignal): Promise<void> => {
+    published.delete(spec.id);
+    await consul.registerService(spec, signal);
+    // An older agent may have left the check critical.
+    await reportTo(spec, check, signal);
+  };
+  const ownSpec = (state: ServiceState): ServiceSpec => serviceSpec({ ...service, ...named(service) }, state);
+  // No tags: load balancers select their backends by tag.
+  const monitoringSpec = (of: Named, { status }: CheckState): ServiceSpec => ({
+    ...named(of),
+    tags: [],
+    address: service.address,
+    port: service.port,
+    checks: [slotsCheck(named(of), monitoringTtlSeconds, status)],
+  });
   const registerOwn = async (state: ServiceState, signal: AbortSignal): Promise<void> => {
     // After a failure the registered role is unknown, and `report` must not bring the former one back.
     registered = null;
     hasFormerNames = state.hasFormerNames === true;
-    await registerWith(serviceSpec({ ...service, ...named(service) }, state), ownCheck(state.slots), signal);
+    await registerWith(ownSpec(state), ownCheck(state.slots), signal);
     registered = state;
   };
-  const registerMonitoring = async (check: CheckState, signal: AbortSignal): Promise<void> => {
-    if (monitoring === null) return;
-    const checks = [slotsCheck(named(monitoring), monitoringTtlSeconds, check.status)];
-    // No tags: load balancers select their backends by tag.
-    await registerWith(
-      { ...named(monitoring), tags: [], address: service.address, port: service.port, checks },
-      check,
-      signal,
-    );
-  };
-
   return {
     async register(state, signal) {
       await registerOwn(state, signal);
       // Failing here would delay the next change of role by the back-off. `report` retries, and reports the error.
-      await registerMonitoring(state.slots, signal).catch(() => undefined);
+      if (monitoring !== null)
+        await registerWith(monitoringSpec(monitoring, state.slots), state.slots, signal).catch(() => undefined);
     },
     async report(check, signal) {
-      if (registered === null || (await update(service.id, ownCheck(check), signal)) === 'unknown') return 'unknown';
+      if (registered === null) return 'unknown';
+      if ((await reportTo(ownSpec({ ...registered, slots: check }), ownCheck(check), signal)) === 'unknown')
+        return 'unknown';
       if (monitoring === null) return 'updated';
-      if (check.status !== registered.slots.status) await registerOwn({ ...registered, slots: check }, signal);
       try {
-        if ((await update(monitoring.id, check, signal)) === 'unknown') await registerMonitoring(check, signal);
+        const spec = monitoringSpec(monitoring, check);
+        if ((await reportTo(spec, check, signal)) === 'unknown') await registerWith(spec, check, signal);
       } catch (error) {
         // A token that may only write the service `<scope>` is sufficient; `doctor` reports the missing service.
         if (!(error instanceof ConsulError && error.statusCode === 403)) throw error;
@@ -129,11 +152,13 @@ function slotsCheck(
 }
 
 function serviceSpec(service: ServiceConfig, state: ServiceState): ServiceSpec {
+  const isLimited = state.checkPath === '/replica' && service.maxLagBytes !== undefined;
+  const query = isLimited ? `?replication_state=streaming&lag=${service.maxLagBytes}` : '';
   const role: CheckSpec = {
     kind: 'http',
     id: roleCheckId(service.id),
     name: `${service.name} role`,
-    url: `${service.restUrl}${state.checkPath}`,
+    url: `${service.restUrl}${state.checkPath}${query}`,
     method: 'HEAD',
     intervalSeconds: service.checkIntervalSeconds,
     timeoutSeconds: Math.max(1, Math.min(10, service.checkIntervalSeconds)),

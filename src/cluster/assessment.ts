@@ -1,7 +1,8 @@
 import { onceForEach } from '../base/once.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
-import { type Concern, concernsIn } from './concerns.ts';
-import { alarmOf, type Outlook, outlookOf } from './outlook.ts';
+import type { Concern } from './concern.ts';
+import { concernsIn } from './concerns.ts';
+import { type Outlook, outlookOf } from './outlook.ts';
 import { type MissingMember, missingMembersIn } from './roster.ts';
 
 /** The states of a monitoring plugin, with its exit codes. */
@@ -9,9 +10,12 @@ export const healthCodes = { ok: 0, warning: 1, critical: 2, unknown: 3 } as con
 
 export type ClusterHealth = keyof typeof healthCodes;
 
-/** The state of the cluster. `status`, `status --check`, `list`, the page and the metrics all show this, and judge nothing themselves. */
+/**
+ * The state of the cluster. `status`, `list`, `doctor`, the page, the metrics and the Consul check all show this, and judge nothing
+ * themselves.
+ */
 export interface Assessment {
-  /** `critical` as in `alarmOf`. `warning`: anything else is wrong. `unknown`: Consul does not answer. */
+  /** It follows from the concerns alone, and is `ok` only without any. `unknown`: Consul does not answer. */
   readonly health: ClusterHealth;
   readonly outlook: Outlook;
   readonly concerns: readonly Concern[];
@@ -19,12 +23,16 @@ export interface Assessment {
 }
 
 export const assess = onceForEach((keys: ClusterKeys): Assessment => {
-  const outlook = outlookOf(keys);
   const concerns = concernsIn(keys);
-  const alarm = alarmOf(outlook, keys);
-  const health = alarm === 'ok' && concerns.length > 0 ? 'warning' : alarm;
-  return { health, outlook, concerns, missing: missingMembersIn(keys) };
+  const isCritical = concerns.some((concern) => concern.isCritical === true);
+  const health = isCritical ? 'critical' : concerns.length > 0 ? 'warning' : 'ok';
+  return { health, outlook: outlookOf(keys), concerns, missing: missingMembersIn(keys) };
 });
+
+/** The concerns for a report that begins with the sentence on the next failover. */
+export function concernsBesideOutlook({ concerns }: Assessment): readonly Concern[] {
+  return concerns.filter(({ isInOutlook }) => isInOutlook !== true);
+}
 
 /** The assessment while Consul does not answer. The keys that were read last prove nothing about the present. */
 export function unassessed(outlook: Outlook): Assessment {

@@ -1,3 +1,4 @@
+import { inProse, typed } from '../base/command.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
 import { primariesIn } from './members.ts';
 
@@ -15,9 +16,15 @@ export function manualPromotionIn(keys: ClusterKeys): ManualPromotion | null {
   const stillStreaming = [...keys.members]
     .filter(([, { session, value }]) => {
       const upstream = keys.members.get(value?.extras?.upstream ?? '')?.value;
-      return session !== null && value?.replicationState === 'streaming' && upstream?.role !== 'replica';
+      const mayBePrimary = upstream?.role !== 'replica' && upstream?.state !== 'stopped';
+      return session !== null && value?.replicationState === 'streaming' && mayBePrimary;
     })
     .map(([name]) => name)
     .sort();
   return { command: 'slotkeeper promote', stillStreaming };
+}
+
+export function promotionHint({ command }: ManualPromotion, standby: string): string {
+  const run = `run ${typed({ text: command })} on ${inProse(standby)}`;
+  return `unless another tool manages failover, make sure that the primary is stopped, then ${run}`;
 }

@@ -62,3 +62,21 @@ export function roleIn(
     return config?.lead.standbyCluster != null || key?.value?.role === 'standby_leader' ? 'standby_leader' : 'leader';
   return config?.lead.synchronousMode !== false && isSyncStandby(keys, name) ? listedRole(keys, config) : 'replica';
 }
+
+export type ShownRole = ReturnType<typeof roleIn> | 'primary' | 'former_primary' | 'unknown';
+
+/** The role for people. Patroni's format, which `roleIn` follows, calls every member but the leader a replica. */
+export function shownRoleIn(
+  keys: ClusterKeys,
+  config: DynamicConfig | null,
+  name: string,
+  key: Key<Member> | undefined,
+): ShownRole {
+  const member = key?.value ?? null;
+  if (member === null || name === leaderName(keys)) return roleIn(keys, config, name, key);
+  if (isRunningPrimary(member)) return 'primary';
+  if (member.role === 'primary' || member.role === 'demoted') return 'former_primary';
+  // An agent that only observes learns the role from a running server.
+  if (member.role === 'uninitialized' && member.extras?.observes === true) return 'unknown';
+  return roleIn(keys, config, name, key);
+}

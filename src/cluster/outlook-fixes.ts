@@ -1,10 +1,11 @@
 import { codeOf, commandOf, type Reason } from '../domain/reason.ts';
 import type { Entry } from '../domain/runbook/entry.ts';
-import { slotProblems } from '../domain/runbook/slot-problems.ts';
+import { leaderReasonEntries } from '../domain/runbook/leader-reasons.ts';
+import { problemEntries } from '../domain/runbook/problems.ts';
 import { slotReasonEntries, standbyReasonEntries } from '../domain/runbook/slot-reasons.ts';
 
 const entries: ReadonlyMap<string, Entry> = new Map(
-  Object.entries({ ...slotProblems, ...slotReasonEntries, ...standbyReasonEntries }),
+  Object.entries({ ...problemEntries, ...leaderReasonEntries, ...slotReasonEntries, ...standbyReasonEntries }),
 );
 
 /**
@@ -19,7 +20,12 @@ export function slotFix(reason: Reason | null, problems: readonly string[]): str
   return fixes.find((fix) => fix !== null) ?? null;
 }
 
-/** The runbook's advice for a slot's problem or reason. */
+/** The runbook's advice for a problem or reason. */
 export function fixInRunbook(code: string): string | null {
   return entries.get(code)?.toDo ?? null;
+}
+
+/** The first sentence of what the runbook says that a code means, without its full stop; null = the code is not known. */
+export function meaningInRunbook(code: string): string | null {
+  return entries.get(code)?.means.split(/\.(?: |$)/)[0] ?? null;
 }

@@ -3,7 +3,7 @@ import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/c
 import type { Bid, ReplayDelay } from '../domain/lead.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import { type Reason } from '../domain/reason.ts';
-import { type SlotVerdict } from '../domain/slot.ts';
+import { isExcluded, type SlotVerdict } from '../domain/slot.ts';
 import { whyNot } from './candidates.ts';
 import { configIn, isPausedIn } from './config.ts';
 import { bidsMs, favouredSites, guardMs, isBefore, type Rival } from './election.ts';
@@ -87,6 +87,8 @@ export interface Outlook {
   readonly unreadySlots: number | null;
   /** The worst outcome of each slot among `successor` and `orElse`. */
   readonly slots: readonly SlotOutlook[];
+  /** The primary's slots that the configuration leaves unprotected on purpose; sorted. They are not in `slots`. */
+  readonly excluded: readonly string[];
   /** Why nothing can be said of the slots; null = all are known. */
   readonly slotsUnknown: Reason | null;
   readonly standbys: readonly StandbyOutlook[];
@@ -185,37 +187,28 @@ export function isHarmless({ outcome }: SlotOutlook): boolean {
   return outcome === 'goes_on' || outcome === 'repeats';
 }
 
-/**
- * Critical: no leader, no possible successor, several primaries, or a slot that is already lost. Warning: the next failover would
- * lose a slot or the newest WAL, or a standby is silent.
- */
-export function alarmOf(outlook: Outlook, keys: ClusterKeys | null): 'ok' | 'warning' | 'critical' {
-  const { leader, split, successor, reason, lacks, slots, slotsUnknown } = outlook;
-  const isStuck = successor === null && reason?.code !== 'paused';
-  const hasLost = (keys?.status?.value?.extras?.lost.size ?? 0) > 0;
-  if (leader === null || split !== null || isStuck || hasLost) return 'critical';
-  const isSafe =
-    successor !== null &&
-    lacks === null &&
-    outlook.silent.length === 0 &&
-    slotsUnknown === null &&
-    slots.every(isHarmless);
-  return isSafe ? 'ok' : 'warning';
-}
-
 const noLeader: Reason = { code: 'no_leader' };
 
 function nobody(keys: ClusterKeys | null, reason: Reason | null): Outlook {
   return {
     leader: keys === null ? null : leaderName(keys),
-    isStandbyCluster: (keys?.config?.value?.lead.standbyCluster ?? null) !== null,
+    isStandbyCluster: (configIn(keys)?.lead.standbyCluster ?? null) !== null,
     silent: keys === null ? [] : [...silentStandbysIn(keys).keys()].sort(),
+    excluded: keys === null ? [] : excludedSlotsIn(keys),
     split: keys === null ? null : splitIn(keys),
     isWritable: keys === null || !promotesItself(keys) || leaderName(keys) !== null || primariesIn(keys).length > 0,
     promotes: keys !== null && promotesItself(keys) ? 'slotkeeper' : 'others',
     ...{ writing: null, successor: null, orElse: [], reason, takesOverMs: null, afterHostLossMs: null, lacks: null },
     ...{ unreadySlots: null, slots: [], slotsUnknown: null, standbys: [] },
   };
+}
+
+function excludedSlotsIn(keys: ClusterKeys): readonly string[] {
+  const verdicts = keys.members.get(leaderName(keys) ?? '')?.value?.slots.values() ?? [];
+  return [...verdicts]
+    .filter(isExcluded)
+    .map(({ slot }) => slot)
+    .sort();
 }
 
 /** Whether agents elect the leader (`ha: manage`): then member keys say who could lead. */

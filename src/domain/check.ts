@@ -1,6 +1,6 @@
 import { adviceOn, codeOf, commandOf, sentenceOf } from './reason.ts';
 import type { CheckState } from './service.ts';
-import type { SlotVerdict, Verdict, VerdictKind } from './slot.ts';
+import { isExcluded, type SlotVerdict, type Verdict, type VerdictKind } from './slot.ts';
 
 /** The state of the health check for each verdict; the worst of all slots counts. */
 const severities: Readonly<Record<VerdictKind, CheckState['status']>> = {
@@ -12,8 +12,15 @@ const severities: Readonly<Record<VerdictKind, CheckState['status']>> = {
   lost: 'critical',
 };
 
+/** An operator's choice not to protect a slot is named, but is no alert. */
+function severityOf(found: SlotVerdict): CheckState['status'] {
+  return isExcluded(found) ? 'passing' : severities[found.verdict.kind];
+}
+
 /** Consul keeps 4 KiB of a check's output. The worst slots come first, so that they are never cut off. */
 const longestOutput = 4_000;
+/** One line must not displace all others. */
+const longestLine = 800;
 
 /** The words for each kind of verdict, before its reason. */
 export const verdictWords: Readonly<Record<VerdictKind, string>> = {
@@ -63,28 +70,37 @@ export function describeVerdict({ slot, verdict }: Pick<SlotVerdict, 'slot' | 'v
  */
 export function checkStateOf(verdicts: readonly SlotVerdict[], heading: readonly string[] = []): CheckState {
   const status = checkStatusOf(verdicts);
-  if (verdicts.length === 0) return { status, output: fitted([...heading, 'no slots to keep on this member']) };
-  const at = (severity: CheckState['status']) =>
-    verdicts.filter((verdict) => severities[verdict.verdict.kind] === severity);
-  const [critical, warning, passing] = [at('critical'), at('warning'), at('passing')];
-  const summary = `${passing.length} of ${verdicts.length} slots ready`;
-  return { status, output: fitted([...heading, summary, ...[...critical, ...warning].map(describeVerdict)]) };
+  if (verdicts.length === 0) return { status, output: outputOf([...heading, 'no slots to keep on this member']) };
+  const unready = verdicts.filter(({ verdict }) => verdict.kind !== 'ready');
+  const named = (['critical', 'warning', 'passing'] as const).flatMap((severity) =>
+    unready.filter((found) => severityOf(found) === severity),
+  );
+  const summary = `${verdicts.length - unready.length} of ${verdicts.length} slots ready`;
+  return { status, output: outputOf([...heading, summary, ...named.map(describeVerdict)]) };
 }
 
 /** The state alone, without building the text. */
 export function checkStatusOf(verdicts: readonly SlotVerdict[]): CheckState['status'] {
-  const has = (severity: CheckState['status']) => verdicts.some(({ verdict }) => severities[verdict.kind] === severity);
-  return has('critical') ? 'critical' : has('warning') ? 'warning' : 'passing';
+  return worstStatus(verdicts.map(severityOf));
 }
 
-/** As many whole lines as fit; the last one says how many are left out. */
-function fitted(lines: readonly string[]): string {
+export function worstStatus(statuses: readonly CheckState['status'][]): CheckState['status'] {
+  return statuses.includes('critical') ? 'critical' : statuses.includes('warning') ? 'warning' : 'passing';
+}
+
+function outputOf(lines: readonly string[]): string {
+  return fitted(lines, longestOutput).join('\n');
+}
+
+/** As many lines as fit into `most` characters; the last one says how many are left out. */
+export function fitted(lines: readonly string[], most: number): readonly string[] {
   const taken: string[] = [];
   let length = 0;
-  for (const [index, line] of lines.entries()) {
+  for (const [index, whole] of lines.entries()) {
+    const line = whole.length > longestLine ? `${whole.slice(0, longestLine)}...` : whole;
     length += line.length + 1;
-    if (length > longestOutput) return [...taken, `and ${lines.length - index} more`].join('\n');
+    if (length > most) return [...taken, `and ${lines.length - index} more`];
     taken.push(line);
   }
-  return taken.join('\n');
+  return taken;
 }

@@ -1,9 +1,9 @@
-import { inProse, typed } from '../base/command.ts';
+import { inProse } from '../base/command.ts';
 import { listed } from '../base/listed.ts';
 import { onceForEach } from '../base/once.ts';
 import { printable } from '../base/printable.ts';
 import { sizeText } from '../base/size.ts';
-import type { ManualPromotion } from '../cluster/manual-promotion.ts';
+import { promotionHint } from '../cluster/manual-promotion.ts';
 import { isHarmless, type Outlook, type SlotOutlook, type StandbyOutlook, type Writing } from '../cluster/outlook.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 
@@ -26,6 +26,7 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
     `${whenIn(outlook)}: ${[whoIn(outlook), ...silenceIn(outlook), ...slotsIn(outlook)].join('; ')}`,
     ...relianceIn(outlook),
     ...slotDetails(outlook),
+    ...(outlook.excluded.length === 0 ? [] : [`The configuration leaves ${slotNames(outlook.excluded)} unprotected`]),
     ...othersIn(outlook),
     ...promotionIn(outlook),
     ...(outlook.reason?.code === 'paused' ? ['Hint: `slotkeeper resume`'] : []),
@@ -87,20 +88,32 @@ function seconds(ms: number): string {
   return ms <= 1_000 ? 'a second' : `${Math.round(ms / 1_000)} s`;
 }
 
-function slotsIn({ successor, reason, slots, slotsUnknown, unreadySlots, promotion }: Outlook): readonly string[] {
+function slotsIn({
+  successor,
+  reason,
+  slots,
+  slotsUnknown,
+  unreadySlots,
+  promotion,
+  excluded,
+}: Outlook): readonly string[] {
   if (unreadySlots !== null)
     return [unreadySlots === 0 ? 'every slot is ready there' : `${unreadySlots} of its slots are not ready`];
   if (slotsUnknown !== null)
     return slotsUnknown.code === reason?.code ? [] : [`the state of the slots is unknown: ${sentenceOf(slotsUnknown)}`];
   if (successor === null) return [];
-  if (slots.length === 0) return ['there are no logical slots'];
+  if (slots.length === 0) return [excluded.length === 0 ? 'there are no logical slots' : 'no slot is protected'];
   const safe = slots.filter(isHarmless).map(({ slot }) => slot);
   const count = safe.length;
   if (promotion !== undefined)
     return [count === 0 ? 'no slot is ready there' : `${slotNames(safe)} ${count === 1 ? 'is' : 'are'} ready there`];
   if (count === 0) return ['no slot survives'];
   if (count < slots.length) return [`${count} of ${slots.length} slots ${count === 1 ? 'survives' : 'survive'}`];
-  return [count === 1 ? `${slotNames(safe)} survives` : `${count === 2 ? 'both' : `all ${count}`} slots survive`];
+  return [
+    count === 1
+      ? `${slotNames(safe)} survives`
+      : `${count === 2 ? 'both' : `all ${count}`} ${excluded.length === 0 ? '' : 'protected '}slots survive`,
+  ];
 }
 
 const mostGroups = 2;
@@ -165,11 +178,6 @@ function promotionIn({ promotion, successor }: Outlook): readonly string[] {
     ...(names.length === 0 ? [] : [`The primary may still be running: ${streams}`]),
     `Hint: ${promotionHint(promotion, successor)}`,
   ];
-}
-
-export function promotionHint({ command }: ManualPromotion, standby: string): string {
-  const run = `run ${typed({ text: command })} on ${inProse(standby)}`;
-  return `unless another tool manages failover, make sure that the primary is stopped, then ${run}`;
 }
 
 /** The reason as part of a sentence about another member: its first clause, or for frequent reasons a shorter text. */

@@ -1,5 +1,6 @@
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
-import { alarmOf, outlookOf } from '../../src/cluster/outlook.ts';
+import { assess } from '../../src/cluster/assessment.ts';
+import { outlookOf } from '../../src/cluster/outlook.ts';
 import { askAgent, timeoutMs, untilNoProblem, untilProblem, untilReady } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
@@ -91,7 +92,7 @@ describe(`quorum commit and silent standbys, PostgreSQL ${major}`, { timeout: 4 
     await eventually(
       async () => {
         const keys = await cluster().read();
-        return outlookOf(keys).silent.includes(silent) && alarmOf(outlookOf(keys), keys) === 'warning';
+        return outlookOf(keys).silent.includes(silent) && assess(keys).health === 'warning';
       },
       { what: 'status to warn', timeoutMs },
     );

@@ -1,16 +1,16 @@
 import { inProse, serverIdentifier, sql, typed } from '../../base/command.ts';
-import { failsafeLeaderIn } from '../../cluster/failsafe-leader.ts';
+import type { Concern } from '../../cluster/concern.ts';
+import { clusterConfigOf } from '../../cluster/config.ts';
+import { verdictConcerns } from '../../cluster/member-concerns.ts';
 import { currentStatus } from '../../cluster/members.ts';
-import { memberSlotIn } from '../../cluster/names.ts';
-import { fixInRunbook } from '../../cluster/outlook-fixes.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
 import { checkStateOf } from '../../domain/check.ts';
-import { leaderName, type ClusterKeys, type GateReport } from '../../domain/cluster.ts';
-import { formatLsn } from '../../domain/lsn.ts';
+import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook, ServerTrouble } from '../../domain/server.ts';
-import { slotNameFromMemberName, type SlotVerdict } from '../../domain/slot.ts';
+import type { SlotVerdict } from '../../domain/slot.ts';
 import { versionText } from '../../domain/version.ts';
+import { modeOf } from '../../plan/advice.ts';
 import type { Turn } from '../../plan/plan.ts';
 import { accessOf, isOpenToAll } from '../../report/rest/access.ts';
 import { describeGate } from '../../report/explain.ts';
@@ -36,93 +36,43 @@ function about(subject: string, state: Finding['state'], found: string, fix: str
   return { member: null, subject, state, found, fix };
 }
 
+/** A concern of the assessment, without the fields that only other reports use. */
+export function findingOfConcern({ member, subject, state, found, fix }: Concern): Finding {
+  return { member, subject, state, found, fix };
+}
+
 /**
- * The checks of the cluster as a whole: its leader, its configuration, the gate, and lost changes. `ofPatroni`: Patroni's keys,
- * if it manages the cluster. `keys` are then those of the agents beside it.
+ * What is in order in the cluster as a whole, unless the assessment contradicts it. `ofPatroni`: Patroni's keys, if it manages the
+ * cluster. `keys` are then those of the agents beside it.
  */
 export function clusterFindings(keys: ClusterKeys, ofPatroni: ClusterKeys | null = null): readonly Finding[] {
-  const status = currentStatus(keys);
-  const toMendGate = gateFix(keys, status?.extras?.gate ?? null);
+  const leader = leaderName(keys);
+  const ownLeader = leader === null ? [] : [about('leader', 'ok', leader)];
   return [
-    ...(ofPatroni === null ? leaderFindings(keys) : patroniLeaderFindings(keys, ofPatroni)),
-    // A wrong configuration is reported by every agent already.
-    ...(keys.config === null
-      ? [about('configuration', 'ok', 'not in Consul; the defaults apply')]
-      : keys.config.value === null
-        ? []
-        : [about('configuration', 'ok', `read, version ${keys.config.modifyIndex}`)]),
-    ...sameSlotNames([...keys.members.keys()]).map((names) =>
-      about(
-        'member names',
-        'error',
-        `${names.join(' and ')} have the same physical slot, ${slotNameFromMemberName(names[0] ?? '')}: only one of them can stream at a time`,
-        'rename all but one of them; slot names ignore case, and treat hyphens and dots as underscores',
-      ),
-    ),
-    ...(ofPatroni !== null && status === null
-      ? []
-      : [about('gate', toMendGate === null ? 'ok' : 'warning', describeGate(keys), toMendGate)]),
-    ...[...(status?.extras?.lost ?? [])].map(([slot, { from, why }]) =>
-      about(
-        'lost slot',
-        'error',
-        `${slot}: changes from ${formatLsn(from)} on are lost to its consumer (${why})`,
-        fixInRunbook('changes_lost'),
-      ),
-    ),
+    ...(ofPatroni === null ? ownLeader : patroniLeaderFindings(keys, ofPatroni)),
+    ...configFindings(keys),
+    ...(ofPatroni !== null && currentStatus(keys) === null ? [] : [about('gate', 'ok', describeGate(keys))]),
   ];
 }
 
-function leaderFindings(keys: ClusterKeys): readonly Finding[] {
-  const leader = leaderName(keys);
-  if (leader !== null) return [about('leader', 'ok', leader), ...statusFindings(keys, leader)];
-  const cutOff = failsafeLeaderIn(keys)?.name;
-  if (cutOff === undefined) return [about('leader', 'error', 'there is no leader', 'start the agent on the primary')];
-  const found = `${cutOff} runs in failsafe mode, without the leader key`;
-  return [about('leader', 'error', found, 'restore its connection to Consul')];
+/** Every agent reports a configuration that is wrong or was deleted. */
+function configFindings(keys: ClusterKeys): readonly Finding[] {
+  const { kind } = clusterConfigOf(keys);
+  if (kind === 'absent') return [about('configuration', 'ok', 'not in Consul; the defaults apply')];
+  return kind === 'known' ? [about('configuration', 'ok', `read, version ${keys.config?.modifyIndex ?? 0}`)] : [];
 }
 
 function patroniLeaderFindings(keys: ClusterKeys, ofPatroni: ClusterKeys): readonly Finding[] {
   const leader = leaderName(ofPatroni);
-  if (leader === null) return [about('leader', 'error', 'Patroni has no leader', '`patronictl list`')];
+  if (leader === null) {
+    const fix = "check Patroni's log on each member; to choose a leader, run `patronictl failover`";
+    return [about('leader', 'error', 'Patroni has no leader', fix)];
+  }
   const led = about('leader', 'ok', `${leader} (Patroni)`);
   // A cluster without any agent is only being previewed.
-  if (keys.members.size === 0) return [led];
-  const publisher = leaderName(keys);
-  if (publisher !== null) return [led, ...statusFindings(keys, publisher)];
+  if (keys.members.size === 0 || leaderName(keys) !== null) return [led];
   const found = "no slotkeeper agent publishes the primary's slots, so standbys cannot follow them";
   return [led, about('status', 'error', found, `start the agent on ${inProse(leader)}`)];
-}
-
-function statusFindings(keys: ClusterKeys, leader: string): readonly Finding[] {
-  if (currentStatus(keys) !== null) return [];
-  return [about('status', 'error', `${leader} has not published its slots`, `see the findings for ${leader} below`)];
-}
-
-/** Names of members that PostgreSQL cannot tell apart, because they result in the same slot name. */
-function sameSlotNames(members: readonly string[]): readonly (readonly string[])[] {
-  const bySlot = new Map<string, string[]>();
-  for (const name of [...members].sort()) {
-    const slot = slotNameFromMemberName(name);
-    bySlot.set(slot, [...(bySlot.get(slot) ?? []), name]);
-  }
-  return [...bySlot.values()].filter(({ length }) => length > 1);
-}
-
-/**
- * What repairs the gate; null = it is complete, or none is configured. It is no fault if a cascaded standby is left
- * out: consumers never wait for it.
- */
-function gateFix(keys: ClusterKeys, gate: GateReport | null): string | null {
-  if (gate === null) return null;
-  if (gate.enforcedBy === null) return 'upgrade to PostgreSQL 17, or load pg_failover_slots on every member';
-  const cascades = new Set(
-    [...keys.members]
-      .filter(([, { value }]) => ![null, leaderName(keys)].includes(value?.extras?.upstream ?? null))
-      .map(([name]) => memberSlotIn(keys, name)),
-  );
-  const isWhole = [...gate.leftOut.keys()].every((slot) => cascades.has(slot));
-  return isWhole ? null : 'start the excluded standbys, or check why they lag';
 }
 
 const troubleFixes: Readonly<Record<ServerTrouble, string | null>> = {
@@ -151,8 +101,10 @@ export function localFindings({ view, plan }: Turn): readonly Finding[] {
     ...(look === null ? [unreachable(view)] : met),
     ...wrong,
     ...(isUnchecked ? [fileCheckFinding(member, look.privileges.role)] : []),
-    ...(look?.role === 'standby' && look.settings.conninfoHasPassword ? [passwordFinding(member)] : []),
-    ...(look === null ? [] : [slotFinding(member, view.verdicts)]),
+    ...(look?.role === 'standby' && look.settings.conninfoHasPassword && modeOf(view) === 'observe'
+      ? [passwordFinding(member)]
+      : []),
+    ...(look === null ? [] : [slotFinding(member, view.verdicts, [...codes])]),
   ];
 }
 
@@ -273,19 +225,23 @@ function agentFindings({ self, consul }: View): readonly Finding[] {
 function sessionFindings({ self, session }: View): readonly Finding[] {
   const finding = { member: self.name, subject: 'Consul session' };
   if (session.kind === 'none') {
-    const fix = 'grant the token the permissions in consul/policy.hcl, and check consul.checks';
+    const fix = 'grant the token the rules that `slotkeeper policy agent` prints, and check consul.checks';
     return [{ ...finding, state: 'error', found: `cannot be created: ${session.why}`, fix }];
   }
   if (session.clampedFrom !== null) return [];
   return [{ ...finding, state: 'ok', found: `TTL ${session.ttlSeconds} s, as requested`, fix: null }];
 }
 
-const slotStates = { passing: 'ok', warning: 'warning', critical: 'error' } as const;
-
-export function slotFinding(member: string, verdicts: readonly SlotVerdict[]): Finding {
-  const { status, output } = checkStateOf(verdicts);
-  const fix = status === 'passing' ? null : '`slotkeeper slots`';
-  return { member, subject: 'slots', state: slotStates[status], found: output.replaceAll('\n', '; '), fix };
+export function slotFinding(member: string, verdicts: readonly SlotVerdict[], problems: readonly string[]): Finding {
+  const [concern] = verdictConcerns(member, verdicts, problems);
+  if (concern !== undefined) return findingOfConcern(concern);
+  return {
+    member,
+    subject: 'slots',
+    state: 'ok',
+    found: checkStateOf(verdicts).output.replaceAll('\n', '; '),
+    fix: null,
+  };
 }
 
 /** Findings that several members report in the same words are shown once, for the cluster. */

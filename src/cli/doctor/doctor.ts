@@ -1,8 +1,12 @@
 import { onlyCommandIn } from '../../base/advice.ts';
 import { printable } from '../../base/printable.ts';
+import { assess } from '../../cluster/assessment.ts';
+import type { Concern } from '../../cluster/concern.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
+import { healthWord } from '../../plan/assessment-words.ts';
+import { assessmentOfView } from '../../plan/outlook.ts';
 import type { Turn } from '../../plan/plan.ts';
 import { setprivFile } from '../../postgres/control/server-program.ts';
 import { entryOf, runbookAt } from '../../report/runbook.ts';
@@ -14,8 +18,10 @@ import { clusterFindings, localFindings, merged, restFinding, type Finding } fro
 import { consulFindings } from './consul-checkup.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { toJson } from '../terminal/json.ts';
-import { memberFindings, reportedFindings } from './member-checkup.ts';
+import { detailedConcerns } from '../status/detailed-concerns.ts';
+import { memberFindings } from './member-checkup.ts';
 import { groupsFinding } from './server-groups.ts';
+import { ignoreSkipped, skippedIn, skippedLines, type Skip, type SkippedCheck } from './skipped.ts';
 import { paint, type Colour, type Fitting } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { subscriptionFindings } from './subscription-checkup.ts';
@@ -25,7 +31,7 @@ import { upkeepFindings } from './upkeep-checkup.ts';
 import { programVersion } from '../version.ts';
 
 /**
- * `slotkeeper doctor`: every prerequisite of every member, with what was found and how to correct it. It changes
+ * `slotkeeper doctor`: the concerns of the assessment and every prerequisite, with what was found and how to correct it. It changes
  * nothing, except that it creates a Consul session and destroys it. Exits with 1 if anything is an error.
  */
 export async function doctor(
@@ -33,7 +39,10 @@ export async function doctor(
   terminal: Terminal,
 ): Promise<ExitCode> {
   const config = await agentConfig(options, terminal);
-  const checked = await diagnose(config, terminal.stop);
+  const turn = await triedTurn(config, terminal.stop);
+  const skipped: SkippedCheck[] = [...skippedIn(turn.view)];
+  const checked = await diagnoseFrom(turn, config, terminal.stop, (check) => void skipped.push(check));
+  const { health } = assessmentOfView(turn.view);
   const takeover = await previewTakeover(options.configFile, config, terminal);
   const findings = [...checked, ...(takeover?.findings ?? [])];
   const { scope, name } = config;
@@ -46,10 +55,13 @@ export async function doctor(
       advice: finding.fix,
       runbook: explained.includes(finding) ? `${runbookAt(config.restapi.apiUrl)}#${finding.subject}` : null,
     }));
-    terminal.out(toJson({ scope, findings: said, takeover: takeover?.differences ?? null }));
+    terminal.out(toJson({ scope, health, findings: said, skipped, takeover: takeover?.differences ?? null }));
   } else {
     for (const line of takeoverLines(name, takeover?.differences ?? null)) terminal.out(line);
+    for (const line of skippedLines(skipped)) terminal.out(line);
     for (const line of findingLines(findings, scope, name, terminal)) terminal.out(line);
+    // Before the first agent has started, there is no cluster to assess.
+    if ((turn.view.consul.keys?.members.size ?? 0) > 0) terminal.out(`Health: ${healthWord({ health })}`);
     if (explained[0] !== undefined) terminal.out(`For details: slotkeeper explain ${explained[0].subject}`);
   }
   return findings.some(({ state }) => state === 'error') ? exitCodes.failure : exitCodes.ok;
@@ -57,12 +69,21 @@ export async function doctor(
 
 /** All findings of `doctor` on a member with this configuration. */
 export async function diagnose(config: AgentConfig, signal: AbortSignal): Promise<readonly Finding[]> {
+  return diagnoseFrom(await triedTurn(config, signal), config, signal);
+}
+
+async function triedTurn(config: AgentConfig, signal: AbortSignal): Promise<Turn> {
   const { dryTurn } = await import('../../dry-turn.ts');
-  return diagnoseFrom(await dryTurn(config, programVersion(), 'tried', signal), config, signal);
+  return dryTurn(config, programVersion(), 'tried', signal);
 }
 
 /** The same, from a turn that has been made already. */
-export async function diagnoseFrom(turn: Turn, config: AgentConfig, signal: AbortSignal): Promise<readonly Finding[]> {
+export async function diagnoseFrom(
+  turn: Turn,
+  config: AgentConfig,
+  signal: AbortSignal,
+  skip: Skip = ignoreSkipped,
+): Promise<readonly Finding[]> {
   const units = config.managed === null ? [] : await bootUnits(config.postgresql.dataDir);
   const ofPatroni = config.ha === 'beside' ? await patroniKeys(config, signal) : null;
   const isRoot = process.geteuid?.() === 0;
@@ -71,8 +92,8 @@ export async function diagnoseFrom(turn: Turn, config: AgentConfig, signal: Abor
     restFinding(config.name, config.restapi),
     ...(groups === null ? [] : [groups]),
     ...units.map((unit) => bootUnitFinding(config.name, unit)),
-    ...(await consulFindings(config, signal)),
-    ...(await upkeepFindings(config, signal)),
+    ...(await consulFindings(config, signal, skip)),
+    ...(await upkeepFindings(config, signal, turn.view)),
     ...(await subscriptionFindings(turn.view, config, signal)),
     ...(await examine(turn, signal, memberAccess(config), ofPatroni)),
   ];
@@ -83,7 +104,7 @@ function memberAccess({ managed, restapi: { tls } }: AgentConfig): RestAccess | 
   return managed?.peers ?? (tls === null ? undefined : { ...tls, credentials: null, insecure: false });
 }
 
-/** All findings on the cluster, from one turn here and from the other members' reports. Never rejects. */
+/** The assessment of the cluster, and the prerequisites from one turn here. Never rejects. */
 export async function examine(
   turn: Turn,
   signal: AbortSignal,
@@ -91,30 +112,41 @@ export async function examine(
   ofPatroni: ClusterKeys | null = null,
 ): Promise<readonly Finding[]> {
   const { self, consul } = turn.view;
-  if (consul.keys === null) return localFindings(turn);
-  const here = localFindings(turn);
-  const others = [...consul.keys.members].filter(([name]) => name !== self.name).sort(([a], [b]) => (a < b ? -1 : 1));
-  const theirs = await Promise.all(others.map(([name, key]) => memberFindings(name, key, signal, rest)));
-  const remembered = await rememberedFindings(turn, here, signal, rest);
-  // A setting may be off for now, but not if the agent has failed to switch it on.
-  const failing = new Set(remembered.map(({ subject }) => subject));
-  const standing = here.filter(({ state, subject }) => state !== 'ok' || !failing.has(subject));
-  return merged([...clusterFindings(consul.keys, ofPatroni), ...standing, ...remembered, ...theirs.flat()]);
+  const { keys } = consul;
+  if (keys === null) return localFindings(turn);
+  const others = [...keys.members.keys()].filter((name) => name !== self.name).sort();
+  const checked = [
+    ...clusterFindings(keys, ofPatroni),
+    ...localFindings(turn),
+    ...others.flatMap((name) => memberFindings(keys, name)),
+  ];
+  // What was just found here is newer and more exact. The running agent also knows what has failed, or has lasted too long.
+  const found = troubledSubjects(checked);
+  const isNew = (one: Subject): boolean => !found.has(subjectKey(one));
+  const concerns = assessed(keys, self.name, ofPatroni).filter(isNew);
+  const detailed = (await detailedConcerns(keys, concerns, rest, signal)).filter(isNew);
+  const contradicted = troubledSubjects(detailed);
+  return merged([...checked.filter((one) => !contradicted.has(subjectKey(one))), ...detailed]);
 }
 
-/** One look shows only the present state. The running agent also knows what has failed, or has lasted too long. */
-async function rememberedFindings(
-  { view: { self, consul } }: Turn,
-  here: readonly Finding[],
-  signal: AbortSignal,
-  rest?: RestAccess,
-): Promise<readonly Finding[]> {
-  const own = consul.keys?.members.get(self.name)?.value ?? null;
-  const seen = new Set(here.flatMap(({ state, subject }) => (state === 'ok' ? [] : [subject])));
-  const codes = (own?.extras?.problems ?? []).filter((code) => !seen.has(code));
-  if (own === null) return [];
-  const reported = await reportedFindings(self.name, own, codes, signal, rest);
-  return reported.filter(({ subject }) => !seen.has(subject));
+type Subject = Pick<Finding, 'member' | 'subject'>;
+
+function subjectKey({ member, subject }: Subject): string {
+  return JSON.stringify([member, subject]);
+}
+
+function troubledSubjects(findings: readonly Finding[]): ReadonlySet<string> {
+  return new Set(findings.filter(({ state }) => state !== 'ok').map(subjectKey));
+}
+
+/** The concerns, except those that `localFindings` and `clusterFindings` word differently. */
+function assessed(keys: ClusterKeys, here: string, ofPatroni: ClusterKeys | null): readonly Concern[] {
+  // A Patroni cluster without any agent is only being previewed.
+  if (ofPatroni !== null && keys.members.size === 0) return [];
+  return assess(keys).concerns.filter(
+    ({ member, subject }) =>
+      !(member === here && subject === 'missing') && !(ofPatroni !== null && subject === 'leader'),
+  );
 }
 
 const marks: Readonly<Record<Finding['state'], { readonly text: string; readonly colour: Colour }>> = {

@@ -1,7 +1,8 @@
 import { describeError } from '../../base/errors.ts';
-import { isRebuilding } from '../../cluster/progress.ts';
+import { fixInRunbook } from '../../cluster/outlook-fixes.ts';
+import { replicationStateIn } from '../../cluster/silent-standbys.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
-import type { Key, Member } from '../../domain/cluster.ts';
+import type { ClusterKeys, Member } from '../../domain/cluster.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { versionText } from '../../domain/version.ts';
 import { askMember } from '../../peer/member-rest.ts';
@@ -11,54 +12,33 @@ import { findingOf, slotFinding, type Finding } from './checkup.ts';
 /** A member that does not answer must not keep a person waiting. */
 const answerTimeoutMs = 3_000;
 const mostProblems = 100;
-const noCertificates = { insecure: false, caFile: null, certFile: null, keyFile: null, keyPassword: null };
+export const noCertificates: RestAccess = {
+  credentials: null,
+  insecure: false,
+  caFile: null,
+  certFile: null,
+  keyFile: null,
+  keyPassword: null,
+};
 
-/**
- * What is known of a member from its key. The key has only the codes of its problems; their words are asked of its REST
- * interface. Never rejects: a member that does not answer is a finding.
- */
-export async function memberFindings(
-  name: string,
-  key: Key<Member>,
-  signal: AbortSignal,
-  rest?: RestAccess,
-): Promise<readonly Finding[]> {
-  const about = (subject: string, state: Finding['state'], found: string, fix: string | null = null): Finding => ({
-    ...{ member: name, subject, state, found, fix },
-  });
-  const { value: member, problem } = key;
-  if (member === null) return [about('key', 'error', problem ?? 'the key cannot be read')];
-  if (member.extras === null) {
-    const fix = 'start slotkeeper agent on that member; until then its slots are not protected';
-    return [about('agent', 'warning', 'no slotkeeper agent: another tool wrote its key', fix)];
-  }
+/** What is in order on another member by its key, unless the assessment contradicts it. */
+export function memberFindings(keys: ClusterKeys, name: string): readonly Finding[] {
+  const { session = null, value: member = null } = keys.members.get(name) ?? {};
+  if (session === null || member?.extras == null) return [];
+  const ok = (subject: string, found: string): Finding => ({ member: name, subject, state: 'ok', found, fix: null });
   const { agentVersion, serverVersionNum, upstream, primarySlotName, problems } = member.extras;
   const version =
     serverVersionNum === null ? 'PostgreSQL of unknown version' : `PostgreSQL ${versionText(serverVersionNum)}`;
-  const runs = member.state === 'running';
-  const isWell = runs || isRebuilding(key);
+  const through = primarySlotName === null ? 'without a physical slot' : `through the slot ${primarySlotName}`;
+  const streams = upstream !== null && replicationStateIn(keys, name) === 'streaming';
+  const slots = slotFinding(name, [...member.slots.values()], problems);
   return [
-    key.session === null
-      ? about('agent', 'error', 'its session has expired', 'start the agent there')
-      : about('agent', 'ok', `slotkeeper ${agentVersion}`),
-    about(
-      'server',
-      isWell ? 'ok' : 'error',
-      `${version}, ${member.role}, ${member.state}`,
-      isWell ? null : 'see its log',
-    ),
-    ...(member.role === 'replica' && runs ? [streamFinding(name, upstream, primarySlotName)] : []),
-    ...(await reportedFindings(name, member, problems, signal, rest)),
-    slotFinding(name, [...member.slots.values()]),
+    ok('agent', `slotkeeper ${agentVersion}`),
+    ok('server', `${version}, ${member.role}, ${member.state}`),
+    ...(streams ? [ok('stream', `from ${upstream}, ${through}`)] : []),
+    // A server that is down reports no slots.
+    ...(member.state === 'running' && slots.state === 'ok' ? [slots] : []),
   ];
-}
-
-function streamFinding(member: string, upstream: string | null, slot: string | null): Finding {
-  const through = slot === null ? 'without a physical slot' : `through the slot ${slot}`;
-  const found = upstream === null ? `its upstream member is unknown` : `from ${upstream}, ${through}`;
-  const fix =
-    upstream === null ? "check its primary_conninfo, which must use the address in the upstream's member key" : null;
-  return { member, subject: 'stream', state: upstream === null ? 'warning' : 'ok', found, fix };
 }
 
 /** The present problems of a member, in the words of its agent. `codes`: the problems in its key. */
@@ -81,7 +61,7 @@ export async function reportedFindings(
       subject: code,
       state: 'error',
       found: `its agent reports ${code}, but did not answer a request for details: ${redact(describeError(error))}`,
-      fix: `on the host of ${name}: \`slotkeeper doctor\``,
+      fix: fixInRunbook(code),
     }));
   }
 }

@@ -1,6 +1,6 @@
-import { assess, type ClusterHealth } from '../../cluster/assessment.ts';
+import { assess, type ClusterHealth, concernsBesideOutlook } from '../../cluster/assessment.ts';
 import { configIn, isPausedIn } from '../../cluster/config.ts';
-import { roleIn } from '../../cluster/members.ts';
+import { type ShownRole, shownRoleIn } from '../../cluster/members.ts';
 import { replicationStateIn } from '../../cluster/silent-standbys.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
@@ -8,8 +8,9 @@ import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
 import { progressSummary, type ProgressSummary } from '../../report/progress.ts';
+import { concernText } from '../../plan/assessment-words.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
-import { concernText, type MissingMemberJson, missingToJson } from '../../report/assessment-words.ts';
+import { type MissingMemberJson, missingToJson } from '../../report/missing-json.ts';
 import { scheduledSwitchover } from '../../report/rest/cluster.ts';
 import { parseUrl } from '../../domain/url.ts';
 
@@ -18,7 +19,7 @@ export interface MemberSummary {
   readonly name: string;
   /** The name as `topology` shows it; absent = `name`. */
   readonly label?: string;
-  readonly role: 'leader' | 'standby_leader' | 'sync_standby' | 'quorum_standby' | 'replica';
+  readonly role: ShownRole;
   readonly state: string;
   readonly api_url: string | null;
   readonly host: string | null;
@@ -67,7 +68,8 @@ export function summarize(scope: string, keys: ClusterKeys, configProblems: read
   const leader = leaderName(keys);
   const optime = keys.status?.value?.optime ?? null;
   const config = configIn(keys);
-  const { health, outlook, concerns, missing } = assess(keys);
+  const { health, outlook, missing } = assess(keys);
+  const concerns = concernsBesideOutlook(assess(keys));
   return {
     scope,
     system_identifier: keys.initialize?.value ?? null,
@@ -75,7 +77,7 @@ export function summarize(scope: string, keys: ClusterKeys, configProblems: read
     ...scheduledSwitchover(keys),
     ...progressSummary(keys),
     members: byName(keys).map(([name, key]) =>
-      summarizeMember(keys, name, roleIn(keys, config, name, key), name === leader ? null : { optime }),
+      summarizeMember(keys, name, shownRoleIn(keys, config, name, key), name === leader ? null : { optime }),
     ),
     missing_members: missing.map(missingToJson),
     health,

@@ -1,34 +1,38 @@
-import { assess } from '../../cluster/assessment.ts';
+import type { Concern } from '../../cluster/concern.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import type { ClusterKeys, Member } from '../../domain/cluster.ts';
 import { askMember } from '../../peer/member-rest.ts';
 import { isAwaited } from '../../report/waits.ts';
-import { merged, type Finding } from '../doctor/checkup.ts';
-import { reportedFindings } from '../doctor/member-checkup.ts';
+import { findingOfConcern, type Finding } from '../doctor/checkup.ts';
+import { noCertificates, reportedFindings } from '../doctor/member-checkup.ts';
 
 const answerTimeoutMs = 3_000;
 
 /**
- * The concerns of the assessment, errors first. A member key has only the codes of problems, so their texts are asked of the
- * agents, and so is what an agent waits for while its server is not running.
+ * The concerns in full. A member key has only the codes of problems, so their texts are asked of the agents, and so is what an agent
+ * waits for while its server is not running. Never rejects.
  */
 export async function detailedConcerns(
   keys: ClusterKeys,
-  rest: RestAccess,
+  concerns: readonly Concern[],
+  rest: RestAccess | undefined,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
-  const shown = assess(keys)
-    .concerns.filter(({ isReported }) => isReported !== true)
-    .map(async (concern): Promise<readonly Finding[]> => {
-      const member = concern.subject === 'server' ? keys.members.get(concern.member ?? '')?.value : null;
-      const waits = member == null ? [] : await waitsOf(member, rest, signal);
-      return [waits.length === 0 ? concern : { ...concern, found: `${concern.found}; waiting: ${waits.join('; ')}` }];
+  const shown = concerns
+    .filter(({ isReported }) => isReported !== true)
+    .map(findingOfConcern)
+    .map(async (finding): Promise<readonly Finding[]> => {
+      const member = finding.subject === 'server' ? keys.members.get(finding.member ?? '')?.value : null;
+      const waits = member == null ? [] : await waitsOf(member, rest ?? noCertificates, signal);
+      return [waits.length === 0 ? finding : { ...finding, found: `${finding.found}; waiting: ${waits.join('; ')}` }];
     });
-  const reported = [...keys.members].flatMap(([name, { value }]) =>
-    value?.extras == null ? [] : [reportedFindings(name, value, value.extras.problems, signal, rest)],
-  );
-  const all = merged((await Promise.all([...shown, ...reported])).flat());
-  return all.toSorted((a, b) => Number(b.state === 'error') - Number(a.state === 'error'));
+  const reported = [...keys.members].flatMap(([name, { value }]) => {
+    const codes = concerns.flatMap(({ member, subject, isReported }) =>
+      isReported === true && member === name ? [subject] : [],
+    );
+    return value === null ? [] : [reportedFindings(name, value, codes, signal, rest)];
+  });
+  return (await Promise.all([...shown, ...reported])).flat();
 }
 
 /** Empty if the agent does not answer: the concern is then shown without this detail. */

@@ -1,6 +1,6 @@
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { writeTimestamp } from '../../domain/timestamp.ts';
-import { healthWord } from '../../report/assessment-words.ts';
+import { healthWord } from '../../plan/assessment-words.ts';
 import { summarize, type ClusterSummary } from './cluster-summary.ts';
 import { withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';

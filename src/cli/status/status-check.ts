@@ -1,12 +1,12 @@
 import { describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable.ts';
-import { assess, type ClusterHealth, healthCodes } from '../../cluster/assessment.ts';
+import { assess, type ClusterHealth, concernsBesideOutlook, healthCodes } from '../../cluster/assessment.ts';
 import { isHarmless } from '../../cluster/outlook.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
+import { alertText, healthWord } from '../../plan/assessment-words.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
-import { concernText, healthWord } from '../../report/assessment-words.ts';
 import { redact } from '../../report/redact.ts';
 import { withCluster } from '../cluster.ts';
 import type { ExitCode } from '../exit-code.ts';
@@ -40,7 +40,8 @@ function failureText(error: unknown): string {
 const mostConcerns = 3;
 
 export function checkResult(keys: ClusterKeys): PluginResult {
-  const { health, outlook, concerns, missing } = assess(keys);
+  const { health, outlook, missing } = assess(keys);
+  const concerns = concernsBesideOutlook(assess(keys));
   const { slots } = outlook;
   const figures = [
     `slots=${slots.length}`,
@@ -49,7 +50,7 @@ export function checkResult(keys: ClusterKeys): PluginResult {
     `members_missing=${missing.length}`,
   ];
   const more = concerns.length > mostConcerns ? [`and ${concerns.length - mostConcerns} more`] : [];
-  const problems = [...concerns.slice(0, mostConcerns).map(concernText), ...more].join('; ');
+  const problems = [...concerns.slice(0, mostConcerns).map(alertText), ...more].join('; ');
   const text = `${sayOutlook(outlook)}${problems === '' ? '' : ` Problems: ${redact(printable(problems))}.`}`;
   return { health, text, figures };
 }

@@ -1,5 +1,5 @@
 import { printable } from '../../base/printable.ts';
-import { assess } from '../../cluster/assessment.ts';
+import { assess, concernsBesideOutlook } from '../../cluster/assessment.ts';
 import { isHarmless, withoutConsul, type SlotOutcome, type Outlook } from '../../cluster/outlook.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
@@ -9,12 +9,12 @@ import { sentenceOf } from '../../domain/reason.ts';
 import { askMember } from '../../peer/member-rest.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
 import { restartAdvice, sayRestart } from '../../plan/restart-advice.ts';
-import { healthWord } from '../../report/assessment-words.ts';
+import { healthWord } from '../../plan/assessment-words.ts';
 import { failoverText, failoverToJson } from '../../report/failover-words.ts';
 import { failoversOf } from '../../report/failovers.ts';
 import { outlookToJson } from '../../report/outlook-json.ts';
 import { adviceLines } from '../terminal/advice-lines.ts';
-import type { Finding } from '../doctor/checkup.ts';
+import { merged, type Finding } from '../doctor/checkup.ts';
 import { summarize, type MemberSummary } from './cluster-summary.ts';
 import { accessFor, withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
@@ -37,7 +37,8 @@ export async function status(
   try {
     return await withCluster(options, terminal, async ({ access, keys, configProblems }) => {
       const { health, outlook } = assess(keys);
-      const wrong = await detailedConcerns(keys, access.rest, terminal.stop);
+      const detailed = await detailedConcerns(keys, concernsBesideOutlook(assess(keys)), access.rest, terminal.stop);
+      const wrong = merged(detailed).toSorted((a, b) => Number(b.state === 'error') - Number(a.state === 'error'));
       const { members, missing_members } = summarize(access.scope, keys, configProblems);
       const document = {
         ...{ scope: access.scope, health, outlook: outlookToJson(outlook), problems: wrong, members, missing_members },

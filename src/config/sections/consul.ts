@@ -26,6 +26,8 @@ export interface ConsulConfig extends ConsulEndpoint {
   readonly serviceTags: readonly string[];
   readonly serviceCheckIntervalSeconds: number;
   readonly serviceCheckTlsServerName: string | null;
+  /** Absent = a standby stays in service whatever its lag. */
+  readonly serviceMaxLagBytes?: number;
   /** slotkeeper's own (`ha: manage`): whether the leader key is released at once when an agent or a server dies. */
   readonly fastFailover: boolean;
 }
@@ -98,6 +100,11 @@ const declaration = object(
       'the server name in the `restapi` certificate, for those checks',
       optional(name, null),
     ),
+    service_max_lag: setting(
+      'take a standby out of that service while it does not stream, or its replay lags by more bytes than this',
+      optional(integer(0, 2 ** 48), null),
+      { fallback: 'no limit' },
+    ),
     fast_failover: setting(
       'release the leader key as soon as the agent or server fails, without waiting for the session to expire',
       optional(bool, true),
@@ -140,6 +147,7 @@ export const consulSection: Field<ConsulConfig> = transform(declaration, (read, 
     serviceTags: read.service_tags,
     serviceCheckIntervalSeconds: read.service_check_interval,
     serviceCheckTlsServerName: read.service_check_tls_server_name,
+    ...(read.service_max_lag === null ? {} : { serviceMaxLagBytes: read.service_max_lag }),
     fastFailover: read.fast_failover,
   };
 });

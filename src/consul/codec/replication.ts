@@ -1,5 +1,6 @@
 import type { MemberExtras } from '../../domain/cluster.ts';
 import type { Vote } from '../../domain/lead.ts';
+import type { CommitRole } from '../../domain/service.ts';
 import {
   type Complain,
   countField,
@@ -13,9 +14,11 @@ import {
 } from './reading.ts';
 import { lsnToJson, mapToJson } from './writing.ts';
 
-type ReplicationExtras = Pick<MemberExtras, 'knowsQuorum' | 'vote' | 'silentStandbys'>;
+const knownRoles: readonly CommitRole[] = ['sync', 'quorum', 'async'];
 
-/** The fields of a member key's `slotkeeper` object for quorum commit and silent standbys. */
+type ReplicationExtras = Pick<MemberExtras, 'knowsQuorum' | 'vote' | 'silentStandbys' | 'commitRoles'>;
+
+/** The fields of a member key's `slotkeeper` object for synchronous and silent standbys. */
 export function readReplicationExtras(object: JsonObject, complain: Complain): ReplicationExtras {
   const place = 'slotkeeper';
   const vote = readVote(objectField(object, 'vote', complain, place), complain);
@@ -23,15 +26,25 @@ export function readReplicationExtras(object: JsonObject, complain: Complain): R
   const silentStandbys = readMap(silent, `${place}.silent_standbys`, (bytes, _name, at) =>
     readLsn(bytes, complain, at),
   );
+  const roles = objectField(object, 'commit_roles', complain, place);
+  // A role that a later version adds counts as unknown.
+  const commitRoles = readMap(
+    roles,
+    `${place}.commit_roles`,
+    (role) => knownRoles.find((known) => known === role) ?? null,
+  );
   return {
+    ...(commitRoles.size === 0 ? {} : { commitRoles }),
     ...(flagField(object, 'knows_quorum', complain, place) === true ? { knowsQuorum: true } : {}),
     ...(vote === null ? {} : { vote }),
     ...(silentStandbys.size === 0 ? {} : { silentStandbys }),
   };
 }
 
-export function replicationExtrasToJson({ knowsQuorum, vote, silentStandbys }: ReplicationExtras): JsonObject {
+export function replicationExtrasToJson(extras: ReplicationExtras): JsonObject {
+  const { knowsQuorum, vote, silentStandbys, commitRoles } = extras;
   return {
+    commit_roles: commitRoles === undefined ? null : mapToJson(commitRoles, (role) => role),
     knows_quorum: knowsQuorum ?? null,
     vote: vote === undefined ? null : { term: vote.term, timeline: vote.timeline, position: lsnToJson(vote.position) },
     silent_standbys: silentStandbys === undefined ? null : mapToJson(silentStandbys, lsnToJson),

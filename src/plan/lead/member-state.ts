@@ -64,7 +64,11 @@ export function memberRole(view: View): MemberRole {
   const role = answeringServer(view.local)?.role;
   const isLeading = view.self.ha === 'manage' && leadingTerm(view) !== null;
   if (role !== undefined) return ownRole(view, { server: role, isLeader: isLeading });
-  if (view.self.ha !== 'manage') return view.local.look === null ? 'uninitialized' : 'replica';
+  if (view.self.ha !== 'manage') {
+    // Nothing has demoted a primary that is down or does not answer. Its state says that it is not running.
+    const { look } = view.local;
+    return look === null ? 'uninitialized' : ownRole(view, { server: look.role, isLeader: false });
+  }
   const { disk } = view.local;
   const isEmpty = disk === null ? view.local.look === null : disk.kind !== 'cluster';
   if (isEmpty) return 'uninitialized';

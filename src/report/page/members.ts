@@ -1,6 +1,6 @@
 import { sizeText } from '../../base/size.ts';
 import { configIn } from '../../cluster/config.ts';
-import { roleIn } from '../../cluster/members.ts';
+import { type ShownRole, shownRoleIn } from '../../cluster/members.ts';
 import { isRebuilding } from '../../cluster/progress.ts';
 import { silentStandbysIn } from '../../cluster/silent-standbys.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
@@ -49,7 +49,7 @@ export function awayBecause({ session, value }: Pick<Key<Member>, 'session' | 'v
 }
 
 /** What is wrong with a member; null = nothing. `isGrave`: its server serves nobody, or is a second primary. */
-export function troubleOf(
+function troubleOf(
   keys: ClusterKeys,
   name: string,
   { session, value }: Key<Member>,
@@ -141,12 +141,13 @@ export function linkTo(name: string, member: Member | null): Html | string {
 }
 
 function roleOf(keys: ClusterKeys, name: string): string {
-  const key = keys.members.get(name);
-  const role = roleIn(keys, configIn(keys), name, key);
-  return role === 'replica' && key?.value?.role === 'primary' ? 'primary' : roleWords[role];
+  return roleWords[shownRoleIn(keys, configIn(keys), name, keys.members.get(name))];
 }
 
-const roleWords = {
+const roleWords: Readonly<Record<ShownRole, string>> = {
+  primary: 'primary',
+  former_primary: 'former primary',
+  unknown: 'role unknown',
   leader: 'leader',
   standby_leader: 'standby leader',
   sync_standby: 'sync standby',

@@ -38,10 +38,11 @@ const headings = {
 
 /** The whole page in its parts: who leads and what a failover would cost now, what to do, and all that this follows from. */
 export function sectionsOf(shown: Shown): readonly Section[] {
-  const { seen, lines, gone } = shown;
+  const { seen, lines } = shown;
   const { keys } = seen.consul;
-  const { health, outlook } = assessmentFrom(seen);
-  const tasks = tasksIn(seen, outlook, gone);
+  const assessment = assessmentFrom(seen);
+  const { health, outlook } = assessment;
+  const tasks = tasksIn(seen, assessment);
   const codes = new Set(tasks.flatMap(({ code }) => code ?? []));
   const look = looks[health];
   const parts: Readonly<Record<keyof typeof headings, Html>> = {

@@ -82,6 +82,30 @@ test.each(['warning', 'critical'] as const)('slots that are %s do not hide the d
   await untilRouted();
 });
 
+test('a new text reaches the catalog at once, and an unchanged one causes no write', async () => {
+  const services = serviceReporter(consul, service);
+  const untilText = async (output: string): Promise<readonly unknown[]> => {
+    const checks = async () => [
+      ...(await serviceChecks(server, 'demo-slots')),
+      ...(await serviceChecks(server, 'demo')),
+    ];
+    const texts = async () => (await checks()).filter(({ CheckID }) => CheckID.endsWith(':slots'));
+    await expect.poll(texts, waiting).toMatchObject([{ Output: output }, { Output: output }]);
+    return texts();
+  };
+  await services.register({ ...primary, slots: { status: 'passing', output: 'first' } }, never);
+  await untilText('first');
+  await untilRouted();
+  await services.report({ status: 'passing', output: 'second' }, never);
+  const before = await untilText('second');
+  expect(await passingInstances(server, 'demo', 'master')).toEqual(['demo/a']);
+  await services.report({ status: 'passing', output: 'second' }, never);
+  // Consul synchronizes everything that has changed together with a new service.
+  await put('agent/service/register', { Name: 'marker' });
+  await expect.poll(() => server.request('GET', '/v1/catalog/services'), waiting).toContain('marker');
+  expect(await untilText('second')).toEqual(before);
+});
+
 test('the expired check of an older agent passes again, and outlasts its former TTL', async () => {
   const letExpire = async (Name: string): Promise<void> => {
     const Checks = [{ CheckID: `${Name}/a:slots`, Name: 'slots', TTL: '1s', Status: 'passing' }];

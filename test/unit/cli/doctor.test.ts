@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Finding } from '../../../src/cli/doctor/checkup.ts';
 import { examine, findingLines } from '../../../src/cli/doctor/doctor.ts';
-import { memberFindings } from '../../../src/cli/doctor/member-checkup.ts';
 import { findingsOf } from '../../../src/cli/doctor/upkeep-checkup.ts';
 import type { Member } from '../../../src/domain/cluster.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
@@ -183,7 +182,7 @@ describe('this server', () => {
   it('with a slot that is not ready', async () => {
     const look = aStandbyLook({ slots: [] });
     const findings = await examine(aTurn('beta', { view: { local: { ...aView('beta').local, look } } }), never);
-    expect(about(findings, 'slots')).toMatchObject({ state: 'warning', fix: '`slotkeeper slots`' });
+    expect(about(findings, 'slots')).toMatchObject({ state: 'warning', fix: null });
     expect(about(findings, 'slots')?.found).toMatch(/^0 of 1 slots ready; orders: not ready \(/);
   });
 });
@@ -207,14 +206,14 @@ describe('the cluster', () => {
     const keys = someKeys({ status: aKey({ ...status, extras: { ...status.extras!, lost } }) });
     expect(about(await examine(turnOf('beta', keys), never), 'lost slot', null)).toMatchObject({
       state: 'error',
-      found: 'gone: changes from 0/1000 on are lost to its consumer (it was dropped)',
+      found: 'gone: its consumer cannot get the changes since 0/1000 (it was dropped)',
     });
   });
 
   it('has members whose physical slots have one name', async () => {
     const members = new Map(['node-1', 'Node.1', 'node2'].map((name) => [name, aKey(aMember(name))]));
     const finding = about(await examine(turnOf('beta', someKeys({ members })), never), 'member names', null);
-    expect(finding?.found).toMatch(/^Node\.1 and node-1 have the same physical slot, node_1:/);
+    expect(finding?.found).toMatch(/^Node\.1 and node-1 have the same physical slot, node_1,/);
   });
 
   it('leaves a cascade out of the gate as it should', async () => {
@@ -239,7 +238,7 @@ describe('the cluster', () => {
     [
       { enforcedBy: 'synchronized_standby_slots', slots: [], leftOut: new Map([['beta', 'behind']]) },
       'warning',
-      /excluded standbys/,
+      /start these standbys/,
     ],
     [{ enforcedBy: null, slots: ['beta'], leftOut: new Map() }, 'warning', /upgrade to PostgreSQL 17/],
   ] as const)('the gate %j', async (gate, state, fix) => {
@@ -268,8 +267,10 @@ describe('the cluster', () => {
 
 describe('another member', () => {
   const alive = { session: sessionOf('beta') };
-  const findingsOf = async (member: Member | null, stamp: Parameters<typeof aKey>[1] = alive) =>
-    memberFindings('beta', aKey(member, stamp), never);
+  const findingsOf = async (member: Member | null, stamp: Parameters<typeof aKey>[1] = alive) => {
+    const keys = someKeys({ members: new Map(someKeys().members).set('beta', aKey(member, stamp)) });
+    return (await examine(turnOf('alpha', keys), never)).filter((finding) => finding.member === 'beta');
+  };
 
   it('is asked for the words of its problems', async () => {
     const note = { code: 'privilege_monitor', severity: 'warning', what: 'may not see', fix: null } as const;
@@ -289,7 +290,7 @@ describe('another member', () => {
     expect(findings).toHaveLength(1);
     expect(findings[0]).toMatchObject({ subject: 'wal_level', state: 'error' });
     expect(findings[0]?.found).toMatch(/^its agent reports wal_level, but did not answer a request for details: ./);
-    expect(findings[0]?.fix).toMatch(/^on the host of beta: `slotkeeper doctor`$/);
+    expect(findings[0]?.fix).toContain('wal_level');
     expect(JSON.stringify(findings)).not.toContain('hush');
   });
 
@@ -307,9 +308,9 @@ describe('another member', () => {
     ['an agent that is gone', aMember('beta'), {}, { subject: 'agent', state: 'error' }],
     [
       'a server that is down, of which it is not asked from whom it streams',
-      aMember('beta', { state: 'stopped', extras: { ...aMember('beta').extras!, upstream: null } }),
+      aMember('beta', { state: 'stopped', apiUrl: null, extras: { ...aMember('beta').extras!, upstream: null } }),
       alive,
-      { subject: 'server', state: 'error', found: 'PostgreSQL 15.18, replica, stopped' },
+      { subject: 'server', state: 'error', found: 'PostgreSQL is not running (stopped)' },
     ],
     [
       'a standby that streams from nobody knows whom',

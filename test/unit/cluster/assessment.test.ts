@@ -1,4 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import type { Finding } from '../../../src/cli/doctor/checkup.ts';
+import { examine } from '../../../src/cli/doctor/doctor.ts';
 import { rosterWithout } from '../../../src/cli/members/forget-member.ts';
 import { summarize } from '../../../src/cli/status/cluster-summary.ts';
 import { listLines } from '../../../src/cli/status/list.ts';
@@ -14,6 +16,7 @@ import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import type { Roster } from '../../../src/domain/records.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
 import { plan } from '../../../src/plan/plan.ts';
+import { wantedCheck } from '../../../src/plan/service-check.ts';
 import { outlookMetrics } from '../../../src/report/metrics/outlook-metrics.ts';
 import { sectionsOf } from '../../../src/report/page/page.ts';
 import { seenOf } from '../../../src/report/page/seen.ts';
@@ -38,14 +41,25 @@ function withGamma(over: Partial<Member>): ClusterKeys {
 const uncreated = someKeys({ config: aKey(aConfig({ slots: new Map([['audit', declared]]) })) });
 const disconnected = aMember('beta', { replicationState: null });
 const abandoned = someKeys({ members: membersOf({ alpha: aMember('alpha'), beta: disconnected }) });
-const withProblem = withGamma({ extras: { ...aMember('gamma').extras!, problems: ['fsync'] } });
+const withProblem = withGamma({ apiUrl: null, extras: { ...aMember('gamma').extras!, problems: ['fsync'] } });
 
 test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
   ['nothing is wrong', someKeys(), 'ok', null],
   ['a member is missing', lacksGamma, 'warning', 'gamma: its agent is not in Consul; last seen 2026-01-02 03:04 UTC'],
   ['a declared slot is absent', uncreated, 'warning', 'declared but not created on the primary: audit'],
-  ['a spare standby is down', withGamma({ state: 'stopped' }), 'warning', 'gamma: PostgreSQL is not running (stopped)'],
+  [
+    'a spare standby is down',
+    withGamma({ state: 'stopped', apiUrl: null }),
+    'warning',
+    'gamma: PostgreSQL is not running (stopped)',
+  ],
   ['an agent reports a problem', withProblem, 'warning', 'gamma: fsync'],
+  [
+    'a spare standby does not stream',
+    withGamma({ replicationState: null }),
+    'warning',
+    'gamma: it does not stream from alpha',
+  ],
   [
     'no standby streams',
     abandoned,
@@ -53,15 +67,19 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
     'no standby streams from the leader, alpha; it may be down or unreachable',
   ],
   ['there is no leader', someKeys({ leader: null }), 'critical', 'no member holds the leader lock'],
-])('every report agrees when %s', ([, keys, health, problem]) => {
+  ['there is no standby', someKeys({ members: membersOf({ alpha: aMember('alpha') }) }), 'critical', null],
+])('every report agrees when %s', async ([, keys, health, problem]) => {
   const summary = summarize('demo', keys, []);
   expect(summary).toMatchObject({ health, problems: problem === null ? [] : [problem] });
-  expect(checkResult(keys)).toMatchObject({ health, text: expect.stringContaining(problem ?? 'survives') as string });
+  expect(checkResult(keys)).toMatchObject({
+    health,
+    text: expect.stringContaining(problem ?? 'If the primary (alpha) died now') as string,
+  });
   expect(statusLines({ keys, wrong: [], members: summary.members }, plain)).toContain(
     `Health: ${health.toUpperCase()}`,
   );
 
-  const turn = aTurn('beta', { view: { consul: { contact: { kind: 'good', atMs: nowMs }, keys } } });
+  const turn = aTurn('alpha', { view: { consul: { contact: { kind: 'good', atMs: nowMs }, keys } } });
   const moment = { turn, turnAtMs: nowMs, nowMs, nowWallMs };
   const metric = outlookMetrics.find(({ name }) => name === 'slotkeeper_cluster_health');
   const source = { ...turn, moment, outcomes: new Map(), certificates: [] };
@@ -73,6 +91,31 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
     `class="${{ ok: 'good', warning: 'poor', critical: 'bad', unknown: 'bad' }[health]}"`,
   );
   expect(textOf('todo').includes('<li')).toBe(health !== 'ok');
+
+  const check = wantedCheck(turn.view, []);
+  expect(check.status).toBe(health === 'ok' ? 'passing' : health);
+  expect(check.output).toContain(summary.outlook);
+  expect(check.output).toContain(problem ?? '');
+
+  const findings = (await examine(turn, new AbortController().signal)).filter(({ state }) => state !== 'ok');
+  const subjectsOf = (all: readonly Pick<Finding, 'member' | 'subject'>[]) =>
+    all.map(({ member, subject }) => `${member ?? ''} ${subject}`);
+  expect(subjectsOf(findings)).toEqual(expect.arrayContaining(subjectsOf(assess(keys).concerns)));
+  expect(findings.length > 0).toBe(health !== 'ok');
+});
+
+test('a slot that the configuration excludes is named, and is no alert', () => {
+  const reason = { code: 'excluded', by: 'ignore_slots', command: 'slotkeeper edit-config' } as const;
+  const verdict = {
+    slot: 'scratch',
+    type: 'logical',
+    position: null,
+    verdict: { kind: 'unprotected', reason },
+  } as const;
+  const alpha = aMember('alpha', { slots: new Map([['scratch', verdict]]) });
+  const { health, outlook } = assess(someKeys({ members: membersOf({ alpha, beta: aMember('beta') }) }));
+  expect(health).toBe('ok');
+  expect(sayOutlook(outlook)).toContain('slot orders survives. The configuration leaves slot scratch unprotected.');
 });
 
 describe('a missing member', () => {
@@ -151,6 +194,13 @@ describe('ha: observe with the primary dead', () => {
 
   test('suggests no promotion once a member is a primary', () => {
     expect(say({ beta: published('beta'), alpha: aMember('alpha') })).not.toContain('slotkeeper promote');
+  });
+
+  test('lists the dead primary as a former primary, not as a replica', () => {
+    const down = { kind: 'server_trouble', trouble: 'not_running', why: 'refused', copyInterrupted: false } as const;
+    const { member } = plan(after(later(aView('alpha'), 100), [{ kind: 'keys', keys: leaderless }, down]));
+    const { members } = summarize('demo', keysOf({ alpha: member, beta: published('beta') }), []);
+    expect(members).toMatchObject([{ role: 'former_primary', state: 'stopped' }, { role: 'replica' }]);
   });
 
   test('accepts no handover, unlike a cluster with a managed member', () => {

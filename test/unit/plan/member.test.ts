@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Member } from '../../../src/domain/cluster.ts';
+import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { plan } from '../../../src/plan/plan.ts';
 import type { View } from '../../../src/view/view.ts';
 import { actionsOf, after, done, inTrouble, kindsOf, later, withKeys, withLook } from '../../support/situations.ts';
@@ -69,7 +69,7 @@ describe('the member key', () => {
     const said = (view: View) => [plan(view).member.role, plan(view).member.state];
     expect(said(aView('alpha'))).toEqual(['primary', 'running']);
     expect(said(aView('beta'))).toEqual(['replica', 'running']);
-    expect(said(inTrouble('alpha', { trouble: 'not_running' }))).toEqual(['replica', 'stopped']);
+    expect(said(inTrouble('alpha', { trouble: 'not_running' }))).toEqual(['primary', 'stopped']);
     expect(said(inTrouble('beta', { trouble: 'starting' }))).toEqual(['replica', 'starting']);
     expect(said(inTrouble('beta', { trouble: 'timeout' }))).toEqual(['replica', 'unknown']);
     expect(said(inTrouble('beta', { look: null, contact: { kind: 'never' } }))).toEqual(['uninitialized', 'starting']);
@@ -90,7 +90,26 @@ describe('the service', () => {
     const stateOf = (view: View) => actionsOf(view, 'register_service')[0]?.service;
     expect(stateOf(aView('alpha'))).toMatchObject({ tags: ['primary'], checkPath: '/primary' });
     expect(stateOf(aView('beta'))).toMatchObject({ tags: ['replica'], checkPath: '/replica' });
-    expect(stateOf(withKeys('alpha', { leader: null }))).toMatchObject({ tags: ['replica'] });
+    expect(stateOf(withKeys('alpha', { leader: null }))).toMatchObject({ tags: [], checkPath: '/replica' });
+  });
+
+  test.for([
+    ['sync', ['replica', 'sync']],
+    ['quorum', ['replica', 'quorum']],
+    ['potential', ['replica', 'async']],
+    ['', ['replica']],
+  ] as const)('tags a standby by the sync_state "%s" that its primary sees', ([syncState, tags]) => {
+    const client = {
+      applicationName: 'walreceiver',
+      clientAddress: null,
+      state: 'streaming',
+      syncState,
+      slotName: 'beta',
+    };
+    const replication = [{ ...client, sentLsn: null, replayLsn: null, sinceWallMs: null }];
+    const { member } = plan(withLook('alpha', { replication }));
+    const members = new Map(someKeys().members).set('alpha', aKey(member, { session: sessionOf('alpha') }));
+    expect(actionsOf(withKeys('beta', { members }), 'register_service')[0]?.service.tags).toEqual(tags);
   });
 
   test('is registered once, and again when its role changes', () => {
@@ -111,6 +130,23 @@ describe('the service', () => {
     const worse = withLook('beta', { slots: [aLogicalSlot({ walOnDisk: false })] }).local.look!;
     const seen = after(view, [{ kind: 'look', startedAtMs: view.nowMs + 1, look: worse }]);
     expect(actionsOf(seen, 'report_check')[0]?.check.status).toBe('critical');
+  });
+
+  test('reports a new subject within seconds, and a figure that drifts only with the regular report', () => {
+    const lagging = (bytes: bigint) => {
+      const { status } = someKeys();
+      return someKeys({ status: { ...status!, value: { ...status!.value!, optime: bytes } } });
+    };
+    const view = registered(withKeys('beta', lagging(1n << 30n)));
+    expect(view.memory.service?.state.slots.output).toContain('losing the last');
+    const withNew = (keys: ClusterKeys): View => later(after(view, [{ kind: 'keys', keys }]), 3_000);
+    expect(kindsOf(withNew(lagging(1n << 31n)))).not.toContain('report_check');
+    expect(actionsOf(later(withNew(lagging(1n << 31n)), 17_000), 'report_check')[0]?.check.output).toContain('2 GB');
+    const roster = aKey(new Map([['gamma', { connUrl: null, lastSeenWallMs: null }]]));
+    expect(actionsOf(withNew({ ...lagging(1n << 30n), roster }), 'report_check')[0]?.check).toMatchObject({
+      status: 'warning',
+      output: expect.stringContaining('gamma: its agent is not in Consul') as string,
+    });
   });
 
   test('is registered again when Consul has forgotten it', () => {

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { sizeText } from '../../../src/base/size.ts';
-import { alarmOf } from '../../../src/cluster/outlook.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
@@ -17,7 +16,7 @@ import { restartAdvice } from '../../../src/plan/restart-advice.ts';
 import { sampleOf, seenOf, type Seen } from '../../../src/report/page/seen.ts';
 import { matrixOf } from '../../../src/report/page/slots.ts';
 import { tasksIn } from '../../../src/report/page/todo.ts';
-import { outlookFrom } from '../../../src/plan/outlook.ts';
+import { assessmentFrom } from '../../../src/plan/outlook.ts';
 import { consumerGone, earlier, states } from '../../suites/page/states.ts';
 import { aKey, nowMs, nowWallMs } from '../../support/turns.ts';
 
@@ -97,7 +96,9 @@ describe('the first glance', () => {
 
   test('has a slot that is about to be invalidated as an urgent task, and first in the table', () => {
     const seen = seenOf({ turn: consumerGone.turn, turnAtMs: nowMs, nowMs, nowWallMs }, null);
-    expect(tasksIn(seen, outlookFrom(seen))).toMatchObject([{ isUrgent: true, subject: 'search' }]);
+    expect(tasksIn(seen, assessmentFrom(seen))).toMatchObject([
+      { isUrgent: true, what: 'max_slot_wal_keep_size will soon invalidate search (4 kB behind)' },
+    ]);
     const slots = sectionsOf({ seen, samples: [], lines: [], gone: [] }).find(({ id }) => id === 'slots');
     expect(withoutTags(slots?.content.text ?? '')).toMatch(
       /Retained WAL search .*?disconnected since 2026-01-02 02:55:05 UTC last: search-cdc at 10.0.4.14 ?4 kB ?in about 34 min \(2 GB left\)/,
@@ -116,7 +117,7 @@ describe('the first glance', () => {
 });
 
 describe('what to do first', () => {
-  const tasks = (name: StateName) => tasksIn(seenIn(name), outlookFrom(seenIn(name)));
+  const tasks = (name: StateName) => tasksIn(seenIn(name), assessmentFrom(seenIn(name)));
 
   test('is nothing where all is well', () => {
     expect(tasks('healthy')).toEqual([]);
@@ -124,34 +125,41 @@ describe('what to do first', () => {
 
   test.each(Object.keys(states) as StateName[])('is something wherever the sentence warns: %s', (name) => {
     const seen = seenIn(name);
-    expect(tasks(name).length > 0).toBe(alarmOf(outlookFrom(seen), seen.consul.keys) !== 'ok' || name === 'split');
+    expect(tasks(name).length > 0).toBe(assessmentFrom(seen).health !== 'ok');
   });
 
   test.each([
     ['paused', { pause: true }, '`slotkeeper resume`'],
-    ['alone', {}, null],
-  ] as const)('is that nobody could take over from a leader who is %s', (_what, over, fix) => {
+    ['alone', {}, 'add a standby, and start an agent there'],
+  ] as const)('is that nobody could take over from a leader who is %s', (what, over, fix) => {
     const seen = seenIn('healthy');
     const keys = keysIn('healthy');
-    const members = fix === null ? new Map([...keys.members].slice(0, 1)) : keys.members;
+    const members = what === 'alone' ? new Map([...keys.members].slice(0, 1)) : keys.members;
     const consul = { ...seen.consul, keys: { ...keys, members, config: aKey({ ...defaultConfig, ...over }) } };
-    const found = tasksIn({ ...seen, consul }, outlookFrom({ consul, writing: null }));
-    expect(found).toMatchObject([{ isUrgent: false, fix }]);
+    const found = tasksIn({ ...seen, consul }, assessmentFrom({ consul, writing: null }));
+    expect(found).toMatchObject([{ isUrgent: what === 'alone', fix }]);
   });
 
   test('is a member whose key Consul has dropped, which the picture shows, too', () => {
     const gone = [{ name: 'node4', lastSeenWallMs: nowWallMs }];
-    const sections = sectionsOf({ seen: seenIn('healthy'), samples: [], lines: [], gone });
+    const healthy = seenIn('healthy');
+    const roster = aKey(new Map([['node4', { connUrl: null, lastSeenWallMs: nowWallMs }]]));
+    const seen = { ...healthy, consul: { ...healthy.consul, keys: { ...keysIn('healthy'), roster } } };
+    const sections = sectionsOf({ seen, samples: [], lines: [], gone });
     const [todo, members] = ['todo', 'members'].map((name) =>
       withoutTags(sections.find(({ id }) => id === name)?.content.text ?? ''),
     );
-    expect(todo).toContain('node4 is missing');
+    expect(todo).toContain('node4: its agent is not in Consul');
     expect(members).toContain('node4 missing, last seen 2026-01-02 03:04:05 UTC');
   });
 
   test('is two primaries, once, before anything else', () => {
     const [first, ...others] = tasks('split');
-    expect(first).toMatchObject({ isUrgent: true, subject: 'node1 and node3', code: 'two_primaries' });
+    expect(first).toMatchObject({
+      isUrgent: true,
+      what: expect.stringContaining('node1, node3') as string,
+      code: 'two_primaries',
+    });
     expect(others.filter(({ code }) => code === 'two_primaries')).toEqual([]);
   });
 
@@ -160,29 +168,30 @@ describe('what to do first', () => {
   });
 
   test('is what keeps slots from a standby, with the command that mends it', () => {
-    const found = tasks('at risk').find(({ subject }) => subject === 'billing and search');
+    const found = tasks('at risk').find(({ what }) => what.startsWith('billing and search'));
     expect(found).toMatchObject({ isUrgent: false, code: 'not_here' });
     expect(found?.fix).toContain('slotkeeper edit-config --set failover_slots.restart=allow');
   });
 
   test('is one thing for one slot, whoever else reports the same cause', () => {
-    expect(tasks('at risk').map(({ subject }) => subject)).toEqual(['billing and search']);
+    expect(tasks('at risk')).toMatchObject([
+      { subject: 'node3', what: expect.stringContaining('audit: lost') as string },
+      { subject: 'Cluster', what: expect.stringMatching(/^billing and search would be lost/) as string },
+    ]);
     const { problems, ...seen } = seenIn('at risk');
     const own = { code: 'restart_never', severity: 'warning', what: 'billing and search', fix: null } as const;
-    expect(tasksIn({ ...seen, problems: [...problems, own] }, outlookFrom(seen))).toHaveLength(1);
+    expect(tasksIn({ ...seen, problems: [...problems, own] }, assessmentFrom({ ...seen }))).toHaveLength(2);
   });
 
-  test('names the slots that another member can not take over', () => {
-    const keys = keysIn('at risk');
-    const told = (name: string, code: string) => {
-      const key = keys.members.get(name)!;
-      const extras = { ...key.value!.extras!, problems: [code] };
-      return [name, { ...key, value: { ...key.value!, extras } }] as const;
-    };
-    const members = new Map([...keys.members, told('node2', 'restart_never'), told('node3', 'primary_slot_name')]);
-    const seen = { ...seenIn('at risk'), consul: { ...seenIn('at risk').consul, keys: { ...keys, members } } };
-    const subjects = tasksIn(seen, outlookFrom(seen)).map(({ subject }) => subject);
-    expect(subjects).toEqual(['billing and search', 'audit and billing on node3']);
+  test('names the problems that other members report, in the words of the runbook', () => {
+    const keys = keysIn('healthy');
+    const node3 = keys.members.get('node3')!;
+    const value = { ...node3.value!, extras: { ...node3.value!.extras!, problems: ['primary_slot_name'] } };
+    const members = new Map([...keys.members, ['node3', { ...node3, value }]]);
+    const seen = { ...seenIn('healthy'), consul: { ...seenIn('healthy').consul, keys: { ...keys, members } } };
+    expect(tasksIn(seen, assessmentFrom(seen))).toMatchObject([
+      { subject: 'node3', code: 'primary_slot_name', what: expect.stringContaining('physical slot') as string },
+    ]);
   });
 });
 

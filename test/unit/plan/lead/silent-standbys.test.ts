@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { alarmOf, type Outlook, outlookOf } from '../../../../src/cluster/outlook.ts';
+import { assess } from '../../../../src/cluster/assessment.ts';
+import { type Outlook, outlookOf } from '../../../../src/cluster/outlook.ts';
 import { replicationStateIn } from '../../../../src/cluster/silent-standbys.ts';
 import type { Key, Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import type { ReplicationClient } from '../../../../src/domain/server.ts';
@@ -81,7 +82,7 @@ test('status says how much a failover would lose', () => {
   const allCut = published(run(start, 8_000, cut));
   expect(outlookOf(allCut).lacks).toBe(0x4000n);
   expect(sayOutlook(outlookOf(allCut))).toMatch(/losing the last 16.*beta and gamma have stopped confirming WAL/);
-  expect(alarmOf(outlookOf(allCut), allCut)).toBe('warning');
+  expect(assess(allCut).health).toBe('warning');
   expect(replicationStateIn(allCut, 'beta')).toBeNull();
   expect(outlookOf(published(run(start, 8_000, cut, idle)))).toMatchObject({
     successor: 'gamma',

@@ -1,18 +1,5 @@
-import type { Assessment } from '../cluster/assessment.ts';
-import type { Concern } from '../cluster/concerns.ts';
 import type { MissingMember } from '../cluster/roster.ts';
 import { parseUrl } from '../domain/url.ts';
-
-/** `OK`, `WARNING`, `CRITICAL` or `UNKNOWN`. */
-export function healthWord({ health }: Pick<Assessment, 'health'>): string {
-  return health.toUpperCase();
-}
-
-/** A concern in one line, without its fix. */
-export function concernText({ member, subject, found }: Concern): string {
-  // The problem of a key begins with the key's name.
-  return member === null || subject === 'key' ? found : `${member}: ${found}`;
-}
 
 /** A missing member in JSON. It is never among `members`, where clients expect only those that are in Consul. */
 export interface MissingMemberJson {

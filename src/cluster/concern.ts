@@ -1,0 +1,29 @@
+import type { Problem } from '../domain/problem.ts';
+
+/** Something that is wrong, as far as the keys in Consul show it. */
+export interface Concern {
+  /** Null = the cluster as a whole. */
+  readonly member: string | null;
+  /** Stable, for programs. */
+  readonly subject: string;
+  readonly state: Problem['severity'];
+  readonly found: string;
+  readonly fix: string | null;
+  /** Its entry in the runbook; absent = it has none. */
+  readonly code?: string;
+  /** The slots or members that `found` names. With `member`, `subject` and `code` they identify the concern. */
+  readonly names?: readonly string[];
+  /** It makes the health CRITICAL. Any other concern makes it WARNING. */
+  readonly isCritical?: true;
+  /** The sentence on the next failover says the same, so a report with that sentence need not repeat it. */
+  readonly isInOutlook?: true;
+  /** `subject` is the code of a problem that the member's agent reports. Only that agent has its text and severity. */
+  readonly isReported?: true;
+}
+
+export function ofCluster(subject: string, state: Concern['state'], found: string, fix: string | null = null): Concern {
+  return { member: null, subject, state, found, fix };
+}
+
+/** The first few of many names are enough in a sentence. */
+export const mostNames = 5;

@@ -1,0 +1,108 @@
+import { inProse } from '../base/command.ts';
+import { grouped } from '../base/grouped.ts';
+import { listed } from '../base/listed.ts';
+import { sizeText } from '../base/size.ts';
+import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
+import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
+import { type Concern, mostNames, ofCluster } from './concern.ts';
+import { promotionHint } from './manual-promotion.ts';
+import { currentStatus } from './members.ts';
+import { fixInRunbook } from './outlook-fixes.ts';
+import { isHarmless, type Outlook, type SlotOutlook } from './outlook.ts';
+import { missingMembersIn } from './roster.ts';
+
+/** What is wrong with the leader, and what the next failover would cost. */
+export function failoverConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[] {
+  const ofNextFailover = [...successorConcerns(keys, outlook), ...slotsAtRisk(outlook)];
+  return [
+    ...splitConcerns(outlook),
+    ...leaderConcerns(keys, outlook),
+    ...abandonedLeader(keys),
+    ...ofNextFailover.map((concern): Concern => ({ ...concern, isInOutlook: true })),
+  ];
+}
+
+function splitConcerns({ split }: Outlook): readonly Concern[] {
+  if (split === null) return [];
+  const found = `more than one member reports a running primary: ${split.primaries.join(', ')}`;
+  const concern = ofCluster('primaries', 'error', found, split.fix);
+  return [{ ...concern, code: 'two_primaries', names: split.primaries, isCritical: true }];
+}
+
+function leaderConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[] {
+  const { leader, failsafeLeader } = outlook;
+  if (failsafeLeader !== undefined) {
+    const found = `${failsafeLeader} runs in failsafe mode, without the leader key`;
+    const concern = ofCluster('leader', 'error', found, 'restore its connection to Consul');
+    return [{ ...concern, code: 'failsafe_agreed', isCritical: true }];
+  }
+  if (leader === null) {
+    const concern = ofCluster('leader', 'error', 'no member holds the leader lock', leaderFix(outlook));
+    return [{ ...concern, code: 'no_leader', isCritical: true }];
+  }
+  if (currentStatus(keys) !== null) return [];
+  return [{ ...ofCluster('status', 'error', `${leader} has not published its slots`), code: 'primary_status_unknown' }];
+}
+
+function leaderFix({ promotes, successor, promotion }: Outlook): string | null {
+  if (promotes === 'slotkeeper')
+    return successor === null ? fixInRunbook('no_leader') : `wait: ${inProse(successor)} is about to take over`;
+  const ifRunning = 'if the primary is running, start its agent';
+  return successor === null || promotion === undefined
+    ? ifRunning
+    : `${ifRunning}; ${promotionHint(promotion, successor)}`;
+}
+
+/** A dead leader's key still says `running` until its lease is over. Its standbys notice it sooner. */
+export function abandonedLeader(keys: ClusterKeys): readonly Concern[] {
+  const leader = leaderName(keys);
+  if (leader === null || keys.members.get(leader)?.value?.state !== 'running') return [];
+  const standbys = [...keys.members.values()]
+    .flatMap(({ value }) => value ?? [])
+    .filter(({ state, tags, extras }) => state === 'running' && !tags.nostream && extras?.upstream === leader);
+  if (standbys.length === 0 || standbys.some(({ replicationState }) => replicationState === 'streaming')) return [];
+  const found = `no standby streams from the leader, ${leader}; it may be down or unreachable`;
+  return [ofCluster('streams', 'warning', found, "check its host, and the standbys' logs")];
+}
+
+function successorConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[] {
+  const { leader, successor, reason, lacks, failsafeLeader } = outlook;
+  if (reason?.code === 'paused') {
+    const found = 'the cluster is paused: automatic failover is off';
+    return [{ ...ofCluster('pause', 'warning', found, '`slotkeeper resume`'), code: 'paused' }];
+  }
+  if (successor !== null) {
+    if (lacks === null) return [];
+    const found = `it would lose the last ${sizeText(lacks)} of WAL if it took over`;
+    const fix = `check the PostgreSQL log on ${inProse(successor)} for the cause of the lag`;
+    return [{ member: successor, subject: 'lag', state: 'warning', found, fix }];
+  }
+  if (reason === null || failsafeLeader !== undefined) return [];
+  // Every installation begins with one member. `doctor` must not fail there.
+  const isFirst = reason.code === 'no_other_member' && missingMembersIn(keys).length === 0;
+  const found = `no standby can take over${leader === null ? '' : ` from ${leader}`}: ${sentenceOf(reason)}`;
+  const fix = isFirst ? 'add a standby, and start an agent there' : null;
+  return [{ ...ofCluster('failover', isFirst ? 'warning' : 'error', found, fix), ...coded(reason), isCritical: true }];
+}
+
+/** Slots with the same outcome for the same reason are one concern. */
+function slotsAtRisk({ slots }: Outlook): readonly Concern[] {
+  const causeOf = ({ outcome, on, reason, fix }: SlotOutlook): string =>
+    [outcome, on, reason === null ? '' : codeOf(reason), fix].join('\n');
+  const atRisk = slots.filter((slot) => !isHarmless(slot));
+  return [...grouped(atRisk, causeOf).values()].flatMap((group): readonly Concern[] => {
+    const [first] = group;
+    if (first === undefined) return [];
+    const { outcome, on, reason, fix } = first;
+    const names = group.map(({ slot }) => slot);
+    const fate = outcome === 'gap' ? 'might miss changes' : 'would be lost';
+    const why = reason === null ? '' : `: ${sentenceOf(reason)}`;
+    const found = `${listed(names, 'and', mostNames)} ${fate} in a failover to ${on}${why}`;
+    return [{ ...ofCluster('slots at risk', 'warning', found, fix), ...coded(reason), names }];
+  });
+}
+
+function coded(reason: Reason | null): Pick<Concern, 'code'> {
+  const code = reason === null ? null : codeOf(reason);
+  return code === null ? {} : { code };
+}

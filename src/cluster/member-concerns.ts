@@ -1,0 +1,121 @@
+import { inProse, shell, typed } from '../base/command.ts';
+import { grouped } from '../base/grouped.ts';
+import { listed } from '../base/listed.ts';
+import { checkStateOf } from '../domain/check.ts';
+import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
+import { isExcluded, slotNameFromMemberName, type SlotVerdict } from '../domain/slot.ts';
+import { writeMinute } from '../domain/timestamp.ts';
+import { type Concern, ofCluster } from './concern.ts';
+import { abandonedLeader } from './failover-concerns.ts';
+import { slotFix } from './outlook-fixes.ts';
+import { isRebuilding } from './progress.ts';
+import { type MissingMember, missingMembersIn } from './roster.ts';
+import { silentStandbysIn } from './silent-standbys.ts';
+
+/** What is wrong with the members, the missing ones first. */
+export function memberConcerns(keys: ClusterKeys): readonly Concern[] {
+  const members = [...keys.members].sort(([a], [b]) => (a < b ? -1 : 1));
+  return [
+    ...missingMembersIn(keys).map(missingConcern),
+    ...nameConcerns(keys),
+    ...members.flatMap(([name, key]) => concernsOf(keys, name, key)),
+  ];
+}
+
+function missingConcern({ name, lastSeenWallMs }: MissingMember): Concern {
+  const seen = lastSeenWallMs === null ? 'at an unknown time' : writeMinute(lastSeenWallMs);
+  const forget = typed(shell`slotkeeper forget-member ${name}`);
+  return {
+    member: name,
+    subject: 'missing',
+    state: 'error',
+    found: `its agent is not in Consul; last seen ${seen}`,
+    fix: `start the agent on ${inProse(name)}, or run ${forget} if the member was removed on purpose`,
+    code: 'member_missing',
+  };
+}
+
+function nameConcerns({ members }: ClusterKeys): readonly Concern[] {
+  const bySlot = grouped([...members.keys()].sort(), slotNameFromMemberName);
+  return [...bySlot]
+    .filter(([, names]) => names.length > 1)
+    .map(([slot, names]) => {
+      const found = `${listed(names)} have the same physical slot, ${slot}, so only one of them can stream at a time`;
+      const fix = 'rename all but one of them; slot names ignore case, and treat hyphens and dots as underscores';
+      return { ...ofCluster('member names', 'error', found, fix), names };
+    });
+}
+
+function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }: Key<Member>): readonly Concern[] {
+  const concerns: Concern[] = [];
+  const add = (subject: string, state: Concern['state'], found: string, fix: string | null = null): void => {
+    concerns.push({ member: name, subject, state, found, fix });
+  };
+  if (problem !== null || value === null) add('key', 'error', problem ?? 'the key cannot be read');
+  if (value === null) return concerns;
+  const { extras, state, slots } = value;
+  if (extras === null) {
+    const fix = 'start slotkeeper there; until then its slots are not kept';
+    add('agent', 'warning', 'no slotkeeper agent: another tool wrote its key', fix);
+  } else if (session === null) add('agent', 'error', 'its Consul session has ended', 'start the agent there');
+  if (state !== 'running' && !isRebuilding({ session, value }))
+    add('server', 'error', `PostgreSQL is not running (${state})`, `check the PostgreSQL log on ${inProse(name)}`);
+  const problems = extras?.problems ?? [];
+  return [
+    ...concerns,
+    ...streamConcerns(keys, name, value),
+    ...problems.map((code) => reportedConcern(name, code)),
+    ...verdictConcerns(name, [...slots.values()], problems),
+  ];
+}
+
+function reportedConcern(member: string, code: string): Concern {
+  return { member, subject: code, state: 'error', found: code, fix: null, code, isReported: true };
+}
+
+function streamConcerns(keys: ClusterKeys, name: string, member: Member): readonly Concern[] {
+  const { extras, role, state, tags, replicationState } = member;
+  const concern = (found: string, fix: string): Concern => ({
+    member: name,
+    subject: 'stream',
+    state: 'warning',
+    found,
+    fix,
+  });
+  if (silentStandbysIn(keys).has(name)) {
+    const fix = 'check its host, its storage and its network';
+    return [{ ...concern('it has stopped confirming WAL', fix), code: 'standby_silent', isInOutlook: true }];
+  }
+  if (state !== 'running' || role !== 'replica' || leaderName(keys) === null || tags.nostream || extras === null)
+    return [];
+  if (extras.upstream === null) {
+    const fix = 'check primary_conninfo there: it must name a member by the address in its member key';
+    return [concern('it is not known to stream from any member', fix)];
+  }
+  if (replicationState === 'streaming' || abandonedLeader(keys).length > 0) return [];
+  const found = `it does not stream from ${extras.upstream}${replicationState === null ? '' : ` (${replicationState})`}`;
+  return [concern(found, `the PostgreSQL log on ${inProse(name)} has the reason`)];
+}
+
+/** The concern about a member's slots; none if all are ready. `problems`: the codes that its agent reports. */
+export function verdictConcerns(
+  member: string,
+  verdicts: readonly SlotVerdict[],
+  problems: readonly string[],
+): readonly Concern[] {
+  const unready = verdicts
+    .filter((found) => !isExcluded(found))
+    .flatMap(({ slot, verdict }) => (verdict.kind === 'ready' ? [] : [{ slot, reason: verdict.reason }]));
+  if (unready.length === 0) return [];
+  const { status, output } = checkStateOf(verdicts);
+  return [
+    {
+      member,
+      subject: 'slots',
+      state: status === 'critical' ? 'error' : 'warning',
+      found: output.replaceAll('\n', '; '),
+      fix: unready.reduce<string | null>((fix, { reason }) => fix ?? slotFix(reason, problems), null),
+      names: unready.map(({ slot }) => slot),
+    },
+  ];
+}

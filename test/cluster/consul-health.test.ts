@@ -1,0 +1,105 @@
+import { describe, expect, test } from 'vitest';
+import { editFile } from '../support/member-file.ts';
+import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
+import { passingInstances, serviceChecks } from '../support/services.ts';
+
+// Consul itself would copy a new text to the catalog after about five minutes.
+const waiting = { timeout: 60_000, interval: 200 };
+const slot = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
+const settings = { ttl: 20, loop_wait: 2, retry_timeout: 3 };
+
+describe("the health of a cluster with ha: observe, in Consul's catalog", () => {
+  const cluster = useCluster({ members: twoStandbys, major: 17, verdict: { required: ['reportsAgree'] } });
+  const routed = (tag: string) => passingInstances(cluster().consul, 'test', tag).then((ids) => ids.toSorted());
+  const untilChecks = (names: readonly string[], Status: string, text: string) =>
+    expect
+      .poll(() => serviceChecks(cluster().consul, 'test-slots'), waiting)
+      .toEqual(
+        expect.arrayContaining(
+          names.map((name): unknown =>
+            expect.objectContaining({
+              CheckID: `test-slots/${name}:slots`,
+              Status,
+              Output: expect.stringContaining(text) as string,
+            }),
+          ),
+        ),
+      );
+  const all = twoStandbys.map(({ name }) => name);
+
+  test('has a current text while its status stays the same', async () => {
+    await editFile(cluster().member('gamma'), ({ consul }) => {
+      Object.assign(consul, { service_max_lag: 16 * 2 ** 20, service_check_interval: '1s' });
+    });
+    await cluster().configure({ ...settings, slots: { orders: slot } });
+    await cluster().startAgents();
+    await untilChecks(all, 'passing', 'slot orders survives');
+    await cluster().configure({ ...settings, slots: { orders: slot, audit: slot } });
+    await untilChecks(all, 'passing', 'both slots survive');
+    await expect
+      .poll(async () => (await serviceChecks(cluster().consul, 'test')).map(({ Output }) => Output).join(), waiting)
+      .not.toContain('slot orders survives');
+  });
+
+  test('warns of a rejected configuration and of a slot in its grace period, without a change of routing', async () => {
+    await cluster().consul.request('PUT', '/v1/kv/service/test/config', '{"slots": {},}');
+    await untilChecks(all, 'warning', 'config_invalid');
+    await cluster().configure({ ...settings, slots: { orders: slot, audit: slot }, failover_slots: {} });
+    await untilChecks(all, 'passing', 'both slots survive');
+    await cluster().configure({ ...settings, slots: { orders: slot } });
+    await untilChecks(all, 'warning', 'slot_retiring');
+    expect([await routed('primary'), await routed('replica')]).toEqual([['test/alpha'], ['test/beta', 'test/gamma']]);
+    await cluster().configure({ ...settings, slots: { orders: slot, audit: slot } });
+    await untilChecks(all, 'passing', 'both slots survive');
+  });
+
+  test('tags the standbys as synchronous_standby_names says', async () => {
+    const { server } = cluster().member('alpha');
+    const untilTags = async (names: string, tags: Record<string, readonly string[]>): Promise<void> => {
+      await server.query(`alter system set synchronous_standby_names = '${names}'`);
+      await server.query('select pg_reload_conf()');
+      const tagged = async () => ({
+        sync: await routed('sync'),
+        quorum: await routed('quorum'),
+        async: await routed('async'),
+      });
+      await expect.poll(tagged, waiting).toEqual({ sync: [], quorum: [], async: [], ...tags });
+    };
+    await untilTags('beta, gamma', { sync: ['test/beta'], async: ['test/gamma'] });
+    await untilTags('any 1 (beta, gamma)', { quorum: ['test/beta', 'test/gamma'] });
+    await untilTags('', { async: ['test/beta', 'test/gamma'] });
+  });
+
+  test('takes a standby with service_max_lag out of service while it lags or does not stream', async () => {
+    const [primary, standby] = [cluster().member('alpha').server, cluster().member('gamma').server];
+    await standby.query('select pg_wal_replay_pause()');
+    for (let count = 0; count < 3; count += 1)
+      await primary.query(`select pg_logical_emit_message(true, 'test', 'x'), pg_switch_wal()`);
+    await expect.poll(() => routed('replica'), waiting).toEqual(['test/beta']);
+    await standby.query('select pg_wal_replay_resume()');
+    await expect.poll(() => routed('replica'), waiting).toEqual(['test/beta', 'test/gamma']);
+
+    await standby.query(`alter system set primary_slot_name = 'no_such_slot'`);
+    await standby.query('select pg_reload_conf()');
+    await expect.poll(() => routed('replica'), waiting).toEqual(['test/beta']);
+    await untilChecks(all, 'warning', 'gamma: it does not stream from alpha');
+    await standby.query('alter system reset primary_slot_name');
+    await standby.follow(primary);
+    await expect.poll(() => routed('replica'), waiting).toEqual(['test/beta', 'test/gamma']);
+  });
+
+  test('reports a dead host in the checks of the living members', async () => {
+    const { agent, server } = cluster().member('gamma');
+    await Promise.all([agent.kill(), server.kill()]);
+    await untilChecks(['alpha', 'beta'], 'warning', 'gamma: its agent is not in Consul');
+  });
+
+  test('is critical without a primary, which is not listed as a replica', async () => {
+    const alpha = cluster().member('alpha');
+    await alpha.server.kill();
+    await untilChecks(['alpha', 'beta'], 'critical', 'There is no leader');
+    await expect.poll(() => slotkeeper(alpha, 'list'), waiting).toMatch(/alpha .*Former Primary +\| stopped/);
+    const instances = JSON.parse(await cluster().consul.request('GET', '/v1/catalog/service/test')) as unknown;
+    expect(instances).toContainEqual(expect.objectContaining({ ServiceID: 'test/alpha', ServiceTags: [] }));
+  });
+});
