@@ -39,6 +39,8 @@ export interface ClusterOptions {
   /** `manage`: the cluster configuration from the start. */
   readonly dynamicConfig?: Readonly<Record<string, unknown>>;
   readonly consulConfig?: ConsulConfig;
+  /** Consul denies everything by default. The agents' files get no token. */
+  readonly acl?: true;
   /** A Consul client agent beside each member, as on hosts of their own; without it all of them ask the server. */
   readonly consulClients?: boolean;
   /** Over what an agent's YAML says by default. */
@@ -58,6 +60,8 @@ export interface SandboxAgent {
   readonly process: () => SandboxProcess;
   /** Resolves when its REST interface answers, whatever the agent can reach. `program`: another version's `bin.js`. */
   start(program?: string): Promise<void>;
+  /** Whether it was last started with another version's program. */
+  isOtherVersion(): boolean;
   stop(): Promise<void>;
   kill(): Promise<void>;
   /** Everything that it has logged, over all its starts. */
@@ -97,7 +101,11 @@ export async function startCluster(sandbox: Sandbox, options: ClusterOptions): P
   const { scope } = options;
   const postgres = await findPostgres(options.major, sandbox.progress);
   const binary = await findConsul(sandbox.progress);
-  const consul = await startConsul(sandbox, { consul: binary, config: options.consulConfig ?? {} });
+  const consul = await startConsul(sandbox, {
+    consul: binary,
+    config: options.consulConfig ?? {},
+    ...(options.acl === undefined ? {} : { acl: options.acl }),
+  });
   const keys = scopeKeys('service', scope);
   const members = new Map<string, SandboxMember>();
   let primary: PostgresServer | null = null;
@@ -125,7 +133,7 @@ export async function startCluster(sandbox: Sandbox, options: ClusterOptions): P
       consul: beside,
     });
   }
-  const client = clientOf(consul.address);
+  const client = clientOf(consul.address, { token: consul.token ?? null });
   const read = async (): Promise<ClusterKeys> => {
     const found = await client.readPrefix(keys.prefix, { index: 0, waitMs: 0, signal: AbortSignal.timeout(5_000) });
     return found.entries.length === 0 ? noKeys : decodeKeys(keys, found, decodeDynamicConfig).keys;
@@ -209,6 +217,7 @@ async function setUpAgent(
   });
   await (user === 'server' ? writeOwned(configFile, text) : writeFile(configFile, text, { mode: 0o600 }));
   let running: SandboxProcess | null = null;
+  let isOtherVersion = false;
   const restUrl = `http://127.0.0.1:${restPort}`;
   const current = (): SandboxProcess => {
     if (running === null) throw new Error(`the agent of ${spec.name} was not started`);
@@ -218,7 +227,9 @@ async function setUpAgent(
     configFile,
     restUrl,
     process: current,
+    isOtherVersion: () => isOtherVersion,
     start: async (program = slotkeeperScript()) => {
+      isOtherVersion = program !== slotkeeperScript();
       running = await sandbox.spawn({
         name: `agent-${spec.name}`,
         command: options.node ?? process.execPath,

@@ -71,7 +71,29 @@ export interface Failover {
   readonly slots?: { readonly withGap: readonly string[]; readonly ready: readonly string[] };
 }
 
+/** A writable server at one moment. */
+export interface PrimarySample {
+  readonly server: string;
+  /** Its valid logical slots, read by SQL. */
+  readonly slots: readonly string[];
+  /** The health of the cluster just after that; null = not known. */
+  readonly health: string | null;
+}
+
+/** What each report says at the end of a test. `subjects`: those of its warnings and errors. */
+export interface Reports {
+  readonly status: { readonly health: string; readonly subjects: readonly string[] };
+  readonly doctor: { readonly health: string; readonly subjects: readonly string[] };
+  readonly page: { readonly health: string; readonly hasTasks: boolean };
+  readonly metric: string;
+  /** Absent = the member registers no service. */
+  readonly check?: { readonly status: string; readonly output: string; readonly hasLostCopy: boolean };
+}
+
 export interface Evidence {
+  /** In order of time, one a second, and one as soon as a server becomes writable. */
+  readonly primaries?: readonly PrimarySample[];
+  readonly reports?: Reports;
   readonly runs?: readonly WritableRun[];
   readonly tables?: readonly TableEvidence[];
   /** The gaps in `slot_history`. Empty = it was read and has none. */

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { assess } from '../../../src/cluster/assessment.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import type { Consumer } from '../../demo/consumer.ts';
 import type { LoggedRow, WriteLog } from '../../demo/write-log.ts';
@@ -7,11 +8,13 @@ import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import { askAgent, timeoutMs } from '../cluster-state.ts';
 import { eventually } from '../eventually.ts';
 import { slowdown } from '../slowdown.ts';
-import type { Allowance, Evidence, Failover, Prediction, WritableRun } from './evidence.ts';
+import type { Allowance, Evidence, Failover, Prediction, PrimarySample, Reports, WritableRun } from './evidence.ts';
 import { notChecked } from './finding.ts';
+import { checkReportsAgree } from './health-checks.ts';
+import { agentKeys, reportsOf } from './reports.ts';
 import { consumerEvidence, rowsOnPrimary, writePeriods } from './traffic.ts';
 import { failuresOf, judge, type Check, type Verdict } from './verdict.ts';
-import { Witness, type Probe } from './witness.ts';
+import { Witness, type Probe, type SlotListener } from './witness.ts';
 import { overlapping } from './write-checks.ts';
 
 export interface Terms extends Allowance {
@@ -44,6 +47,12 @@ interface Kill {
 /** The write budget is three times the default `ttl`: a takeover after a lost host, on a loaded machine. */
 const defaults = { withoutWritesMs: 90_000, takeoverSlackMs: 15_000, catchUpMs: 60_000 };
 
+/** Later evidence cannot make these pass. */
+const finalChecks: readonly Check[] = ['oneWritable', 'rowsKept', 'writeBudget', 'slotsSurvive', 'reportsAgree'];
+
+/** The reports are read one after the other, so they may differ while the cluster changes. */
+const reportsSettleMs = 30_000;
+
 /** The rows whose loss an earlier verdict has covered, perhaps that of another site. */
 const coveredLosses = new WeakSet<LoggedRow>();
 
@@ -70,17 +79,35 @@ export class Referee {
   #terms: Terms = {};
   #kills: Kill[] = [];
   #sinceMs = performance.now();
+  #primaries: PrimarySample[] = [];
+
+  readonly #sample: SlotListener = (server, slots) => {
+    const sample: PrimarySample = { server, slots, health: null };
+    this.#primaries.push(sample);
+    // Without an answer the health stays unknown.
+    void agentKeys(this.#cluster).then(
+      (keys) => {
+        const { health, outlook } = assess(keys);
+        // Every report names these as unprotected.
+        Object.assign(sample, { health, slots: slots.filter((slot) => !outlook.excluded.includes(slot)) });
+      },
+      () => undefined,
+    );
+  };
 
   constructor(cluster: SandboxCluster) {
     this.#cluster = cluster;
     this.#servers = [...cluster.members.values()].map(({ server }) => server);
-    this.#witness = new Witness(this.#servers, 'passive');
+    this.#witness = new Witness(this.#servers, 'passive', this.#sample);
   }
 
   beginTest(): void {
     this.#sinceMs = performance.now();
     this.#terms = {};
     this.#kills = [];
+    // A test may begin with its fault, so the samples of the present primary stay.
+    const present = this.#primaries.at(-1)?.server;
+    this.#primaries = this.#primaries.slice(this.#primaries.findLastIndex(({ server }) => server !== present) + 1);
   }
 
   /** Sets terms for the current test. */
@@ -92,7 +119,7 @@ export class Referee {
   probeWith(probe: Probe): void {
     if (probe === this.#witness.probe) return;
     this.#witness.stop();
-    this.#witness = new Witness(this.#servers, probe);
+    this.#witness = new Witness(this.#servers, probe, this.#sample);
   }
 
   /**
@@ -127,21 +154,24 @@ export class Referee {
       withoutWritesMs: terms.withoutWritesMs * slowdown(),
       takeoverSlackMs: terms.takeoverSlackMs * slowdown(),
     };
-    const deadlineMs = performance.now() + terms.catchUpMs;
     // With two sites, a writer belongs to the one that accepted its last row.
     const logs = [...this.writers].filter(({ rows }) => this.#servers.some(({ port }) => port === rows.at(-1)?.port));
     const writes = logs.flatMap((log) => writePeriods(log, this.#sinceMs));
+    const reports = terms.exempt?.reportsAgree === undefined ? await this.#settledReports() : undefined;
+    const deadlineMs = performance.now() + terms.catchUpMs;
     let tables: readonly Table[] = [];
     for (;;) {
       if (tables.length < logs.length) tables = (await Promise.all(logs.map((log) => this.#read(log)))).flat();
       const keys = await this.#cluster.read().catch(() => null);
-      const evidence = { ...this.#evidence(tables, keys, terms), writes };
+      const evidence = {
+        ...this.#evidence(tables, keys, terms),
+        writes,
+        ...(reports === undefined ? {} : { reports }),
+      };
       const lostRows = terms.lostRows ?? (this.#mayLoseRows(tables, keys) ? Infinity : 0);
       const verdict = this.#withExemptions(judge(evidence, { ...terms, ...limits, lostRows }), terms);
       const failures = failuresOf(verdict, terms.required);
-      const isFinal = [verdict.oneWritable, verdict.rowsKept, verdict.writeBudget].some(
-        ({ result }) => result === 'failed',
-      );
+      const isFinal = finalChecks.some((check) => verdict[check].result === 'failed');
       if (failures.length === 0 || isFinal || performance.now() > deadlineMs) {
         for (const { acknowledged, kept } of tables)
           for (const row of acknowledged) if (!kept.has(row.id)) coveredLosses.add(row);
@@ -155,6 +185,16 @@ export class Referee {
     this.#witness.stop();
   }
 
+  async #settledReports(): Promise<Reports | undefined> {
+    const deadlineMs = performance.now() + reportsSettleMs * slowdown();
+    for (;;) {
+      const reports = await reportsOf(this.#cluster);
+      const differ = reports !== undefined && checkReportsAgree({ reports }).result === 'failed';
+      if (!differ || performance.now() > deadlineMs) return reports;
+      await delay(1_000);
+    }
+  }
+
   async #read(log: WriteLog): Promise<readonly Table[]> {
     const acknowledged = log.rows.filter((row) => !coveredLosses.has(row));
     const kept = await rowsOnPrimary(this.#servers, log);
@@ -165,6 +205,7 @@ export class Referee {
     const history = keys === null ? null : keys.slotHistory === null ? [] : keys.slotHistory.value;
     return {
       runs: this.runs(),
+      primaries: this.#primaries,
       tables: tables.map(({ log, acknowledged, kept }) => {
         const readers = [...this.consumers].filter((consumer) => consumer.reads(log.table));
         return { acknowledged, kept, consumers: readers.map((consumer) => consumerEvidence(consumer, log.rows)) };

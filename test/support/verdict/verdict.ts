@@ -1,11 +1,20 @@
 import type { Allowance, Evidence } from './evidence.ts';
 import type { Finding } from './finding.ts';
+import { checkReportsAgree, checkSlotsSurvive } from './health-checks.ts';
 import { checkPredictions } from './prediction-check.ts';
 import { checkMissesRecorded, checkNoFalseGap, checkRowsKept, checkUndoneRecorded } from './row-checks.ts';
 import { checkOneWritable, checkWriteBudget } from './write-checks.ts';
 
 export type Check =
-  'oneWritable' | 'rowsKept' | 'missesRecorded' | 'noFalseGap' | 'undoneRecorded' | 'writeBudget' | 'predictions';
+  | 'oneWritable'
+  | 'rowsKept'
+  | 'missesRecorded'
+  | 'noFalseGap'
+  | 'undoneRecorded'
+  | 'writeBudget'
+  | 'predictions'
+  | 'slotsSurvive'
+  | 'reportsAgree';
 
 export type Verdict = Readonly<Record<Check, Finding>>;
 
@@ -19,6 +28,8 @@ export function judge(evidence: Evidence, allowance: Allowance = {}): Verdict {
     undoneRecorded: checkUndoneRecorded(evidence),
     writeBudget: checkWriteBudget(evidence, allowance),
     predictions: checkPredictions(evidence, allowance),
+    slotsSurvive: checkSlotsSurvive(evidence),
+    reportsAgree: checkReportsAgree(evidence),
   };
 }
 

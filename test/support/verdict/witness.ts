@@ -1,5 +1,7 @@
 import pg from 'pg';
 import { setTimeout as delay } from 'node:timers/promises';
+import { tableSyncSlotPattern } from '../../../src/domain/slot.ts';
+import { isTemplateName } from '../../../src/domain/template.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import type { WritableRun } from './evidence.ts';
 
@@ -24,6 +26,14 @@ const writing = {
             as writable, pg_postmaster_start_time()::text as started`,
 };
 
+const slotsEveryMs = 1_000;
+const slotsQuery = `select slot_name::text as name from pg_replication_slots s
+  where slot_type = 'logical' and not temporary and confirmed_flush_lsn is not null
+    and to_jsonb(s)->>'wal_status' is distinct from 'lost' and to_jsonb(s)->>'invalidation_reason' is null`;
+
+/** Receives the logical slots of a writable server. */
+export type SlotListener = (server: string, slots: readonly string[]) => void;
+
 /**
  * Polls every server directly, without agents or Consul. A connection is kept for as long as it lives, because a server whose
  * postmaster hangs continues to serve its sessions.
@@ -33,7 +43,10 @@ export class Witness {
   readonly #runs: { server: string; firstAnsweredAtMs: number; lastRequestedAtMs: number }[] = [];
   readonly #stop = new AbortController();
 
-  constructor(servers: readonly PostgresServer[], probe: Probe) {
+  readonly #onSlots: SlotListener;
+
+  constructor(servers: readonly PostgresServer[], probe: Probe, onSlots: SlotListener) {
+    this.#onSlots = onSlots;
     this.probe = probe;
     for (const server of servers) void this.#watch(server);
   }
@@ -52,6 +65,7 @@ export class Witness {
     const { everyMs, reconnectMs, query } = this.probe === 'passive' ? passive : writing;
     // The start time of the postmaster whose run is still open.
     let open: string | null = null;
+    let slotsReadAtMs = -Infinity;
     while (!signal.aborted) {
       const client = new pg.Client({
         connectionString: server.connUrl(),
@@ -78,6 +92,16 @@ export class Witness {
               firstAnsweredAtMs: performance.now(),
               lastRequestedAtMs: requestedAtMs,
             });
+          if (started !== null && (run === undefined || requestedAtMs - slotsReadAtMs >= slotsEveryMs)) {
+            slotsReadAtMs = requestedAtMs;
+            const { rows } = await client.query<{ name: string }>(slotsQuery);
+            // Templates are slotkeeper's own, and a subscription drops the slots with which it copies tables.
+            const names = rows.map(({ name }) => name);
+            this.#onSlots(
+              server.name,
+              names.filter((name) => !isTemplateName(name) && !tableSyncSlotPattern.test(name)),
+            );
+          }
           await delay(everyMs, undefined, { signal });
         }
       } catch {

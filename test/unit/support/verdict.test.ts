@@ -1,6 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import type { Gap } from '../../../src/domain/slot.ts';
-import type { Allowance, Evidence, Failover, TableEvidence, WritableRun } from '../../support/verdict/evidence.ts';
+import type {
+  Allowance,
+  Evidence,
+  Failover,
+  Reports,
+  TableEvidence,
+  WritableRun,
+} from '../../support/verdict/evidence.ts';
 import type { Finding } from '../../support/verdict/finding.ts';
 import { describeVerdict, failuresOf, judge, type Check } from '../../support/verdict/verdict.ts';
 
@@ -26,11 +33,39 @@ function failover(change: Partial<Failover>, outcome = 'goes_on'): Evidence {
   return { failovers: [{ predicted, successor: 'b', ...change }] };
 }
 
+const primary = (server: string, health: string, ...slots: string[]) => ({ server, health, slots });
+const promised = [primary('a', 'ok', 'cdc'), primary('a', 'ok', 'cdc'), primary('a', 'ok', 'cdc', 'new')];
+
+const warned: Reports = {
+  status: { health: 'warning', subjects: ['missing'] },
+  doctor: { health: 'warning', subjects: ['missing', 'restapi'] },
+  page: { health: 'warning', hasTasks: true },
+  metric: 'warning',
+  check: { status: 'warning', output: '', hasLostCopy: false },
+};
+const reported = (change: Partial<Reports>): Evidence => ({ reports: { ...warned, ...change } });
+
 const lostRow = rows(all, [], { kept: new Set([1, 2, 4]) });
 const unplaced = { acknowledged: [{ id: 1 }, { id: 4 }] };
 const budget = { withoutWritesMs: 10 };
 
 const cases: Record<Check, readonly (readonly [Finding['result'], string, Evidence, Allowance?])[]> = {
+  slotsSurvive: [
+    ['passed', 'every slot but one of the last second', { primaries: [...promised, primary('b', 'critical', 'cdc')] }],
+    ['failed', 'a slot that is gone', { primaries: [...promised, primary('b', 'critical')] }],
+    [
+      'not_checked',
+      'a warning before',
+      { primaries: [...promised, primary('a', 'warning', 'cdc'), primary('b', 'ok')] },
+    ],
+  ],
+  reportsAgree: [
+    ['passed', 'the same health', reported({})],
+    ['failed', 'a passing check', reported({ check: { status: 'passing', output: '', hasLostCopy: false } })],
+    ['failed', 'a concern that doctor omits', reported({ doctor: { health: 'warning', subjects: ['restapi'] } })],
+    ['failed', 'a page without tasks', reported({ page: { health: 'warning', hasTasks: false } })],
+    ['failed', 'another metric', reported({ metric: 'ok' })],
+  ],
   oneWritable: [
     ['passed', 'one after the other', { runs: [run('a', 0, 10), run('b', 11, 20), run('a', 21, 30)] }],
     ['failed', 'an overlap', { runs: [run('a', 0, 10), run('b', 9, 20)] }],
