@@ -1,12 +1,17 @@
 import { combineLatest, filter, map, mergeMap, type Observable, scan, startWith } from 'rxjs';
 import type { Clock } from '../base/clock.ts';
 import { describeError } from '../base/errors.ts';
+import { encodeConfigStatus } from '../consul/codec/config-status.ts';
 import { encodeLeaderHistory, encodeRoster } from '../consul/codec/records.ts';
+import { encodeRemovals } from '../consul/codec/slot-drops.ts';
 import type { ScopeKeys } from '../consul/keys.ts';
 import type { ConsulPort } from '../consul/port.ts';
 import type { ChangeCause } from '../domain/records.ts';
+import { isLostKey } from '../view/lost-slot-keys.ts';
+import { configStatusDue, isRemovalRevoked } from '../view/records/config-status.ts';
 import { leaderHistoryDue, rosterDue } from '../view/records/wanted.ts';
 import { noWitness, type Witness, witnessAfter } from '../view/records/witness.ts';
+import { holdsLeader } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import { answerWithin } from '../watch/timeout.ts';
 
@@ -27,10 +32,12 @@ interface Write {
 const timeoutMs = 3_000;
 /** A write over the same version of a key is repeated only after this time. */
 const retryMs = 10_000;
+/** Lost slot keys are written again in waves of this size. */
+const mostRestored = 32;
 
 /**
- * Keeps the keys `roster` and `leader_history`, which change only when a member joins or leaves, or the leader changes. This runs
- * beside the agent's loop, so it neither delays nor influences a decision. `leaving$` says that the agent was told to end.
+ * Keeps the keys `roster`, `leader_history` and `config_status`, and restores lost slot keys. These change rarely, and need no
+ * leader. This runs beside the agent's loop, so it delays no decision. `leaving$` says that the agent was told to end.
  */
 export function keepRecords(
   turns$: Observable<{ readonly view: View }>,
@@ -55,16 +62,49 @@ export function keepRecords(
       return { key, why: describeError(error) };
     }
   };
+  const configWrites = configWritesDue(keys);
+  const due = (witness: Witness, leaving: ChangeCause | null): readonly Write[] => {
+    const writes = [...writesDue(witness, leaving, keys), ...(leaving === null ? configWrites(witness.view) : [])];
+    // A key that is deleted soon after it was created must not wait for the retry.
+    for (const key of tried.keys()) if (!writes.some((write) => write.key === key)) tried.delete(key);
+    return writes;
+  };
   const witness$ = turns$.pipe(
     map(({ view }) => view),
     scan(witnessAfter, noWitness),
   );
   return combineLatest([witness$, leaving$.pipe(startWith(null))]).pipe(
-    mergeMap(([witness, leaving]) => writesDue(witness, leaving, keys)),
+    mergeMap(([witness, leaving]) => due(witness, leaving)),
     filter(isFresh),
     mergeMap(write),
     filter((failed) => failed !== null),
   );
+}
+
+/** The writes that concern the configuration. Most turns bring no new keys, and get the last result. */
+function configWritesDue(names: ScopeKeys): (view: View | null) => readonly Write[] {
+  let last: { readonly inputs: readonly unknown[]; readonly writes: readonly Write[] } | null = null;
+  return (view) => {
+    const keys = view?.consul.keys ?? null;
+    if (view === null || keys === null || view.consul.contact.kind !== 'good') return [];
+    const inputs = [keys, view.config, view.memory.lead.data.savedConfig, holdsLeader(view)];
+    if (last?.inputs.every((input, at) => input === inputs[at]) === true) return last.writes;
+    const writes = [...keys.slotKeys]
+      .filter(([, key]) => isLostKey(key))
+      .slice(0, mostRestored)
+      .map(([path, { text }]): Write => ({ key: names.prefix + path, value: text, index: 0 }));
+    const status = configStatusDue(view);
+    if (status !== null) {
+      const index = keys.configStatus?.modifyIndex ?? 0;
+      writes.push({ key: names.configStatus, value: encodeConfigStatus(status), index });
+    }
+    if (isRemovalRevoked(keys)) {
+      const index = keys.removals?.modifyIndex ?? 0;
+      writes.push({ key: names.removals, value: encodeRemovals(new Map(), keys.index), index });
+    }
+    last = { inputs, writes };
+    return writes;
+  };
 }
 
 function writesDue(witness: Witness, leaving: ChangeCause | null, names: ScopeKeys): readonly Write[] {

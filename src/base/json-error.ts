@@ -2,11 +2,17 @@ const stringToken = /"(?:[ !#-[\]-\uffff]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*"/y;
 const literalToken = /true|false|null|-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?/y;
 const space = /[ \t\r\n]*/y;
 
+export interface JsonError {
+  readonly line: number;
+  readonly column: number;
+  readonly expected: string;
+}
+
 /**
- * Where a text stops being JSON, as "line 2, column 7: expected ':'"; null = it is JSON. The message of `JSON.parse` often has
+ * Where a text stops being JSON; null = it is JSON. The message of `JSON.parse` often has
  * no position, and quotes the text, which may hold secrets.
  */
-export function jsonErrorIn(text: string): string | null {
+export function jsonErrorIn(text: string): JsonError | null {
   let at = 0;
   const skip = (pattern: RegExp): boolean => {
     pattern.lastIndex = at;
@@ -15,9 +21,9 @@ export function jsonErrorIn(text: string): string | null {
     return true;
   };
   const take = (pattern: RegExp): boolean => skip(space) && skip(pattern);
-  const expected = (what: string): string => {
+  const expected = (what: string): JsonError => {
     const lines = text.slice(0, at).split('\n');
-    return `line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}: expected ${what}`;
+    return { line: lines.length, column: (lines.at(-1)?.length ?? 0) + 1, expected: what };
   };
   const open: ('}' | ']')[] = [];
   const closers = { '}': /\}/y, ']': /\]/y };

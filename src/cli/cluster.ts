@@ -1,3 +1,4 @@
+import { isConfigLost as isLost } from '../cluster/config.ts';
 import { loadClusterAccess, type AccessOptions, type ClusterAccess } from '../config/cluster-access.ts';
 import { decodeDynamicConfig, type Reader } from '../config/dynamic.ts';
 import { createConsulClient, type ConsulClient } from '../consul/client.ts';
@@ -22,7 +23,7 @@ export interface ClusterReading {
   readonly isNew: boolean;
   /** The key `config` as it is in Consul; null = it does not exist. */
   readonly config: KvEntry | null;
-  /** The key `config` is missing although the cluster had one. The leader is about to restore it. */
+  /** The key `config` is missing although the cluster had one, or its leader is about to write one. */
   readonly isConfigLost: boolean;
   readonly configProblems: readonly Problem[];
   /** Who reads the cluster configuration. */
@@ -55,7 +56,7 @@ export async function withCluster<T>(
     const configProblems =
       config === null ? [] : decodeDynamicConfig(config.value ?? '', isBeside ? 'beside' : reader).problems;
     const isNew = read.entries.length === 0;
-    const isConfigLost = config === null && (isBeside || isLed(keys));
+    const isConfigLost = isLost(keys, isBeside || isLed(keys));
     return await use({ access, names, keys, isNew, config, isConfigLost, configProblems, reader, consul });
   } finally {
     consul.close();

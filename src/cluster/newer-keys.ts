@@ -13,6 +13,7 @@ export const newerKeysIn = onceForEach((keys: ClusterKeys | null): readonly Newe
     keys.terms,
     keys.removals,
     keys.slotRequests,
+    keys.configStatus,
     ...keys.members.values(),
   ];
   return versioned.flatMap((key) => key?.newer ?? []);

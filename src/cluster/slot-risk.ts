@@ -1,5 +1,6 @@
 import type { ClusterKeys, Member, Status } from '../domain/cluster.ts';
 import { isUnready } from '../domain/slot.ts';
+import { configIn } from './config.ts';
 
 /** The logical slots that the next leader should have. One that is invalidated on the primary is lost whoever leads. */
 export function slotsToKeep(status: Status | null | undefined): readonly string[] {
@@ -12,7 +13,7 @@ export function slotsToKeep(status: Status | null | undefined): readonly string[
  */
 export function unreadySlotsOf(keys: ClusterKeys, member: Member): readonly string[] {
   const status = keys.status?.value;
-  const declared = new Set(status?.extras?.declared ?? keys.config?.value?.slots.keys());
+  const declared = new Set(status?.extras?.declared ?? configIn(keys)?.slots.keys());
   const lacking = slotsToKeep(status).filter(
     (name) => member.slots.get(name)?.verdict.kind !== 'ready' && !(member.extras === null && declared.has(name)),
   );

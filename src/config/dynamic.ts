@@ -2,9 +2,16 @@ import { shell, typed } from '../base/command.ts';
 import { grouped } from '../base/grouped.ts';
 import { slotsBesidePatroni } from './beside-patroni.ts';
 import type { DecodedConfig, DynamicConfig, Ha, LeadConfig, SlotMatcher } from '../domain/config.ts';
-import { type ConfigDocument, readConfigDocument } from '../domain/config-document.ts';
+import {
+  type ConfigDocument,
+  holdsAnything,
+  namesSourceCluster,
+  type NoDocument,
+  parseConfigDocument,
+  readConfigDocument,
+} from '../domain/config-document.ts';
 import { defaultConfig } from '../domain/default-config.ts';
-import type { Problem, ProblemCode } from '../domain/problem.ts';
+import type { Problem } from '../domain/problem.ts';
 import { mostSlots } from '../domain/slot-limit.ts';
 import { slotNamePattern, type DeclaredSlot } from '../domain/slot.ts';
 import { isTemplateName } from '../domain/template.ts';
@@ -29,6 +36,7 @@ import {
 } from './field.ts';
 import { catalogName, failoverSlots } from './failover-slots.ts';
 import { hasOnlySlots, invalidSlotNames, slotEntryOf, withLastGoodSlots } from './invalid-slots.ts';
+import { issuesOf } from './issues.ts';
 import { leadSettings } from './lead.ts';
 import { misplacedFinding, misplacedKeys, withMisplacedValues } from './misplaced-keys.ts';
 import { reportUnknownKeys, withLastGoodValues } from './misspelled-keys.ts';
@@ -53,7 +61,7 @@ export type Reader = Ha | null;
  */
 export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood?: string): DecodedConfig {
   const read = readConfigDocument(raw);
-  if ('error' in read) return wholly(read.code, `the cluster configuration ${read.error}`);
+  if ('error' in read) return wholly(read);
   const { document } = read;
 
   const findings: Finding[] = [];
@@ -78,19 +86,20 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
     what: `${problem.what} (with ha: manage)`,
   }));
   const problems = [...problemsOf(findings, wording), ...warnings];
+  const report = problems.length === 0 ? { problems } : { problems, issues: issuesOf(findings) };
   const misspelled = findings.filter(({ kind }) => kind === 'unknown_key');
   const invalidSlots = invalidSlotNames(findings);
   if (misspelled.length + misplaced.length + invalidSlots.size > 0 && lastGood !== undefined) {
-    const earlier: unknown = JSON.parse(lastGood);
+    const earlier = parseConfigDocument(lastGood);
     const corrected = withMisplacedValues(withLastGoodValues(document, earlier, findings), earlier, misplaced);
-    return { ...decodeCorrected(corrected, earlier, reader), problems };
+    return { ...decodeCorrected(corrected, earlier, reader), ...report };
   }
   if (config === wrong || misspelled.some((it) => slotEntryOf(it) === null) || affectsOthers(document, invalidSlots))
-    return { config: null, problems };
+    return { config: null, ...report };
   const slots = new Map([...config.slots].filter(([name]) => !invalidSlots.has(name)));
   const usable = invalidSlots.size === 0 ? config : { ...config, slots, invalidSlots };
   const own = new Set(Object.keys(ownSlots(document) ?? {}));
-  return { config: reader === 'beside' ? slotsBesidePatroni(usable, own) : usable, problems };
+  return { config: reader === 'beside' ? slotsBesidePatroni(usable, own) : usable, ...report };
 }
 
 /** Slots whose entries are still invalid keep their last good declarations. */
@@ -328,15 +337,7 @@ function isDeclarable(name: string, place: Place): boolean {
 
 /** `cluster_type`: a slot can be for this cluster only while it is, or is not, a standby cluster. */
 function isMeantFor(document: Readonly<Record<string, unknown>>, slot: unknown): boolean {
-  const source = ownValue(document, 'standby_cluster');
-  const isStandbyCluster =
-    isMap(source) && ['host', 'port', 'restore_command'].some((key) => holdsAnything(ownValue(source, key)));
-  return !isMap(slot) || ownValue(slot, 'cluster_type') !== (isStandbyCluster ? 'primary' : 'standby');
-}
-
-function holdsAnything(value: unknown): boolean {
-  if (Array.isArray(value)) return value.length > 0;
-  return isMap(value) ? Object.keys(value).length > 0 : Boolean(value);
+  return !isMap(slot) || ownValue(slot, 'cluster_type') !== (namesSourceCluster(document) ? 'primary' : 'standby');
 }
 
 const wording: Wording = {
@@ -350,6 +351,11 @@ const wording: Wording = {
   },
 };
 
-function wholly(code: ProblemCode, what: string): DecodedConfig {
-  return { config: null, problems: [{ code, severity: 'error', what, fix: '`slotkeeper edit-config`' }] };
+function wholly({ code, error, issue }: NoDocument): DecodedConfig {
+  const what = `the cluster configuration ${error}`;
+  return {
+    config: null,
+    problems: [{ code, severity: 'error', what, fix: '`slotkeeper edit-config`' }],
+    issues: [issue],
+  };
 }

@@ -1,7 +1,9 @@
-import { noKeys, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
-import type { DynamicConfig } from '../domain/config.ts';
-import type { Problem } from '../domain/problem.ts';
+import { noKeys, type ClusterKeys, type Key, type Member, type StoredSlotKey } from '../domain/cluster.ts';
+import { withoutByteOrderMark } from '../domain/config-document.ts';
+import type { DecodedConfig } from '../domain/config.ts';
+import { decodeSlotKey, type SlotKey } from '../domain/slot-key.ts';
 import { describeNewer, newerFormatIn, type StoredFormat } from '../domain/stored-format.ts';
+import { decodeConfigStatus } from './codec/config-status.ts';
 import { decodeHistory, decodeSlotHistory } from './codec/history.ts';
 import { decodeFailover, decodeFailsafe, decodeSync, decodeTerms } from './codec/lead.ts';
 import { decodeLease } from './codec/lease.ts';
@@ -16,10 +18,7 @@ import { placeOf, type KeyPlace, type ScopeKeys } from './keys.ts';
 import type { KvEntry, PrefixRead } from './port.ts';
 
 /** Reads the value of the key `config`: `src/config/dynamic.ts`, handed in because the codec knows only Consul. */
-export type DecodeConfig = (raw: string) => {
-  readonly config: DynamicConfig | null;
-  readonly problems: readonly Problem[];
-};
+export type DecodeConfig = (raw: string) => DecodedConfig;
 
 /** A decoded read, with what is needed to decode the next one cheaply. */
 export interface Decoded {
@@ -48,9 +47,11 @@ export function decodeKeys(
   const parts = new Map<string, Part>();
   for (const entry of read.entries) {
     const place = placeOf(names, entry.key);
+    // Consul's web page makes a folder as an empty key.
+    if (entry.key.endsWith('/') && (entry.value ?? '') === '') continue;
     if (place !== null) parts.set(entry.key, partOf(entry, place, decodeConfig, previous?.parts.get(entry.key)));
   }
-  return { keys: assemble(read.index, parts), parts };
+  return { keys: { ...assemble(read.index, parts), slotKeys: slotKeysOf(parts, previous) }, parts };
 }
 
 /** Whether the second, decoded with the first as its `previous`, has the same content; a different index alone does not matter. */
@@ -94,6 +95,7 @@ function decodeValue(
   const { kind } = place;
   if (kind === 'config') return decodeConfigValue(entry, decodeConfig);
   const raw = entry.value ?? '';
+  if (kind === 'slotKey') return { value: decodeSlotKey(place.path, raw, decodeConfig), problem: null };
   const format = versioned.find((name) => name === kind);
   const newer = format === undefined ? null : newerFormatIn(format, raw, `key ${entry.key}`);
   if (newer === null) return readWith<unknown>(entry.key, (complain) => decoders[kind](raw, complain));
@@ -112,6 +114,7 @@ const versioned: readonly StoredFormat[] = [
   'removals',
   'slotRequests',
   'lease',
+  'configStatus',
 ];
 
 type Document<K> = K extends Key<infer T> | null ? T : never;
@@ -119,9 +122,13 @@ type Documents = { [K in keyof ClusterKeys]: Document<ClusterKeys[K]> } & { memb
 
 /** The decoder of each key gives what ClusterKeys has under that name. */
 const decoders: {
-  readonly [K in Exclude<KeyPlace['kind'], 'config'>]: (raw: string, complain: Complain) => Documents[K] | null;
+  readonly [K in Exclude<KeyPlace['kind'], 'config' | 'slotKey'>]: (
+    raw: string,
+    complain: Complain,
+  ) => Documents[K] | null;
 } = {
   initialize: decodeInitialize,
+  configStatus: decodeConfigStatus,
   leader: decodeName,
   restartTurn: decodeName,
   member: decodeMember,
@@ -142,9 +149,13 @@ const decoders: {
   upgradeProgress: decodeUpgradeProgress,
 };
 
-function decodeConfigValue(entry: KvEntry, decodeConfig: DecodeConfig): Pick<Key<DynamicConfig>, 'value' | 'problem'> {
-  const { config, problems } = decodeConfig(entry.value ?? '');
-  return { value: config, problem: problems.length === 0 ? null : problems.map(({ what }) => what).join('; ') };
+function decodeConfigValue(
+  entry: KvEntry,
+  decodeConfig: DecodeConfig,
+): Pick<NonNullable<ClusterKeys['config']>, 'value' | 'problem' | 'issues'> {
+  const { config, problems, issues } = decodeConfig(entry.value ?? '');
+  const problem = problems.length === 0 ? null : problems.map(({ what }) => what).join('; ');
+  return { value: config, problem, ...(issues === undefined ? {} : { issues }) };
 }
 
 /** The key `initialize`: a system identifier, or nothing while somebody is bootstrapping the cluster. */
@@ -162,13 +173,26 @@ function decodeName(raw: string, complain: Complain): string | null {
   return null;
 }
 
+/** The same map as before while none of its keys has changed. */
+function slotKeysOf(parts: ReadonlyMap<string, Part>, previous: Decoded | null): ClusterKeys['slotKeys'] {
+  const own = [...parts.values()].filter(({ place }) => place.kind === 'slotKey');
+  if (own.length === previous?.keys.slotKeys.size && own.every((part) => previous.parts.get(part.entry.key) === part))
+    return previous.keys.slotKeys;
+  const slotKeys = new Map<string, StoredSlotKey>();
+  for (const { place, key } of own) {
+    const { createIndex, modifyIndex } = key;
+    if (place.kind === 'slotKey') slotKeys.set(place.path, { ...(key.value as SlotKey), createIndex, modifyIndex });
+  }
+  return slotKeys;
+}
+
 function assemble(index: number, parts: ReadonlyMap<string, Part>): ClusterKeys {
   const members = new Map<string, unknown>();
   const keys: Record<string, unknown> = { ...noKeys, index, members };
   for (const { entry, place, key } of parts.values()) {
     if (place.kind === 'member') members.set(place.name, key);
-    else keys[place.kind] = key;
-    if (place.kind === 'config') keys['configText'] = entry.value;
+    else if (place.kind !== 'slotKey') keys[place.kind] = key;
+    if (place.kind === 'config') keys['configText'] = entry.value === null ? null : withoutByteOrderMark(entry.value);
   }
   // The table `decoders` has been checked to give the type that ClusterKeys has under each name.
   return keys as unknown as ClusterKeys;

@@ -4,6 +4,7 @@ export interface ScopeKeys {
   readonly prefix: string;
   readonly initialize: string;
   readonly config: string;
+  readonly configStatus: string;
   readonly leader: string;
   readonly status: string;
   readonly optimeLeader: string;
@@ -27,10 +28,13 @@ export interface ScopeKeys {
 /** What a key below the prefix is for. Keys that slotkeeper does not read have no place. */
 export type KeyPlace =
   | { readonly kind: 'member'; readonly name: string }
+  /** `path`: the key's name below the scope. */
+  | { readonly kind: 'slotKey'; readonly path: string }
   | {
       readonly kind:
         | 'initialize'
         | 'config'
+        | 'configStatus'
         | 'leader'
         | 'status'
         | 'optimeLeader'
@@ -68,6 +72,8 @@ export function scopeKeys(namespace: string, scope: string, layout: KeyLayout = 
     prefix,
     initialize: `${home}initialize`,
     config: `${prefix}config`,
+    // Not `config_status` beside `config`, where `consul kv delete -recurse …/config` would delete it too.
+    configStatus: `${prefix}slotkeeper/config_status`,
     leader: `${home}leader`,
     status: `${home}status`,
     optimeLeader: `${home}optime/leader`,
@@ -105,6 +111,8 @@ export function placeOf(keys: ScopeKeys, path: string): KeyPlace | null {
       return { kind: 'initialize' };
     case keys.config:
       return { kind: 'config' };
+    case keys.configStatus:
+      return { kind: 'configStatus' };
     case keys.leader:
       return { kind: 'leader' };
     case keys.status:
@@ -140,6 +148,7 @@ export function placeOf(keys: ScopeKeys, path: string): KeyPlace | null {
     case keys.terms:
       return { kind: 'terms' };
   }
+  if (path.startsWith(`${keys.config}/`)) return { kind: 'slotKey', path: path.slice(keys.prefix.length) };
   if (!path.startsWith(keys.membersPrefix)) return null;
   const name = path.slice(keys.membersPrefix.length);
   // A member's name has no slash; a key that ends in one is a folder that Consul's web page makes.

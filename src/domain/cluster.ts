@@ -1,3 +1,4 @@
+import type { ConfigIssue, ConfigStatus } from './config-status.ts';
 import type { DynamicConfig, Tags } from './config.ts';
 import type { ConsumerReport } from './consumer.ts';
 import type { FormerPrimaryReport, Unverified } from './former-primary.ts';
@@ -10,6 +11,7 @@ import type { Roster, Tenure } from './records.ts';
 import type { FormerSite, RemoteReport } from './remote-slots.ts';
 import type { CommitRole } from './service.ts';
 import type { Removals, RetiringSlot, SlotDrop } from './slot-drop.ts';
+import type { SlotKey } from './slot-key.ts';
 import type { SlotRequests } from './slot-requests.ts';
 import type { Gap, SlotVerdict, Undone } from './slot.ts';
 import type { NewerFormat } from './stored-format.ts';
@@ -115,6 +117,8 @@ export interface StatusExtras {
   readonly walSegmentBytes?: number;
   /** The declared slots, sorted. It shows what was declared after the configuration has changed. Absent = none. */
   readonly declared?: readonly string[];
+  /** The logical slots that slotkeeper made for a slot key, sorted. Absent = none. */
+  readonly madeForKeys?: readonly string[];
   /** The slots in their grace period. Absent = none. */
   readonly retiring?: ReadonlyMap<string, RetiringSlot>;
 }
@@ -186,6 +190,8 @@ export interface MemberExtras {
   readonly observes?: true;
   /** The agent manages its server and supports quorum commit. */
   readonly knowsQuorum?: true;
+  /** The agent reads the keys below `config/slots/`. */
+  readonly readsSlotKeys?: true;
   /** Present while the holder of the leader key needs votes. */
   readonly vote?: Vote;
   /** Leader: the standbys that have stopped confirming WAL, each with the bytes that it lacks; absent = none. */
@@ -271,13 +277,21 @@ export interface SlotHistoryEntry {
   readonly drops?: readonly SlotDrop[];
 }
 
+/** A key below `config/`. One that Consul has lost has the indexes 0 until an agent has written it again. */
+export type StoredSlotKey = SlotKey & Pick<KeyStamp, 'createIndex' | 'modifyIndex'>;
+
 /** Everything under the scope's prefix, decoded, at one Raft index. Absent keys are null. */
 export interface ClusterKeys {
   readonly index: number;
   readonly initialize: Key<string> | null;
-  readonly config: Key<DynamicConfig> | null;
+  /** The document alone. Read the configuration with `configIn`, which also knows the defaults and the slot keys. */
+  readonly config: (Key<DynamicConfig> & { readonly issues?: readonly ConfigIssue[] }) | null;
   /** The text of the key `config` as in Consul, even if it is invalid. People read and edit this text. */
   readonly configText: string | null;
+  /** The keys below `config/`, by their names below the scope. */
+  readonly slotKeys: ReadonlyMap<string, StoredSlotKey>;
+  /** The agents' verdict on the configuration. It also proves that the key `config` once existed. */
+  readonly configStatus: Key<ConfigStatus> | null;
   readonly leader: Key<string> | null;
   readonly members: ReadonlyMap<string, Key<Member>>;
   readonly status: Key<Status> | null;
@@ -313,6 +327,8 @@ export const noKeys: ClusterKeys = {
   initialize: null,
   config: null,
   configText: null,
+  slotKeys: new Map(),
+  configStatus: null,
   leader: null,
   members: new Map(),
   status: null,

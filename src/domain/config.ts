@@ -1,3 +1,4 @@
+import type { ConfigIssue, KeyVerdict } from './config-status.ts';
 import type { Problem } from './problem.ts';
 import type { SettingsByRole } from './role-settings.ts';
 import type { GivenCommands } from './server-commands.ts';
@@ -137,12 +138,26 @@ export interface DynamicConfig {
   readonly lead: LeadConfig;
   /** What a Patroni with this configuration does to logical slots; null = no Patroni uses it. */
   readonly patroni: PatroniSlots | null;
+  /** Absent = all values are those of the key `config`. */
+  readonly parts?: ConfigParts;
+}
+
+/** What a configuration in force is made of. */
+export interface ConfigParts {
+  /** The values of the key `config` alone; null = it was never written, and the defaults apply. */
+  readonly document: DynamicConfig | null;
+  /** Each slot that has a key of its own, with the declaration in force from there; null = none. Such a slot is never dropped. */
+  readonly keyed: ReadonlyMap<string, DeclaredSlot | null>;
+  /** The verdict on each key below `config/`. */
+  readonly verdicts: ReadonlyMap<string, KeyVerdict>;
 }
 
 export interface DecodedConfig {
   /** Null = the text is invalid, and `problems` has an error. */
   readonly config: DynamicConfig | null;
   readonly problems: readonly Problem[];
+  /** The same problems for the key `config_status`; absent = none. */
+  readonly issues?: readonly ConfigIssue[];
   /** The JSON text of `config`, if misspelled keys were replaced. */
   readonly text?: string;
 }

@@ -13,6 +13,7 @@ export const formatVersions = {
   terms: 1,
   removals: 1,
   slotRequests: 1,
+  configStatus: 1,
   lease: 1,
   ledger: 1,
   slotNotes: 1,

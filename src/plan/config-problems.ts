@@ -1,27 +1,53 @@
+import { listed } from '../base/listed.ts';
+import { printable } from '../base/printable.ts';
+import { invalidSlotsIn, isCurrentIn } from '../cluster/config.ts';
+import { olderMembersIn } from '../cluster/slot-keys.ts';
+import { issueText } from '../domain/config-status.ts';
 import type { Problem } from '../domain/problem.ts';
-import { configOf } from '../view/select.ts';
+import { documentVerdict, slotKeyVerdicts } from '../view/records/config-status.ts';
 import type { View } from '../view/view.ts';
 
 const fix = 'correct it with `slotkeeper edit-config`';
+const mostKeysListed = 20;
 
 /** Errors and warnings in the cluster configuration, and what they mean for this member. */
 export function configProblems(view: View): readonly Problem[] {
-  const key = view.consul.keys?.config ?? null;
-  if (key?.problem == null) return [];
-  if (key.value?.invalidSlots !== undefined) {
-    const what = `the cluster configuration is in effect except for invalid slot entries; those slots are kept as they are: ${key.problem}`;
-    return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity: 'error', what, fix }];
-  }
-  if (key.value !== null) {
-    const what = `the cluster configuration is in effect, but has warnings: ${key.problem}`;
-    return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity: 'warning', what, fix }];
-  }
-  const isUnknown = configOf(view) === null;
-  const consequence = isUnknown ? 'no slot is changed until it is corrected' : 'the last valid values stay in effect';
-  const what = `the cluster configuration is invalid; ${consequence}: ${key.problem}`;
-  const invalid: Problem = { code: 'config_invalid', subject: String(key.modifyIndex), severity: 'error', what, fix };
+  const ofDocument = documentProblems(view);
   const isSavedCopyRead = view.self.ha === 'manage' && view.memory.lead.data.savedConfig !== null;
-  return isUnknown && isSavedCopyRead ? [invalid, unknown] : [invalid];
+  const isUnknown = view.config === null && isSavedCopyRead && ofDocument.length > 0;
+  return [...ofDocument, ...(isUnknown ? [unknown] : []), ...slotKeyProblems(view)];
+}
+
+function documentProblems(view: View): readonly Problem[] {
+  const { keys } = view.consul;
+  const key = keys?.config ?? null;
+  if (key === null) return documentVerdict(view)?.state === 'deleted' ? [deleted(view)] : [];
+  if (key.problem === null) return [];
+  const invalid = (severity: Problem['severity'], state: string): readonly Problem[] => {
+    const what = `the cluster configuration ${state}: ${key.problem ?? ''}`;
+    return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity, what, fix }];
+  };
+  if (invalidSlotsIn(keys).size > 0)
+    return invalid('error', 'is in effect except for invalid slot entries; those slots are kept as they are');
+  if (isCurrentIn(keys, view.config)) return invalid('warning', 'is in effect, but has warnings');
+  return invalid('error', `is invalid; ${consequenceFor(view)}`);
+}
+
+function consequenceFor({ config }: View): string {
+  return config === null ? 'no slot is changed until it is corrected' : 'the last valid values stay in effect';
+}
+
+function deleted(view: View): Problem {
+  const consequence =
+    view.config === null
+      ? 'its values are unknown here, so no slot is created or dropped, and new slots are not protected'
+      : 'its last valid values stay in effect, but only while this agent remembers them';
+  return {
+    code: 'config_deleted',
+    severity: view.config === null ? 'error' : 'warning',
+    what: `the key config was deleted from Consul; ${consequence}`,
+    fix: 'write the whole configuration again with `slotkeeper edit-config --replace FILE`; to use the defaults, write {} to the key with consul kv put',
+  };
 }
 
 const unknown: Problem = {
@@ -30,3 +56,38 @@ const unknown: Problem = {
   what: 'no valid cluster configuration is known, so this server is not reconfigured, started or promoted',
   fix,
 };
+
+function slotKeyProblems(view: View): readonly Problem[] {
+  const { keys } = view.consul;
+  if (keys === null || keys.slotKeys.size === 0) return [];
+  const verdicts = [...slotKeyVerdicts(view)];
+  const problems = verdicts
+    .filter(([, { state, issues }]) => state !== 'pending' && issues.length > 0)
+    .sort(([, a], [, b]) => Number(b.state === 'rejected') - Number(a.state === 'rejected'))
+    .slice(0, mostKeysListed)
+    .map(([path, { state, issues }]): Problem => {
+      const isRejected = state === 'rejected';
+      const outcome = isRejected ? 'is rejected, and changes no slot' : 'is in effect, but has warnings';
+      return {
+        code: 'slot_key_invalid',
+        subject: printable(path),
+        severity: isRejected ? 'error' : 'warning',
+        what: `the key ${printable(path)} ${outcome}: ${issues.map(issueText).join('; ')}`,
+        fix: 'correct the key with consul kv put, or remove it with consul kv delete',
+      };
+    });
+  const older = olderMembersIn(keys);
+  if (older.length === 0) return problems;
+  const pending = verdicts.filter(([, { state }]) => state === 'pending').map(([path]) => printable(path));
+  const consequence =
+    pending.length === 0
+      ? 'as the leader, such a member would treat these slots as undeclared'
+      : `until then, this has no effect: ${listed(pending, 'and', 5)}`;
+  const unsupported: Problem = {
+    code: 'slot_keys_unsupported',
+    severity: 'warning',
+    what: `the keys below config/slots/ need a newer agent on ${listed(older.map(printable), 'and', 5)}; ${consequence}`,
+    fix: 'upgrade slotkeeper there, or declare the slots in the key config; if a member is gone for good, use `slotkeeper forget-member NAME`',
+  };
+  return [...problems, unsupported];
+}

@@ -94,6 +94,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(self.ha === 'manage'
         ? { rollCall: ownRollCall(view), knowsQuorum: true, leaseConsent: ownConsent(view) }
         : { observes: true }),
+      readsSlotKeys: true,
       ...(formerPrimary === null ? {} : { formerPrimary }),
       ...(vote === null ? {} : { vote }),
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),

@@ -1,3 +1,4 @@
+import { equal } from '../base/equal.ts';
 import { currentStatus } from '../cluster/members.ts';
 import type { Action, ActionKind, Outcome } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
@@ -8,7 +9,7 @@ import type { Problem } from '../domain/problem.ts';
 import type { AgentRequest } from '../domain/request.ts';
 import type { ServerLook } from '../domain/server.ts';
 import { healthAfterLook, healthAfterProbe, healthAfterVitals, noHealth } from './health.ts';
-import { withLastGoodConfig, withSavedConfig } from './last-good-config.ts';
+import { withConfigInForce, withLastGoodConfig, withSavedConfig } from './last-good-config.ts';
 import { failsafeAfterRequest } from './lead/failsafe.ts';
 import {
   leadAfterDisk,
@@ -21,6 +22,7 @@ import {
 } from './lead/lead-memory.ts';
 import { rememberLease, withLeaseEvent } from './lead/lease-memory.ts';
 import { rememberRequests, requestsAfterOutcome, requestsAfterReload, requestsAfterRequest } from './lead/requests.ts';
+import { splitSavedText, withLostSlotKeys, withSavedSlotKeys } from './lost-slot-keys.ts';
 import {
   memoryAfterKeys,
   memoryAfterLedger,
@@ -103,9 +105,9 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
     case 'tick':
       return view;
     case 'keys': {
-      const next = withKeys(view, observation.keys);
+      const next = withSavedSlotKeys(withKeys(view, observation.keys), decodeConfig);
       const isUnchanged = next.consul.keys?.config === view.consul.keys?.config;
-      return isUnchanged ? next : withLastGoodConfig(next, decodeConfig);
+      return isUnchanged ? withConfigInForce(next, decodeConfig) : withLastGoodConfig(next, decodeConfig);
     }
     case 'consul_contact':
       return { ...view, consul: { ...view.consul, contact: good(view.nowMs) } };
@@ -134,7 +136,12 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
         ? { config: null, configText: null }
         : { config, configText: notes.configText };
       const memory = { ...view.memory, lead: leadAfterNotes(view, { ...notes, configText: saved.configText }) };
-      return withSavedConfig({ ...view, memory }, saved, decodeConfig);
+      const { text, slotKeys: savedSlotKeys } = splitSavedText(saved.configText);
+      const next = withSavedSlotKeys(
+        { ...view, memory, ...(savedSlotKeys.size === 0 ? {} : { savedSlotKeys }) },
+        decodeConfig,
+      );
+      return withSavedConfig(next, { config: saved.config, configText: text }, decodeConfig);
     }
     case 'ledger':
       return {
@@ -149,15 +156,18 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
       return withStarted(view, observation.action);
     case 'progress':
       return withProgress(view, observation.measured);
-    case 'outcome':
-      return withRequests(
+    case 'outcome': {
+      const next = withRequests(
         withOutcome(view, observation.outcome),
         requestsAfterOutcome(view.memory.requests, observation.outcome),
       );
+      // An unknown configuration may only have waited for the saved copy, which is gone with the data.
+      return next.config === null ? withConfigInForce(next, decodeConfig) : next;
+    }
     case 'request':
       return withRequest(view, observation.request);
     case 'reloaded':
-      return withReloaded(view, observation.self, observation.problems);
+      return withConfigInForce(withReloaded(view, observation.self, observation.problems), decodeConfig);
     case 'problem': {
       const reported = new Map(view.reported);
       const key = observation.key ?? observation.problem.code;
@@ -169,7 +179,7 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
 }
 
 function withKeys(view: View, read: ClusterKeys): View {
-  const { keys, restored } = afterRestore(view, read);
+  const { keys, restored } = afterRestore(view, withLostSlotKeys(view.consul.keys, read));
   // After a restore of Consul, indexes that the agent waited for mean nothing.
   const isVoid = restored !== null && restored.atMs === view.nowMs;
   return {
@@ -184,7 +194,8 @@ function withKeys(view: View, read: ClusterKeys): View {
 }
 
 function isSameConfig(before: ClusterKeys | null, keys: ClusterKeys): boolean {
-  return before?.config?.modifyIndex === keys.config?.modifyIndex;
+  if (before?.config?.modifyIndex !== keys.config?.modifyIndex) return false;
+  return before === null || equal(before.slotKeys, keys.slotKeys);
 }
 
 /** A new configuration is a new request: the agent retries at once to create slots that it failed to create before. */

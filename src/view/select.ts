@@ -1,5 +1,5 @@
 import { onceForEach, onceForLastTwo } from '../base/once.ts';
-import { configIn, isPausedIn, timesIn, type ClusterTimes, type ConfigSources } from '../cluster/config.ts';
+import { isPausedUnder, timesUnder, type ClusterTimes } from '../cluster/config.ts';
 import { addressOf, currentStatus, isRunningPrimary } from '../cluster/members.ts';
 import type { LogicalSlotReport, Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
@@ -12,23 +12,18 @@ import { toldPosition } from './lead/acceptance.ts';
 import type { Failure, LocalView, SessionState, View } from './view.ts';
 import { isSameHost } from '../domain/url.ts';
 
-function configSources({ config, self, memory }: View): ConfigSources {
-  const mayBeSaved = self.ha === 'manage' && memory.lead.data.savedConfig?.text !== null;
-  return { lastGood: config, bootstrap: self.managed?.bootstrapConfig ?? null, mayBeSaved };
-}
-
 /** The cluster configuration in force; null = unknown, which never permits a change. */
-export function configOf(view: View): DynamicConfig | null {
-  return view.config ?? configIn(view.consul.keys, configSources(view));
+export function configOf({ config }: View): DynamicConfig | null {
+  return config;
 }
 
 /** Whether the cluster is known to be paused. */
 export function isPaused(view: View): boolean {
-  return isPausedIn(view.consul.keys, configSources(view));
+  return isPausedUnder(view.config, view.consul.keys);
 }
 
-export function timesOf(view: View): ClusterTimes {
-  return timesIn(view.consul.keys, configSources(view));
+export function timesOf({ config }: View): ClusterTimes {
+  return timesUnder(config);
 }
 
 /**

@@ -440,10 +440,14 @@ export interface View {
   readonly nowWallMs: number;
   readonly consul: ConsulView;
   readonly session: SessionState;
-  /** The last good cluster configuration; null = none was read since the agent started. */
+  /** The cluster configuration in force, with the defaults and the slot keys; null = unknown. */
   readonly config: DynamicConfig | null;
-  /** Its JSON text. */
+  /** The last good JSON text of the key `config`. */
   readonly configText: string | null;
+  /** The `ModifyIndex` of the newest version of that key that was applied, at least in part; absent = none. */
+  readonly configVersion?: number;
+  /** The slot keys that were saved in the data directory, until the keys have been read; name below the scope → value. */
+  readonly savedSlotKeys?: ReadonlyMap<string, string>;
   readonly local: LocalView;
   /** What this agent remembers about its server; null = not read from disk yet. */
   readonly ledger: Ledger | null;

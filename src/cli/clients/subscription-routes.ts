@@ -1,3 +1,4 @@
+import { configIn } from '../../cluster/config.ts';
 import { serversIn } from '../../postgres/connection/libpq.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { slotRows } from '../slots/slot-rows.ts';
@@ -104,7 +105,7 @@ export function readsFrom(
 ): boolean {
   if (goal !== 'unknown') return true;
   const name = subscription.slot ?? '';
-  const declared = keys.config?.value?.slots.get(name);
+  const declared = configIn(keys)?.slots.get(name);
   const inConfig = declared?.type === 'logical' ? declared.database : null;
   const database = keys.status?.value?.extras?.logical.get(name)?.database ?? inConfig;
   return database !== null && database === (connection.get('dbname') ?? connection.get('user'));

@@ -1,3 +1,4 @@
+import { configIn } from '../../cluster/config.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import { adviceOn, codeOf } from '../../domain/reason.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
@@ -27,7 +28,7 @@ export interface SlotRow {
 /** Every slot that the leader publishes, a member reports or the configuration declares, by slot and member. */
 export function slotRows(keys: ClusterKeys): readonly SlotRow[] {
   const status = keys.status?.value ?? null;
-  const declared = keys.config?.value?.slots ?? new Map<string, { readonly type: 'logical' | 'physical' }>();
+  const declared = configIn(keys)?.slots ?? new Map<string, { readonly type: 'logical' | 'physical' }>();
   const names = new Set([...declared.keys(), ...(status?.slots.keys() ?? []), ...(status?.extras?.lost.keys() ?? [])]);
   for (const { value } of keys.members.values()) for (const name of value?.slots.keys() ?? []) names.add(name);
   const leader = leaderName(keys);

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { describeError } from '../../base/errors.ts';
+import { configIn } from '../../cluster/config.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { managedServerSettings } from '../../ports.ts';
@@ -115,7 +116,7 @@ async function run(
   const { config, reading, stage, note } = scene;
   const { keys } = reading;
   expectLeader(config.name, keys, leaderName(keys) ?? keys.terms?.value?.at(-1)?.leader ?? null);
-  if (keys.config?.value?.pause !== true)
+  if (configIn(keys)?.pause !== true)
     throw new Error('first run slotkeeper pause --wait; then stop the agent of this member, and try again');
   const { old, target } = await works(config, programs, options);
   const dataDirs = [old.place.directory.root, target.place.directory.root];
@@ -183,7 +184,7 @@ async function switchToNewCluster(
   const watch = <T>(step: () => Promise<T>): Promise<T> => withUpgradeProgress(watched, step);
   const how = { binDir: begun.new.binDir, jobs, mode: modeOf(clone), drainMs: drainSeconds * 1_000, tell, watch };
   let note = begun;
-  const { synchronousMode = false, synchronousModeStrict = false } = reading.keys.config?.value?.lead ?? {};
+  const { synchronousMode = false, synchronousModeStrict = false } = configIn(reading.keys)?.lead ?? {};
   const pid = await postmasterPid(old.place.directory);
   const like = pid === null ? null : await startEnvironmentOf(pid);
   terminal.out(
@@ -256,8 +257,8 @@ async function works(
   return { old, target: { ...target, user: old.user } };
 }
 
-function expectLeader(name: string, { config }: ClusterKeys, leader: string | null): void {
-  if ((config?.value?.lead.standbyCluster ?? null) !== null)
+function expectLeader(name: string, keys: ClusterKeys, leader: string | null): void {
+  if ((configIn(keys)?.lead.standbyCluster ?? null) !== null)
     throw new Error('this is a standby cluster; upgrade the cluster that it follows, then rebuild this one');
   if (leader !== name)
     throw new Error(`the upgrade must run on the leader's host, and ${leader ?? 'no member'} is the leader`);

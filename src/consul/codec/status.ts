@@ -123,6 +123,9 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
   const until = lsnField(object, 'reserve_until', complain, place);
   const bytes = lsnField(object, 'reserve_bytes', complain, place);
   const declared = readNames(object, 'declared', complain);
+  const madeForKeys = Object.entries(section('logical') ?? {})
+    .flatMap(([name, slot]) => (isObject(slot) && slot['made_for_key'] === true ? [name] : []))
+    .sort();
   const retiring = readMap(section('retiring'), `${place}.retiring`, (value, name, at) =>
     readRetiring(value, name, complain, at),
   );
@@ -149,6 +152,7 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
     ...(otherSite === null ? {} : { otherSite: readRemote(otherSite, complain, `${place}.other_site`) }),
     ...(walSegmentBytes === null ? {} : { walSegmentBytes }),
     ...(declared.length === 0 ? {} : { declared }),
+    ...(madeForKeys.length === 0 ? {} : { madeForKeys }),
     ...(retiring.size === 0 ? {} : { retiring }),
   };
 }
@@ -179,7 +183,7 @@ function readLogicalReport(value: Json, name: string, complain: Complain, place:
     failover: flagField(value, 'failover', complain, place) ?? false,
     restartLsn: lsnField(value, 'restart_lsn', complain, place),
     catalogXmin: xidField(value, 'catalog_xmin', complain, place),
-    made: flagField(value, 'made', complain, place) ?? false,
+    made: flagField(value, 'made_for_key', complain, place) ?? flagField(value, 'made', complain, place) ?? false,
     invalidation: textField(value, 'invalidation', complain, place),
   };
 }
@@ -224,6 +228,8 @@ function remoteToJson({ end, atWallMs, timeline, catalogXmin, isDemoted }: Remot
 }
 
 function extrasToJson(extras: StatusExtras): JsonObject {
+  // An older agent does not read slot keys. As the leader, it would drop such a slot if it knew that slotkeeper made it.
+  const forKeys = new Set(extras.madeForKeys?.map((name) => extras.logical.get(name)));
   return {
     term: extras.term,
     timeline: extras.timeline,
@@ -237,7 +243,8 @@ function extrasToJson(extras: StatusExtras): JsonObject {
         restart_lsn: optionalLsnToJson(slot.restartLsn),
         catalog_xmin: slot.catalogXmin,
         incarnation: lsnToJson(slot.incarnation),
-        made: slot.made,
+        made: slot.made && !forKeys.has(slot),
+        made_for_key: slot.made && forKeys.has(slot) ? true : null,
         invalidation: slot.invalidation,
       }),
     ),

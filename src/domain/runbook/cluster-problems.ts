@@ -151,10 +151,29 @@ export const configProblems = {
     over: '`slotkeeper show-config` reports no errors.',
   },
   config_unknown: {
-    means: 'The cluster configuration is invalid, and this member has no valid earlier one.',
+    means: 'The cluster configuration is invalid or deleted, and this member has no valid earlier one.',
     byItself:
       'A running server keeps its settings, and a primary continues to lead. The server is not started or promoted. Fencing and `pause` still work.',
     toDo: 'Run `slotkeeper show-config` to see the errors, and correct them with `slotkeeper edit-config`.',
+  },
+  config_deleted: {
+    means: 'The key `config` has existed, and is no longer in Consul. The defaults do not replace it.',
+    byItself:
+      'A running agent keeps the last valid values, and a restarted one changes no slot. With `ha: manage`, the leader restores the key from its saved copy.',
+    toDo: 'Write the whole configuration with `slotkeeper edit-config --replace FILE`. To use the defaults, write `{}` to the key with `consul kv put`.',
+  },
+  slot_key_invalid: {
+    means:
+      'A key below `config/` has an error or a warning, is misplaced, or declares a slot that the key `config` also declares.',
+    byItself: 'A rejected key affects only its own slot, which keeps its last valid declaration and is not dropped.',
+    toDo: 'Correct the key with `consul kv put`, or remove it with `consul kv delete`.',
+    over: '`slotkeeper show-config` reports no errors.',
+  },
+  slot_keys_unsupported: {
+    means: 'There are keys below `config/slots/`, and the agent of a member is too old to read them.',
+    byItself:
+      'A new slot key takes effect once every member supports it. One that is already in effect stays in effect.',
+    toDo: 'Upgrade slotkeeper on that member. If it is gone for good, run `slotkeeper forget-member`.',
   },
   agent_file: {
     means: "The agent's file was reloaded and has an error.",

@@ -1,7 +1,8 @@
-import { isEmptied } from '../../cluster/config.ts';
+import { isCurrentIn, isEmptied, isOnDefaults } from '../../cluster/config.ts';
 import { scopeToNote } from '../../view/lead/takeover.ts';
+import { savedTextOf, splitSavedText } from '../../view/lost-slot-keys.ts';
 import { isOutdated } from '../../view/restored.ts';
-import { freshLook, isPaused } from '../../view/select.ts';
+import { freshLook } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act } from '../intent.ts';
@@ -12,7 +13,9 @@ import { isInitializing } from './upstream.ts';
 export function planSavedConfig(view: View): readonly Intent[] {
   const { keys } = view.consul;
   const { savedConfig } = view.memory.lead.data;
-  const text = view.configText ?? (keys?.config?.value == null ? null : keys.configText);
+  const document = view.configText ?? (isCurrentIn(keys, view.config) ? (keys?.configText ?? null) : null);
+  // Before the keys are read, the saved slot keys are all that is known of them.
+  const text = document === null || view.savedSlotKeys !== undefined ? null : savedTextOf(document, keys);
   if (freshLook(view.local) === null || refusalOf(view) !== null || view.running.has('server')) return [];
   return text === null || savedConfig === null || savedConfig.text === text ? [] : [act({ kind: 'save_config', text })];
 }
@@ -40,7 +43,7 @@ export function missingConfig(view: View): string | null {
   if (isInitializing(view)) return given ?? '{}';
   // The copy on disk may be older, or may not be written yet.
   if (view.configText !== null) return view.configText;
-  if (savedConfig === null || savedConfig.text !== null) return savedConfig?.text ?? null;
-  // The agent's file does not say that the cluster is paused.
-  return isPaused(view) ? null : given;
+  if (savedConfig === null || savedConfig.text !== null) return splitSavedText(savedConfig?.text ?? null).text;
+  // The agent's file does not say what a deleted configuration contained, such as `pause` or `synchronous_mode`.
+  return isOnDefaults(view.config) ? (given ?? '{}') : null;
 }

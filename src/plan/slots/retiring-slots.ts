@@ -15,6 +15,7 @@ import { hasMemberSlots, wantedPhysicalSlots } from '../../view/slots/physical-s
 import {
   deservesGrace,
   incarnationOf,
+  isKeptUndeclared,
   lastPublished,
   type Retirement,
   retirementOf,
@@ -30,6 +31,8 @@ export function isWanted(view: View, config: DynamicConfig, look: ServerLook, sl
   // A declaration of the wrong type is reported as a conflict, and must not end the protection.
   const wasFollowed = view.memory.lastStatus?.extras?.logical.has(slot.name) === true || isMade(view, slot);
   if (declared?.type === 'logical' || (declared !== undefined && wasFollowed)) return true;
+  if (config.parts?.keyed.has(slot.name) === true && wasFollowed) return true;
+  if (isMade(view, slot) && isKeptUndeclared(view, config, slot.name)) return true;
   if (isIgnored(config, slot) || slotsOverLimit(view, look).has(slot.name)) return false;
   const { synchronizeSlotNames: terms } = config.failoverSlots;
   return terms === null ? isFollowedUnasked(config, look) : matchesFilter(terms, slot);
@@ -46,7 +49,7 @@ export function isMade({ ledger }: View, slot: Slot): boolean {
  * that others created.
  */
 export function isSurplus(view: View, config: DynamicConfig, slot: Slot): boolean {
-  if (!isMade(view, slot) || config.slots.has(slot.name)) return false;
+  if (!isMade(view, slot) || config.slots.has(slot.name) || isKeptUndeclared(view, config, slot.name)) return false;
   if (isTransient(slot) || isTemplateName(slot.name) || isIgnored(config, slot)) return false;
   if (slot.type === 'physical') return !wantedPhysicalSlots(view).has(slot.name);
   return !matchesFilter(config.failoverSlots.synchronizeSlotNames ?? [], slot);
@@ -98,16 +101,30 @@ function unwantedPhysical(view: View, config: DynamicConfig, look: ServerLook): 
   // The leader's own slot exists only on the standbys.
   const own = memberSlotIn(view.consul.keys, view.self.name);
   if (wasAskedFor(view, own) && !hasMemberSlots(view)) names.push(own);
-  return names.filter((name) => !config.slots.has(name) && !wantedPhysicalSlots(view).has(name));
+  return names.filter(
+    (name) => !config.slots.has(name) && config.parts?.keyed.has(name) !== true && !wantedPhysicalSlots(view).has(name),
+  );
 }
 
 /** The part of `status` that the next leader needs to continue the grace periods. Without a configuration it does not change. */
-export function retirementReport(view: View): Pick<StatusExtras, 'declared' | 'retiring'> {
+export function retirementReport(view: View): Pick<StatusExtras, 'declared' | 'retiring' | 'madeForKeys'> {
   const before = lastPublished(view);
   const declared = view.config === null ? (before?.declared ?? []) : [...view.config.slots.keys()].sort();
   const periods = [...(view.config === null ? (before?.retiring ?? []) : retiringSlots(view))];
   const retiring = new Map(periods.map(([name, { type, sinceWallMs }]) => [name, { type, sinceWallMs }]));
-  return { ...(declared.length === 0 ? {} : { declared }), ...(retiring.size === 0 ? {} : { retiring }) };
+  const look = freshLook(view.local);
+  const keyed = [...(view.consul.keys?.slotKeys.values() ?? [])].flatMap(({ name }) => name ?? []);
+  const madeForKeys = keyed
+    .filter((name) => {
+      const slot = look?.role === 'primary' ? findSlot(look, name) : undefined;
+      return slot?.type === 'logical' && slot.confirmedFlushLsn !== null && isMade(view, slot);
+    })
+    .sort();
+  return {
+    ...(declared.length === 0 ? {} : { declared }),
+    ...(madeForKeys.length === 0 ? {} : { madeForKeys }),
+    ...(retiring.size === 0 ? {} : { retiring }),
+  };
 }
 
 /** One warning for each slot in its grace period. */
@@ -126,7 +143,7 @@ export function retirementProblems(view: View): readonly Problem[] {
         subject: name,
         severity: 'warning',
         what: `the ${type} slot ${name} is no longer in the cluster configuration; its grace period lasts until ${deadline}; ${fate}`,
-        fix: `to keep it, declare it with \`slotkeeper edit-config\`; to remove it now: ${typed(shell`slotkeeper edit-config --set slots.${name}=null`)}`,
+        fix: `to keep it, declare it again with \`slotkeeper edit-config\` or its slot key; to remove it now: ${typed(shell`slotkeeper edit-config --set slots.${name}=null`)}`,
       },
     ];
   });

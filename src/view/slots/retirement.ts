@@ -1,4 +1,5 @@
 import { onceForEach } from '../../base/once.ts';
+import { invalidSlotsIn, isCurrentIn, isOnDefaults } from '../../cluster/config.ts';
 import { removalsIn, type StatusExtras } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -23,12 +24,12 @@ export function lastPublished({ consul, memory }: View): StatusExtras | null {
 /** Whether the configuration in force is the one in Consul now. An unreadable or unread one may declare the slot again. */
 export function isConfigCurrent(view: View): boolean {
   const { contact, keys } = view.consul;
-  return contact.kind === 'good' && keys?.config?.value != null && !isOutdated(view, 'config');
+  return contact.kind === 'good' && isCurrentIn(keys, view.config) && !isOutdated(view, 'config');
 }
 
 /** The slots whose entries in the key `config` are invalid. None of them counts as undeclared. */
 export function invalidSlots({ consul }: View): ReadonlySet<string> {
-  return consul.keys?.config?.value?.invalidSlots ?? new Set();
+  return invalidSlotsIn(consul.keys);
 }
 
 /** Tells a logical slot from earlier and later ones of its name. */
@@ -64,6 +65,15 @@ function isRemoved({ consul: { keys }, ledger }: View, name: string, incarnation
 export function wasAskedFor(view: View, name: string): boolean {
   const before = lastPublished(view);
   return before !== null && (declaredIn(before).has(name) || before.retiring?.has(name) === true);
+}
+
+/**
+ * Whether the slot stays as it is although nothing in force declares it. Its key may be invalid or pending. Or slotkeeper made it
+ * under a configuration that Consul has lost without a trace, which is no removal.
+ */
+export function isKeptUndeclared(view: View, config: DynamicConfig, name: string): boolean {
+  if (config.parts?.keyed.has(name) === true) return true;
+  return view.self.ha !== 'manage' && isOnDefaults(config) && !wasAskedFor(view, name);
 }
 
 const declaredIn = onceForEach(({ declared }: StatusExtras): ReadonlySet<string> => new Set(declared));

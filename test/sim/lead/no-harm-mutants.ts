@@ -1,5 +1,5 @@
 import { serviceReporter } from '../../../src/act/service.ts';
-import { configIn } from '../../../src/cluster/config.ts';
+import { clusterConfigOf } from '../../../src/cluster/config.ts';
 import { reportUnknownKeys } from '../../../src/config/misspelled-keys.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
 import { replace } from '../breakable.ts';
@@ -11,7 +11,10 @@ export const noHarmMutants: readonly LeadMutant[] = [
     scene: 'smallMistakes',
     finds: ['outcome'],
     breaks: () => {
-      replace(configIn, (real) => (keys, sources) => real(keys, sources) ?? defaultConfig);
+      replace(clusterConfigOf, (real) => (keys, sources) => {
+        const found = real(keys, sources);
+        return 'values' in found ? found : { kind: 'absent', values: defaultConfig };
+      });
     },
   },
   {

@@ -18,6 +18,7 @@ test("the names are Patroni's, and ours beside them", () => {
     prefix: 'service/main/',
     initialize: 'service/main/initialize',
     config: 'service/main/config',
+    configStatus: 'service/main/slotkeeper/config_status',
     leader: 'service/main/leader',
     status: 'service/main/status',
     optimeLeader: 'service/main/optime/leader',

@@ -117,7 +117,7 @@ describe('a cluster that is changed over from Patroni host by host', () => {
 
   test('with quorum commit a standby may lack what was acknowledged: it is not elected without votes', () => {
     const sync = aKey({ leader: 'alpha', standbys: ['beta', 'gamma'], quorum: 1 });
-    const view = { config: null };
+    const view = { config: leadConfig({ synchronousMode: true }) };
     expect(holdOf(beta({ sync }, 60_000, { view }), 'leader key')).toMatch(
       /^too few votes after quorum commit: gamma or alpha/,
     );

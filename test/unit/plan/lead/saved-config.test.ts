@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { DynamicConfig } from '../../../../src/domain/config.ts';
+import { withConfigInForce } from '../../../../src/view/last-good-config.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { aManagedSelf, leadConfig, managed, managedKeys, term } from '../../../support/lead.ts';
 import { actionsOf, after, done, kindsOf } from '../../../support/situations.ts';
@@ -57,17 +58,16 @@ describe('a configuration that Consul has lost', () => {
   });
 
   test('waits until it is known whether there is one on disk; only where there is none the file counts', () => {
-    expect(published(managed('alpha', { self, keys: lost, lead: { data: { savedConfig: null } } }))).toEqual([]);
-    expect(published(managed('alpha', { self, keys: lost, lead: { data: { savedConfig: { text: null } } } }))).toEqual([
-      bootstrapDcs,
-    ]);
-    const inPause = managed('alpha', {
-      self,
-      keys: lost,
-      lead: { data: { savedConfig: { text: null } } },
-      config: paused,
-    });
-    expect(published(inPause)).toEqual([]);
+    const started = (savedConfig: { text: null } | null, keys = lost, own = self): View =>
+      withConfigInForce(
+        managed('alpha', { self: own, keys, view: { config: null }, lead: { data: { savedConfig } } }),
+        null,
+      );
+    expect(published(started(null))).toEqual([]);
+    expect(published(started({ text: null }))).toEqual([bootstrapDcs]);
+    expect(published(started({ text: null }, lost, { managed: aManagedSelf({ bootstrapDcs: null }) }))).toEqual(['{}']);
+    const sync = aKey({ leader: 'alpha', standbys: ['beta'] });
+    expect(published(started({ text: null }, { ...lost, sync }))).toEqual([]);
   });
 
   test('is not that of a new cluster', () => {

@@ -3,6 +3,7 @@ import { plainMethod } from '../../../../src/domain/server-commands.ts';
 import type { ClusterKeys, Member } from '../../../../src/domain/cluster.ts';
 import type { ControlData, DiskState } from '../../../../src/domain/disk.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
+import { withConfigInForce } from '../../../../src/view/last-good-config.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
   aDisk,
@@ -137,7 +138,7 @@ describe('where there is no data', () => {
     };
     const self = { managed: aManagedSelf({ bootstrapConfig: leadConfig({ standbyCluster }) }) };
     const view = empty(ours, { self, view: { config: null }, lead: { data: { savedConfig: { text: null } } } });
-    expect(actionsOf(view, 'clone')).toMatchObject([
+    expect(actionsOf(withConfigInForce(view, null), 'clone')).toMatchObject([
       { url: 'postgres://far.test:5433/postgres', methods: ['restore'] },
     ]);
   });

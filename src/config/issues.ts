@@ -1,0 +1,31 @@
+import { printable } from '../base/printable.ts';
+import type { ConfigIssue } from '../domain/config-status.ts';
+import type { Finding } from './field.ts';
+import { isMistake } from './problems.ts';
+
+const mostListed = 100;
+const longestPath = 200;
+
+const states: Readonly<Record<Finding['kind'], string>> = {
+  missing: 'is missing; allowed: ',
+  type: 'has the wrong type; allowed: ',
+  value: 'is invalid; allowed: ',
+  unknown_key: 'is unknown; allowed: ',
+  unused: 'is not used; allowed: ',
+  unsupported: 'is not supported; ',
+  adjusted: 'is out of range; used instead: ',
+};
+
+/** The findings without the values that were found, errors first. */
+export function issuesOf(findings: readonly Finding[]): readonly ConfigIssue[] {
+  const sorted = findings.toSorted((a, b) => Number(isMistake(b)) - Number(isMistake(a)));
+  const issues = sorted.slice(0, mostListed).map((finding): ConfigIssue => ({
+    severity: isMistake(finding) ? 'error' : 'warning',
+    path: printable(finding.path.join('.').slice(0, longestPath)),
+    message: `${states[finding.kind]}${finding.allowed}${finding.meant === undefined ? '' : ` (did you mean ${finding.meant}?)`}`,
+  }));
+  const next = sorted[mostListed];
+  if (next === undefined) return issues;
+  const message = `and ${sorted.length - mostListed} more problems`;
+  return [...issues, { severity: isMistake(next) ? 'error' : 'warning', message }];
+}
