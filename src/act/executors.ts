@@ -200,9 +200,14 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       server.advanceLogicalSlot({ name: slot, database, target }, signal),
     advance_physical_slot: ({ slot, target }, signal) => server.advancePhysicalSlot({ name: slot, target }, signal),
     check_drained: ({ slot, database }, signal) => server.isDrained({ name: slot, database }, signal),
-    drop_slot: async ({ slot: name, type, role, ifDrainedIn: database, ifInvalidated = false }, signal) => {
+    drop_slot: async (
+      { slot: name, type, role, ifDrainedIn: database, ifInvalidated = false, andRecreate = false },
+      signal,
+    ) => {
       if (database !== undefined && !(await server.isDrained({ name, database }, signal))) return false;
-      return server.dropSlot({ name, type, role, ifInvalidated }, signal);
+      const isGone = await server.dropSlot({ name, type, role, ifInvalidated }, signal);
+      if (isGone && andRecreate) await server.createPhysicalSlot({ name }, signal);
+      return isGone;
     },
     end_reader: async ({ slot }, signal) => {
       await server.endReader({ name: slot }, signal);

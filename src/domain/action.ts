@@ -119,6 +119,8 @@ export interface ActionKinds {
       ifDrainedIn?: string;
       /** Only if this physical slot is invalidated, and then even while it is in use. */
       ifInvalidated?: boolean;
+      /** The physical slot is created again at once, without the xmin that it had. */
+      andRecreate?: boolean;
     };
     result: boolean;
   };

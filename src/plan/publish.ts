@@ -81,8 +81,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       serverVersionNum: look?.versionNum ?? null,
       systemIdentifier: (look ?? answeringServer(view.local))?.systemIdentifier ?? null,
       upstream: ownUpstream(view),
-      primarySlotName:
-        look?.role === 'standby' && look.settings.primarySlotName !== '' ? look.settings.primarySlotName : null,
+      primarySlotName: look !== null && look.settings.primarySlotName !== '' ? look.settings.primarySlotName : null,
       receivesSinceMs: fresh === null ? null : receivesSince(fresh),
       physical: look === null ? new Map() : physicalReports(look),
       needsFeedback: needsFeedback(view),
