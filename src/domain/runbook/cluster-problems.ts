@@ -6,7 +6,7 @@ export const clusterProblems = {
     means: 'There is no leader, so the cluster accepts no writes. The message says why this member cannot take over.',
     byItself:
       'With `ha: manage`, a member takes over as soon as one is eligible. In the other modes slotkeeper promotes nothing.',
-    toDo: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`, or with `ha: observe`, `slotkeeper promote` on the standby that `slotkeeper status` names. Commits that this member lacks are lost. If the cluster is paused, run `slotkeeper resume`.',
+    toDo: 'Start the last leader. If it is lost, promote a standby, which loses the commits that it lacks. With `ha: manage`, run `slotkeeper failover --candidate <member>`. With `ha: observe`, run `slotkeeper promote` on the standby that `slotkeeper status` names. Beside Patroni, run `patronictl failover`. If the cluster is paused, run `slotkeeper resume`.',
     over: '`slotkeeper list` shows a leader.',
   },
   watchdog_unusable: {
@@ -63,7 +63,7 @@ export const clusterProblems = {
   no_stream: {
     means: 'This standby is running, but receives no WAL from the leader. It falls behind and cannot take over.',
     byItself: 'PostgreSQL keeps retrying.',
-    toDo: 'Check the PostgreSQL log on this host. If the leader has removed the required WAL, run `slotkeeper reinit <member>`.',
+    toDo: 'Check the PostgreSQL log on this host. A standby with `recovery_min_apply_delay` reconnects only after that delay, so wait for it. For any other, if the leader has removed the required WAL, run `slotkeeper reinit <member>`.',
     over: '`slotkeeper list` shows the member as streaming.',
   },
   foreign_standby: {
