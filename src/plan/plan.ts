@@ -71,7 +71,7 @@ export function plan(view: View): Plan {
     ...planRole(view),
     ...planMember(view, member),
     ...planPublications(view),
-    ...planService(view),
+    ...planService(view, problems),
     ...planInterruptedCopy(view),
     ...local,
     ...planTurn(view, local),

@@ -6,6 +6,7 @@ import { asTold } from '../domain/reason.ts';
 import { furthestOf, receivesSince, replicationStateOf } from '../domain/server.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import { patroniFormatVersion } from '../domain/version.ts';
+import { reportedCommitRoles } from '../view/commit-role.ts';
 import { answeringServer } from '../view/health.ts';
 import { ownRollCall } from '../view/lead/handover.ts';
 import { silentStandbys } from '../view/lead/replies.ts';
@@ -55,13 +56,17 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const silent = silentStandbys(view.memory.lead.replies);
   const consumers = publishedConsumers(view);
   const progress = ownProgress(view);
+  const commitRoles = reportedCommitRoles(view);
+  const isServing = self.ha === 'manage' || answeringServer(view.local) !== null;
   return {
     connUrl: self.connUrl,
     ...(self.proxyUrl === undefined ? {} : { proxyUrl: self.proxyUrl }),
     apiUrl: self.apiUrl,
     state: self.ha === 'manage' ? managedState(view) : stateOf(view),
     role,
-    ...(role === 'primary' && (!holdsLeader(view) || closedBecause(view) !== null) ? { isPromoting: true } : {}),
+    ...(role === 'primary' && isServing && (!holdsLeader(view) || closedBecause(view) !== null)
+      ? { isPromoting: true }
+      : {}),
     version: patroniFormatVersion,
     xlogLocation: look === null ? null : furthestOf(look),
     receiveLsn: look?.receivedLsn ?? null,
@@ -97,6 +102,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(formerPrimary === null ? {} : { formerPrimary }),
       ...(vote === null ? {} : { vote }),
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),
+      ...(commitRoles.size === 0 ? {} : { commitRoles }),
       ...(consumers.size === 0 ? {} : { consumers }),
       ...(progress === null ? {} : { progress }),
       wantsSnapshot: waitsForSnapshot(view) || nativeWantsSnapshot(view),
