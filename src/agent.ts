@@ -197,6 +197,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         managed,
         clock,
         decodeConfig: settings.decodeConfig,
+        declaredSlots: () => last.view.config?.slots,
         pace$: running$.pipe(map((turn) => turn.plan.lookAgain)),
         nudge$: outcomes$.pipe(filter((event) => touchesServer(event, last.view))),
       }),

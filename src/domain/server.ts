@@ -1,4 +1,5 @@
 import type { Lsn } from './lsn.ts';
+import type { PublicationCheck } from './publications.ts';
 import type { Slot } from './slot.ts';
 import { majorOf } from './version.ts';
 import type { HeldReserve } from './wal-skip.ts';
@@ -178,6 +179,8 @@ export interface ServerLook {
   readonly slots: readonly Slot[];
   /** Output plugins of slots here whose library is missing on this server. A plugin that could not be checked is not listed. */
   readonly missingPlugins: readonly string[];
+  /** Primary: by slot, also for declared slots that do not exist yet. A slot without an entry was not checked, or has no finding. */
+  readonly publications?: ReadonlyMap<string, PublicationCheck>;
   readonly replication: readonly ReplicationClient[];
   /**
    * Whether the checkpointer reacts to a changed configuration now; it does not while it syncs files to disk. Commits wait for

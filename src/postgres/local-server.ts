@@ -21,6 +21,8 @@ import { isHeldByBarrier } from './promotion/suspension.ts';
 import { createAdvancer } from './slots/advance.ts';
 import { nativeActions } from './slots/native-actions.ts';
 import { watchPlugins } from './look/plugin-watch.ts';
+import { publicationAccess } from './look/publication-access.ts';
+import { watchPublications } from './look/publication-watch.ts';
 import { findServer } from './control/server-processes.ts';
 import { createPool } from './connection/pool.ts';
 import { type LocalServer, ServerError } from './port.ts';
@@ -97,6 +99,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     connect: (database, statementTimeoutMs, signal) => open({ statementTimeoutMs }, signal, database),
   });
   const missingAmong = watchPlugins(ask, clock);
+  const publications = watchPublications({ clock, ...publicationAccess(patient) });
   const filesOnDisk = directory === null ? null : watchFilesOnDisk(directory);
   const withWalFacts = directory === null ? null : watchWalFiles(directory);
   const slotIdentities = directory === null ? null : watchSlotIdentities(directory);
@@ -165,7 +168,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     ...(directory === null
       ? {}
       : { monitor: createMonitor(directory.root, settings), newerFiles: () => newerFilesOf(directory) }),
-    look: async (signal) => {
+    look: async (signal, declared) => {
       checkLog?.();
       const { row, seen } = await lookWithFiles(signal);
       systemIdentifier = row.systemIdentifier;
@@ -175,7 +178,8 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       const timeline = primaryTimeline(row);
       const found = timeline === null ? await timelineOfStandby(row, signal) : { timeline };
       const queried = { ...serverLook(row, found.timeline, seen), ...found };
-      const look = (await withWalFacts?.(queried)) ?? queried;
+      const withWal = (await withWalFacts?.(queried)) ?? queried;
+      const look = declared === undefined ? withWal : publications.annotate(withWal, declared);
       return mappings?.annotate(look) ?? look;
     },
     glance: (signal) => looker.glance(signal),
@@ -245,6 +249,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     close: async () => {
       await keeper?.idle();
       await mappings?.close();
+      await publications.close();
       await Promise.all([looker.close(), pool.close()]);
     },
   };

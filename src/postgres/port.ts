@@ -1,7 +1,7 @@
 import type { CopyRequest, CopyResult, Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { FeedbackMode, Glance, Role, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
-import type { SlotPosition } from '../domain/slot.ts';
+import type { DeclaredSlot, SlotPosition } from '../domain/slot.ts';
 import type { NewerFormat } from '../domain/stored-format.ts';
 import type { SkipWarning, WalReserve } from '../domain/wal-skip.ts';
 import type { ServerMonitor } from './monitor-port.ts';
@@ -16,8 +16,11 @@ export interface LocalServer {
   readonly monitor?: ServerMonitor;
   /** The local files that have a newer format. Absent = the data directory is unknown. */
   readonly newerFiles?: () => Promise<readonly NewerFormat[]>;
-  /** Reads the whole state of the server. Throws ServerError when the server does not answer. */
-  look(signal: AbortSignal): Promise<ServerLook>;
+  /**
+   * Reads the whole state of the server. Throws ServerError when the server does not answer. With `declared`, the publications
+   * of slots are checked in the background, and later looks have the results.
+   */
+  look(signal: AbortSignal, declared?: ReadonlyMap<string, DeclaredSlot>): Promise<ServerLook>;
   /** The few values that cannot wait for the next look. Throws ServerError, on a standby always. */
   glance(signal: AbortSignal): Promise<Glance>;
   /**

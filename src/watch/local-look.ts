@@ -7,6 +7,7 @@ import type { Ledger } from '../domain/local.ts';
 import { type Lsn, maxLsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
+import type { DeclaredSlot } from '../domain/slot.ts';
 import type { NewerFormat } from '../domain/stored-format.ts';
 import type { ManagedServer } from '../postgres/managed-port.ts';
 import { LedgerError, type LocalServer, ServerError } from '../postgres/port.ts';
@@ -30,6 +31,8 @@ export interface LocalPlace {
   readonly managed: ManagedServer | null;
   readonly clock: Clock;
   readonly decodeConfig: ConfigDecoder;
+  /** The slots that the configuration declares now. Absent = publications are not checked. */
+  readonly declaredSlots?: () => ReadonlyMap<string, DeclaredSlot> | undefined;
 }
 
 export type Emit = (news: LocalNews) => void;
@@ -83,7 +86,7 @@ export async function lookOnce(
 ): Promise<ServerLook | null> {
   const { server, managed, clock } = place;
   const startedAtMs = clock.monotonicMs();
-  const seen = await answerOf(clock, stop, 'poll the server', (signal) => server.look(signal));
+  const seen = await answerOf(clock, stop, 'poll the server', (signal) => server.look(signal, place.declaredSlots?.()));
   if (!seen.ok) {
     const trouble = await troubleOf(server, clock, seen.error, stop);
     if (trouble.probed?.probe.identity != null) await readNotes(place, remembered, emit, stop);

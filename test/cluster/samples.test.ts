@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import pg from 'pg';
 import { describe, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
 import { writeOwned } from '../sandbox/base-backup.ts';
@@ -32,6 +33,14 @@ async function useSample(path: string, { agent }: SandboxMember): Promise<void> 
   await writeOwned(agent.configFile, sample.toString());
 }
 
+/** The declaration in the sample of docs/leading.md waits for this publication. */
+async function createPublication({ server }: SandboxMember): Promise<void> {
+  const login = { user: 'postgres', password: 'change-me', database: 'postgres' };
+  const client = new pg.Client({ host: '127.0.0.1', port: server.port, ...login });
+  await client.connect();
+  await client.query('create publication orders').finally(() => client.end());
+}
+
 describe.each([
   { path: 'docs/leading.md', ha: 'manage', declaresSlot: true },
   { path: 'compose/slotkeeper.yml', ha: 'manage', declaresSlot: false },
@@ -48,6 +57,7 @@ describe.each([
       .toBe(200);
     const slot = 'slots.orders={type: logical, database: postgres, plugin: pgoutput}';
     if (!declaresSlot) await slotkeeper(alpha, 'edit-config', '--force', '--set', slot);
+    else await createPublication(alpha);
     await cluster().startAgents('beta');
     await expect.poll(() => readyMembers(alpha, 'orders'), waiting).toEqual(['beta']);
   });

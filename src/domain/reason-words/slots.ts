@@ -1,3 +1,4 @@
+import { listed } from '../../base/listed.ts';
 import { sizeText } from '../../base/size.ts';
 import { heartbeat } from '../heartbeat.ts';
 import { formatLsn, type Lsn } from '../lsn.ts';
@@ -11,6 +12,14 @@ export const slotReasons = {
 
   not_created: () => 'not created yet',
   not_created_by_leader: () => 'not created: this member does not hold the leader key',
+  awaits_publications: ({
+    database,
+    publications,
+  }: {
+    readonly database: string;
+    readonly publications: readonly string[];
+  }) =>
+    `it is created once the database ${database} has the publication${publications.length === 1 ? '' : 's'} ${listed(publications, 'and', 5)}`,
   being_created: () => 'it is being created, and waits for the running transactions to end',
   no_wal_reserved: () => 'it reserves no WAL until it is used for the first time',
   temporary: () => 'it is a temporary slot',

@@ -33,6 +33,18 @@ export const slotProblems = {
     toDo: 'Create the database, or correct the name with `slotkeeper edit-config`.',
     over: slotsSayReady,
   },
+  slot_publication_missing: {
+    means:
+      'A declared slot names a publication that its database lacks. If the slot exists, its consumer fails, or from PostgreSQL 18 on silently misses changes.',
+    byItself: 'A slot that does not exist yet is created a few seconds after its publications.',
+    toDo: 'Create the publication, or correct its name with `slotkeeper edit-config`. The consumer of an existing slot then needs a new snapshot.',
+    over: slotsSayReady,
+  },
+  slot_predates_publication: {
+    means:
+      'This `pgoutput` slot has changes from before its publication existed. Up to PostgreSQL 17, decoding fails there with "publication does not exist", although the publication exists now.',
+    toDo: "Stop the consumer, and advance the slot with the statement in the message. That discards its undelivered changes, so take a new snapshot of the consumer's tables afterwards. To prevent this, declare slots with `publications`.",
+  },
   slot_waits_for_transaction: {
     means:
       'A long-running transaction blocks the creation of a logical slot. PostgreSQL waits for all running transactions to end.',

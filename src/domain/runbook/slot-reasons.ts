@@ -13,6 +13,11 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     means: 'This primary does not hold the leader key, so its agent creates no slots.',
     toDo: 'If this persists, `slotkeeper list` shows which member holds the key, and `slotkeeper plan` shows why this one does not.',
   },
+  awaits_publications: {
+    means: 'The declaration of this slot names publications that the agent has not found in its database yet.',
+    byItself: 'The slot is created a few seconds after they exist.',
+    toDo: 'Create the publications, or correct their names with `slotkeeper edit-config`.',
+  },
   being_created: {
     means: 'PostgreSQL finishes creating the slot once the running transactions have ended.',
     toDo: 'If this persists, end the oldest transaction on the primary. The problem `slot_waits_for_transaction` names it.',

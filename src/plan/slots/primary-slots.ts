@@ -23,6 +23,7 @@ import { isToBeMarked } from '../../view/slots/marks.ts';
 import { templatesSince } from '../../view/slots/method.ts';
 import { undecodableWith } from '../../view/slots/output-plugins.ts';
 import { wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
+import { awaitedPublications } from '../../view/slots/publications.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -31,6 +32,7 @@ import { mayPublish } from '../leadership.ts';
 import { hasRoom, roomProblem, roomReason } from './budget.ts';
 import { dropUnused } from './drop-unused.ts';
 import { planPrimaryDrops } from './primary-drops.ts';
+import { publicationProblems } from './publication-problems.ts';
 import { mayRecreate, undeclaredRecreations } from './recreation.ts';
 import { isMade, retirementProblems } from './retiring-slots.ts';
 import { isLossRecorded } from './slot-history.ts';
@@ -104,7 +106,7 @@ function createLogical(
     return hold(`slot ${name}`, { code: 'loss_not_recorded' });
   const reason = obstacle(look, name, declared);
   if (reason !== null) return hold(`slot ${name}`, { code: 'problem', problem: reason.code, what: reason.what });
-  const refused = undecodableWith(look, declared.plugin);
+  const refused = undecodableWith(look, declared.plugin) ?? awaitedPublications(look, name, declared);
   if (refused !== null) return hold(`slot ${name}`, refused);
   const isDeclared = view.config?.slots.has(name) === true;
   const waiting = isDeclared ? withoutTemplate(view, look, name, declared) : [];
@@ -206,6 +208,7 @@ export function declaredSlotProblems(view: View): readonly Problem[] {
   const look = freshLook(view.local);
   const problems = [...retirementProblems(view)];
   if (look?.role !== 'primary' || view.config === null) return problems;
+  problems.push(...publicationProblems(view.config, look));
   for (const [name, declared] of view.config.slots) {
     const slot = findSlot(look, name);
     if (declared.type === 'physical') {

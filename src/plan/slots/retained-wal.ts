@@ -11,13 +11,13 @@ const brokenBytes = 64n * 2n ** 20n;
 const unusedBytes = 2n * 2n ** 30n;
 
 /** Unused physical slots that retain much WAL. `member_slots_ttl` does not limit the slot of a member whose agent runs. */
-export function retainedWalProblems(view: View, look: ServerLook): readonly Problem[] {
+export function retainedWalProblems({ consul }: View, look: ServerLook): readonly Problem[] {
   const end = positionOf(look) ?? 0n;
   return physicalSlots(look).flatMap(({ name, active, restartLsn, invalidation }): readonly Problem[] => {
     const bytes = end - (restartLsn ?? end);
     if (active || invalidation !== undefined || bytes < brokenBytes) return [];
     const [broken] =
-      [...(view.consul.keys?.members ?? [])].find(
+      [...(consul.keys?.members ?? [])].find(
         ([member, { value }]) =>
           slotNameFromMemberName(member) === name && value?.extras?.problems.includes('no_stream') === true,
       ) ?? [];

@@ -31,6 +31,7 @@ import { nativeVerdict } from './native.ts';
 import { undecodableWith } from './output-plugins.ts';
 import { wantedPhysicalSlots } from './physical-slots.ts';
 import { unprotectedBecause } from './protection.ts';
+import { awaitedPublications } from './publications.ts';
 import { templateFor } from './templates.ts';
 import { excludedBy, protectionOf, unfollowedSlots } from './unprotected.ts';
 
@@ -56,10 +57,12 @@ function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
   for (const name of names) {
     const slot = findSlot(look, name);
     if (slot !== undefined && slot.type !== 'logical') continue;
+    const isToCome = slot === undefined && !lost.has(name);
+    const awaited = isToCome ? awaitedPublications(look, name, config?.slots.get(name)) : null;
     verdicts.push({
       slot: name,
       type: 'logical',
-      verdict: verdictOnPrimary(slot, lost.get(name), holdsLeader(view)),
+      verdict: awaited === null ? verdictOnPrimary(slot, lost.get(name), holdsLeader(view)) : notReady(awaited),
       position: slot?.confirmedFlushLsn ?? null,
     });
   }
@@ -77,9 +80,9 @@ function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
 }
 
 /** PostgreSQL lists a slot while its creation waits for running transactions, which can take hours. */
-function isBeingCreated(view: View, slot: LogicalSlot): boolean {
+function isBeingCreated({ config }: View, slot: LogicalSlot): boolean {
   if (slot.confirmedFlushLsn !== null || isTransient(slot) || isTemplateName(slot.name)) return false;
-  return excludedBy(view.config, slot) === null;
+  return excludedBy(config, slot) === null;
 }
 
 function verdictOnPrimary(slot: LogicalSlot | undefined, lost: LostSlot | undefined, leads: boolean): Verdict {

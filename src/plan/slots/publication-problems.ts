@@ -1,0 +1,55 @@
+import { identifiers, inProse, sql, typed } from '../../base/command.ts';
+import { listed } from '../../base/listed.ts';
+import type { DynamicConfig } from '../../domain/config.ts';
+import type { Problem } from '../../domain/problem.ts';
+import { skipsMissingPublicationsSince } from '../../domain/publications.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { majorOf } from '../../domain/version.ts';
+import { findSlot } from '../../view/select.ts';
+import { missingPublications } from '../../view/slots/publications.ts';
+
+/** Slots on the primary that wait for a publication, or cannot deliver because of one. */
+export function publicationProblems(config: DynamicConfig, look: ServerLook): readonly Problem[] {
+  return [...(look.publications ?? [])].flatMap(([name, { database, tooNew }]) => {
+    const missing = missingPublications(look, name, config.slots.get(name)) ?? [];
+    const exists = findSlot(look, name) !== undefined;
+    return [
+      ...(missing.length > 0 ? [missingProblem(look, name, database, missing)] : []),
+      ...(tooNew.length > 0 && exists ? [tooNewProblem(name, database, tooNew)] : []),
+    ];
+  });
+}
+
+function missingProblem(look: ServerLook, slot: string, database: string, missing: readonly string[]): Problem {
+  const exists = findSlot(look, slot) !== undefined;
+  const lacks = `the database ${inProse(database)} lacks ${inWords(missing)}`;
+  const consequence =
+    majorOf(look.versionNum) >= skipsMissingPublicationsSince
+      ? 'its consumer silently misses those changes'
+      : 'its consumer fails at the next change';
+  const creations = missing.map((name) => typed(sql`CREATE PUBLICATION ${identifiers([name])} FOR TABLE ...`));
+  return {
+    code: 'slot_publication_missing',
+    subject: slot,
+    severity: exists ? 'error' : 'warning',
+    what: exists
+      ? `the slot ${slot} cannot deliver: ${lacks}, so ${consequence}`
+      : `the slot ${slot} is not created yet: ${lacks}`,
+    fix: `in that database, run ${listed(creations, 'and', 5)} with your tables, or correct slots.${slot}.publications with \`slotkeeper edit-config\``,
+  };
+}
+
+function tooNewProblem(slot: string, database: string, tooNew: readonly string[]): Problem {
+  const advance = typed(sql`SELECT pg_replication_slot_advance(${slot}, pg_current_wal_lsn());`);
+  return {
+    code: 'slot_predates_publication',
+    subject: slot,
+    severity: 'error',
+    what: `the slot ${slot} cannot deliver: it has changes from before ${inWords(tooNew)} existed, and pgoutput fails on them`,
+    fix: `stop its consumer, and run on the primary, in the database ${inProse(database)}: ${advance}; this discards the undelivered changes, so take a new snapshot of the consumer's tables afterwards`,
+  };
+}
+
+function inWords(publications: readonly string[]): string {
+  return `the publication${publications.length === 1 ? '' : 's'} ${listed(publications.map(inProse), 'and', 5)}`;
+}
