@@ -23,11 +23,42 @@ export interface RetentionSample {
   readonly restarts: ReadonlyMap<string, Lsn>;
 }
 
-/** What a primary remembers in order to report on its consumers. */
+/** Since when a consumer has confirmed nothing although there was more WAL, and where the WAL ended then. */
+export interface Stall {
+  readonly confirmed: Lsn | null;
+  readonly atMs: number;
+  readonly end: Lsn;
+}
+
+/** How much WAL a logical slot retains, and what that leads to. */
+export interface Retention {
+  readonly bytes: number;
+  /** What runs out first, and how much more WAL it allows; null = neither is known to. */
+  readonly room: { readonly of: 'disk' | 'max_slot_wal_keep_size'; readonly bytes: number } | null;
+  /** Until then, at the present rate; null = the slot retains no more over time, or that is not known yet. */
+  readonly secondsLeft: number | null;
+}
+
+/** A slot that retains too much WAL, or did so a moment ago. */
+export interface RetentionAlarm extends Retention {
+  /** Null = it has ended. */
+  readonly severity: 'warning' | 'error' | null;
+  readonly lastDueAtMs: number;
+  /** It returned soon after its end, so it now outlasts the pauses. */
+  readonly isRecurring: boolean;
+}
+
+/** What a member remembers in order to report on consumers and on retained WAL. */
 export interface ConsumerWatch {
+  /** Empty on a standby. */
   readonly reports: ReadonlyMap<string, ConsumerReport>;
-  /** Oldest first. Empty without `max_slot_wal_keep_size`. */
+  /** Oldest first. */
   readonly samples: readonly RetentionSample[];
+  /** Empty without `max_slot_wal_keep_size`. */
+  readonly stalls: ReadonlyMap<string, Stall>;
+  /** The WAL that this server skipped when it became the primary; null = none is known. */
+  readonly skipped: { readonly from: Lsn; readonly to: Lsn } | null;
+  readonly alarms: ReadonlyMap<string, RetentionAlarm>;
 }
 
 /** The counterpart of `safe_wal_size` in `pg_replication_slots`, but never negative; null = no limit applies. */

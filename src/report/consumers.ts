@@ -14,7 +14,8 @@ export function invalidationText({ safeBytes, secondsLeft }: Consumer): string |
   if (safeBytes === null) return null;
   if (safeBytes === 0) return 'at the next checkpoint';
   const room = `${sizeText(safeBytes)} left`;
-  if (secondsLeft === null) return `not expected (${room})`;
+  // A consumer can stall at any moment, so the lack of an estimate promises nothing.
+  if (secondsLeft === null) return `after ${sizeText(safeBytes)} more WAL`;
   const days = Math.round(secondsLeft / daySeconds);
   return `in about ${days > 2 ? `${days} days` : duration(secondsLeft * 1_000)} (${room})`;
 }

@@ -69,6 +69,12 @@ export const slotProblems = {
     toDo: 'If the disk has room, immediately raise `max_slot_wal_keep_size` (a reload is enough). Then start the consumer, or find out why it is slow.',
     over: "The slot's lag in `slotkeeper slots` decreases.",
   },
+  slot_retains_wal: {
+    means:
+      'A logical slot retains 2 GiB of WAL, or much compared with the free disk space or with `max_slot_wal_keep_size`. PostgreSQL stops when `pg_wal` is full. The message estimates the time left.',
+    toDo: "Start the consumer, or find out why it does not confirm. A consumer whose database is quiet needs a heartbeat there: `SELECT pg_logical_emit_message(true, 'heartbeat', '')`. Remove a slot that is no longer needed. `max_slot_wal_keep_size` protects the disk at the cost of the slot.",
+    over: 'The warning disappears from `slotkeeper status` when the slot retains half as much.',
+  },
   restart_never: {
     means:
       'Some slots cannot be copied to this standby until their consumers advance or you allow a restart. `failover_slots.restart` forbids the restart.',
@@ -91,7 +97,7 @@ export const slotProblems = {
   },
   idle_slot_wal: {
     means:
-      'An unused physical slot retains WAL and can fill the disk. It is reported from 2 GiB, or from 64 MiB if its member cannot stream.',
+      'An unused physical slot retains WAL and can fill the disk. It is reported from 2 GiB, or from 64 MiB if its member cannot stream or the disk is nearly full.',
     toDo: 'Start or repair the standby, or rebuild it if the WAL that it needs is gone. `max_slot_wal_keep_size` limits what any slot retains.',
     over: 'The warning disappears from `slotkeeper status`.',
   },

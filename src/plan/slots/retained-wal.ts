@@ -1,31 +1,77 @@
+import { sql, typed } from '../../base/command.ts';
 import { sizeText } from '../../base/size.ts';
+import type { Retention } from '../../domain/consumer.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { positionOf, type ServerLook } from '../../domain/server.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
-import { physicalSlots } from '../../view/select.ts';
+import { isTemplateName } from '../../domain/template.ts';
+import { followedSlots, physicalSlots } from '../../view/select.ts';
+import { leastWalBytes, muchWalBytes } from '../../view/slots/retention-alarms.ts';
 import type { View } from '../../view/view.ts';
 
-/** For a member that reports that it cannot stream. */
-const brokenBytes = 64n * 2n ** 20n;
-/** For any other slot. This is more than a failover skips. */
-const unusedBytes = 2n * 2n ** 30n;
+/** Slots that retain much WAL, or WAL that nobody needs. */
+export function retainedWalProblems(view: View, look: ServerLook): readonly Problem[] {
+  return [...logicalProblems(view, look), ...physicalProblems(view, look)];
+}
 
-/** Unused physical slots that retain much WAL. `member_slots_ttl` does not limit the slot of a member whose agent runs. */
-export function retainedWalProblems({ consul }: View, look: ServerLook): readonly Problem[] {
+function logicalProblems(view: View, look: ServerLook): readonly Problem[] {
+  return [...(view.memory.consumerWatch?.alarms ?? [])].flatMap(([name, alarm]): readonly Problem[] => {
+    const { severity, bytes, isRecurring } = alarm;
+    if (severity === null) return [];
+    const what = `the slot ${name} retains ${sizeText(bytes)} of WAL${isRecurring ? ', and keeps falling behind' : ''}${outlookOf(alarm)}`;
+    return [{ code: 'slot_retains_wal', subject: name, severity, what, fix: logicalFix(view, look, name) }];
+  });
+}
+
+function outlookOf({ room, secondsLeft }: Retention): string {
+  if (room === null) return '';
+  const left = sizeText(room.bytes);
+  const when = secondsLeft === null ? null : `in about ${timeText(secondsLeft)}`;
+  if (room.of === 'disk') return `; ${left} of disk space is free${when === null ? '' : `, and runs out ${when}`}`;
+  if (room.bytes === 0) return '; the next checkpoint invalidates it';
+  return `; max_slot_wal_keep_size invalidates it after ${left} more${when === null ? '' : `, ${when}`}`;
+}
+
+function timeText(seconds: number): string {
+  if (seconds < 120) return `${seconds} s`;
+  if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;
+  return seconds < 172_800 ? `${Math.round(seconds / 3_600)} h` : `${Math.round(seconds / 86_400)} days`;
+}
+
+function logicalFix(view: View, look: ServerLook, name: string): string {
+  const drop = typed(sql`SELECT pg_drop_replication_slot(${name});`);
+  if (look.role === 'standby') {
+    const isOurs = isTemplateName(name) || followedSlots(view)?.some((slot) => slot.name === name) !== false;
+    return isOurs
+      ? "let the consumers catch up, or add disk space; if they have caught up, see this standby's log for why the slot does not advance"
+      : `if nothing needs the slot, run on this standby: ${drop}`;
+  }
+  const removal = view.config?.slots.has(name) === true ? 'remove its declaration' : `run ${drop}`;
+  const advice =
+    view.memory.consumerWatch?.reports.get(name)?.isConnected === true
+      ? 'find out why its consumer does not confirm; one whose database is quiet needs a heartbeat there'
+      : 'start its consumer';
+  return `${advice}; if the slot is no longer needed, ${removal}`;
+}
+
+/** Unused physical slots. `member_slots_ttl` does not limit the slot of a member whose agent runs. */
+function physicalProblems({ consul }: View, look: ServerLook): readonly Problem[] {
   const end = positionOf(look) ?? 0n;
+  // Both are more than a failover skips.
+  const tooMuch = Math.min(muchWalBytes, Number(look.walFreeBytes ?? Infinity) * 2);
   return physicalSlots(look).flatMap(({ name, active, restartLsn, invalidation }): readonly Problem[] => {
-    const bytes = end - (restartLsn ?? end);
-    if (active || invalidation !== undefined || bytes < brokenBytes) return [];
+    const bytes = Number(end - (restartLsn ?? end));
+    if (active || invalidation !== undefined || bytes < leastWalBytes) return [];
     const [broken] =
       [...(consul.keys?.members ?? [])].find(
         ([member, { value }]) =>
           slotNameFromMemberName(member) === name && value?.extras?.problems.includes('no_stream') === true,
       ) ?? [];
-    if (broken === undefined && bytes < unusedBytes) return [];
+    if (broken === undefined && bytes < tooMuch) return [];
     const what = `the unused physical slot ${name} holds ${sizeText(bytes)} of WAL`;
     const fix =
       broken === undefined
-        ? 'start its standby, remove the slot, or set max_slot_wal_keep_size'
+        ? `start its standby, or set max_slot_wal_keep_size; if the slot is no longer needed, remove any declaration of it and run ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`
         : `repair replication on ${broken}, which reports no_stream`;
     return [{ code: 'idle_slot_wal', subject: name, severity: 'warning', what, fix }];
   });

@@ -1,10 +1,12 @@
 import { equal } from '../../base/equal.ts';
-import type { ConsumerReport, ConsumerWatch, RetentionSample } from '../../domain/consumer.ts';
-import type { Lsn } from '../../domain/lsn.ts';
-import { defaultWalSegmentBytes, type ReplicationClient, type ServerLook } from '../../domain/server.ts';
+import type { ConsumerReport, ConsumerWatch, RetentionSample, Stall } from '../../domain/consumer.ts';
+import { type Lsn, minLsn } from '../../domain/lsn.ts';
+import { defaultWalSegmentBytes, positionOf, type ReplicationClient, type ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type LogicalSlot } from '../../domain/slot.ts';
 import { isTransient, logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
+import { closedBecause } from './positions.ts';
+import { alarmsAfter } from './retention-alarms.ts';
 
 const sampleEveryMs = 30_000;
 /** Rates are averages over this time. */
@@ -14,29 +16,66 @@ const shortestWindowMs = 3_000;
 const stepMs = 60_000;
 /** An idle server writes fewer bytes per second than this. */
 const leastGrowth = 256;
+/** Most consumers confirm at least every ten seconds. */
+const stalledAfterMs = 12_000;
+/** With less time left than this, a stalled consumer is not given a whole step. */
+const imminentSeconds = 120;
 
-/** The state of the consumers after one more poll of the server; null = it is a standby. */
+/** The state of the consumers and of the retained WAL after one more poll of the server. */
 export function consumerWatchAfterLook(view: View, look: ServerLook): ConsumerWatch | null {
-  const end = look.currentLsn;
-  if (look.role !== 'primary' || end === null) return null;
-  const before = view.memory.consumerWatch;
+  const end = positionOf(look);
+  if (end === null) return null;
+  const last = view.local.look;
+  const before = last?.role === look.role ? view.memory.consumerWatch : null;
   const slots = logicalSlots(look).filter((slot) => !isTransient(slot));
+  const isSameRun = last?.startedAtWallMs === look.startedAtWallMs && last.timeline === look.timeline;
+  const skipped = skippedAfter(view, look, last?.timeline === look.timeline ? (before?.skipped ?? null) : null);
+  // A skip is no measure of how fast the WAL grows.
+  const isComparable = (earlier: { readonly end: Lsn }): boolean => isSameRun && earlier.end >= (skipped?.to ?? 0n);
+  const samples = samplesAfter(before?.samples.filter(isComparable) ?? [], slots, end, view.nowMs);
+  const alarms = alarmsAfter(view, look, before?.alarms ?? new Map(), (slot) => ({
+    skipped,
+    invalidAt: invalidationPoint(slot, look),
+    growth: retainedGrowth(slot, samples, end, view.nowMs),
+  }));
+  const [reports, stalls] = [new Map<string, ConsumerReport>(), new Map<string, Stall>()];
   const clients = new Map(look.replication.map((client) => [client.slotName, client]));
   // After a failed poll, a change may have happened at any time since the last good one.
   const moment = { wallMs: Math.floor(view.nowWallMs), isWatched: view.local.contact.kind === 'good' };
-  const isSameRun = view.local.look?.startedAtWallMs === look.startedAtWallMs;
-  const earlier = isSameRun ? (before?.samples ?? []) : [];
-  const samples = look.settings.maxSlotWalKeepBytes === null ? [] : samplesAfter(earlier, slots, end, view.nowMs);
-  const reports = slots.map((slot): readonly [string, ConsumerReport] => {
+  for (const slot of look.role === 'primary' ? slots : []) {
     const known = before?.reports.get(slot.name);
     const connection = connectionOf(known, clients.get(slot.name), moment);
     const invalidAt = invalidationPoint(slot, look);
-    const growth = invalidAt === null ? 0 : growthOf(slot, connection.isConnected, samples, end, view.nowMs);
+    let growth = 0;
+    if (invalidAt !== null) {
+      const { confirmedFlushLsn: confirmed } = slot;
+      const earlier = before?.stalls.get(slot.name);
+      const isStalled = earlier?.confirmed === confirmed && isComparable(earlier) && (confirmed ?? 0n) < end;
+      const stall = isStalled ? earlier : { confirmed, atMs: view.nowMs, end };
+      stalls.set(slot.name, stall);
+      growth = Math.max(
+        growthOf(slot, connection.isConnected, samples, end, view.nowMs),
+        imminentGrowth(stall, samples, end, invalidAt, view.nowMs),
+      );
+    }
     const report = { ...connection, invalidAt, growth };
     // Unchanged reports keep their objects, which makes later comparisons cheap.
-    return [slot.name, known !== undefined && equal(known, report) ? known : report];
-  });
-  return { reports: new Map(reports), samples };
+    reports.set(slot.name, known !== undefined && equal(known, report) ? known : report);
+  }
+  return { reports, samples, stalls, skipped, alarms };
+}
+
+/** Whoever promotes through slotkeeper leaves a note of the skip. After any other promotion, the agent sees its own skip. */
+function skippedAfter(view: View, look: ServerLook, known: ConsumerWatch['skipped']): ConsumerWatch['skipped'] {
+  const { currentLsn: end, skipWindow, settings } = look;
+  if (end === null) return null;
+  if (skipWindow !== undefined && end >= skipWindow.beyond) {
+    const segment = BigInt(settings.walSegmentBytes ?? defaultWalSegmentBytes);
+    return { from: skipWindow.from, to: minLsn(end, (skipWindow.beyond / segment + 1n) * segment) };
+  }
+  if (!settings.closedToWriters && closedBecause(view) === null) return known;
+  const last = view.local.look === null ? null : positionOf(view.local.look);
+  return { from: known?.from ?? last ?? end, to: end };
 }
 
 type Connection = Omit<ConsumerReport, 'invalidAt' | 'growth'>;
@@ -82,25 +121,53 @@ function samplesAfter(
   return [...earlier.filter(({ atMs }) => nowMs - atMs <= windowMs), { atMs: nowMs, end, restarts }];
 }
 
-/**
- * A slot that stands still retains all new WAL. One that moves but lags retains the difference between both rates. One that
- * keeps up retains no more over time.
- */
+/** Like `retainedGrowth`, but 0 for a slot that keeps up in steps. */
 function growthOf(
-  { name, restartLsn }: LogicalSlot,
+  slot: LogicalSlot,
   isConnected: boolean,
   samples: readonly RetentionSample[],
   end: Lsn,
   nowMs: number,
 ): number {
+  const { name, restartLsn } = slot;
   const known = samples.filter(({ restarts }) => restarts.has(name));
   const [oldest] = known;
-  if (oldest === undefined || restartLsn === null || nowMs - oldest.atMs < shortestWindowMs) return 0;
+  if (oldest === undefined || restartLsn === null) return 0;
   const stepAgo = known.findLast(({ atMs }) => nowMs - atMs >= stepMs);
   const isStill = (stepAgo ?? oldest).restarts.get(name) === restartLsn;
   const isBehind = stepAgo === undefined ? isStill && !isConnected : isStill || restartLsn < stepAgo.end;
-  if (!isBehind) return 0;
+  return isBehind ? retainedGrowth(slot, known, end, nowMs) : 0;
+}
+
+/** A slot that stands still retains all new WAL. One that moves retains the difference between both rates. */
+function retainedGrowth(
+  { name, restartLsn }: LogicalSlot,
+  samples: readonly RetentionSample[],
+  end: Lsn,
+  nowMs: number,
+): number {
+  const oldest = samples.find(({ restarts }) => restarts.has(name));
+  if (oldest === undefined || restartLsn === null) return 0;
+  const isStill = samples.findLast(({ atMs }) => nowMs - atMs >= stepMs)?.restarts.get(name) === restartLsn;
   const released = isStill ? 0n : restartLsn - (oldest.restarts.get(name) ?? restartLsn);
-  const growth = Math.round((Number(end - oldest.end - released) * 1_000) / (nowMs - oldest.atMs));
-  return growth < leastGrowth ? 0 : growth;
+  return rateOf(end - oldest.end - released, nowMs - oldest.atMs);
+}
+
+/** The recent rate of the WAL, if the consumer has stalled and its slot is about to reach the limit at that rate; otherwise 0. */
+function imminentGrowth(
+  stall: Stall,
+  samples: readonly RetentionSample[],
+  end: Lsn,
+  invalidAt: Lsn,
+  nowMs: number,
+): number {
+  if (nowMs - stall.atMs < stalledAfterMs) return 0;
+  const since = samples.findLast(({ atMs }) => atMs > stall.atMs && nowMs - atMs >= stalledAfterMs) ?? stall;
+  const rate = rateOf(end - since.end, nowMs - since.atMs);
+  return Number(invalidAt - end) < rate * imminentSeconds ? rate : 0;
+}
+
+function rateOf(bytes: bigint, ms: number): number {
+  const rate = ms < shortestWindowMs ? 0 : Math.round((Number(bytes) * 1_000) / ms);
+  return rate < leastGrowth ? 0 : rate;
 }

@@ -120,9 +120,19 @@ describe('the time until invalidation', () => {
     }
   });
 
+  test('is estimated within seconds for a connected consumer that stalls close to the limit', () => {
+    const stallsAt = (at: number) => (second: number) => ({
+      ...{ client: debezium, limit: 64n * mib, end: writing(second), restart: writing(Math.min(second, at)) },
+    });
+    for (const at of [0, 200]) {
+      expect(consumerOf(during(at + 10, stallsAt(at))).secondsLeft).toBeNull();
+      expect(consumerOf(during(at + 15, stallsAt(at))).secondsLeft).toBeLessThan(70);
+    }
+  });
+
   test('is not estimated on an idle server, or without a limit', () => {
     const idle = during(400, (second) => ({ end: 20n * mib + BigInt(second * 4) }));
-    expect(invalidationText(consumerOf(idle))).toBe('not expected (1 GB left)');
+    expect(invalidationText(consumerOf(idle))).toBe('after 1 GB more WAL');
     expect(invalidationText(consumerOf(during(60, (second) => ({ end: writing(second), limit: null }))))).toBeNull();
   });
 
@@ -240,6 +250,6 @@ test('a slot that reaches its limit within an hour is part of the assessment', (
     concernsIn(published(during(120, (second) => ({ end: writing(second), limit })))).flatMap((concern) =>
       concern.subject === 'consumer' ? [concern.found] : [],
     );
-  expect(found(1_024n * mib)).toEqual(['max_slot_wal_keep_size will soon invalidate orders']);
+  expect(found(1_024n * mib)).toEqual(['max_slot_wal_keep_size will soon invalidate orders (123 MB behind)']);
   expect(found(100_000n * mib)).toEqual([]);
 });
