@@ -57,6 +57,10 @@ export interface RunOptions {
   readonly onHangup: (reload: () => void) => void;
   /** Aborted when the agent must stop. The abort reason is a `Leaving`; without one, `in_order` counts. */
   readonly stop: AbortSignal;
+  /** Why the agent runs in its mode, for the log. */
+  readonly modeNote?: string;
+  /** Aborted when the agent must start again in another mode, or on another port. */
+  readonly outdated?: AbortSignal;
   /** Starts the part that serves REST clients; by default a thread of the built program. */
   readonly startFront?: StartFront;
 }
@@ -75,10 +79,11 @@ const copyCheckMs = 20_000;
  */
 export async function runAgent(
   config: AgentConfig,
-  { agentVersion, env, file, onHangup, stop, startFront }: RunOptions,
-): Promise<'stopped' | 'patroni_found'> {
+  { agentVersion, env, file, onHangup, stop, modeNote, outdated, startFront }: RunOptions,
+): Promise<'stopped' | 'outdated'> {
   let latest = config;
   const patroni = new AbortController();
+  const ending = AbortSignal.any([stop, patroni.signal, ...(outdated === undefined ? [] : [outdated])]);
   const { settings: log, mistakes } = logSettings(config.log, env);
   // Beside Patroni, two programs would rotate the same file.
   const { logger, adopt: adoptLog } = openLog(log, config.ha === 'beside' ? 'slotkeeper.log' : 'patroni.log');
@@ -92,6 +97,7 @@ export async function runAgent(
     user: ownName(),
   } as const;
   logEvent(started, logger, name);
+  if (modeNote !== undefined) logger.info(modeNote);
   for (const mistake of mistakes) logger.warn({ mistake }, `Invalid environment variable: ${mistake}`);
   const logUnused = ({ unused }: AgentConfig): void => {
     // In the other modes the file is often shared with the program that uses these settings.
@@ -194,7 +200,7 @@ export async function runAgent(
   if (stop.aborted) onStop();
   else stop.addEventListener('abort', onStop, { once: true });
 
-  const turns$ = agent(settings, ports, stopped(AbortSignal.any([stop, patroni.signal]))).pipe(
+  const turns$ = agent(settings, ports, stopped(ending)).pipe(
     tap((turn) => {
       const { keys } = turn.view.consul;
       isPaused = turn.plan.member.pause;
@@ -242,8 +248,11 @@ export async function runAgent(
       );
       throw error;
     })
-    .finally(() => rest.close());
-  return stop.aborted || !patroni.signal.aborted ? 'stopped' : 'patroni_found';
+    .finally(() => {
+      stop.removeEventListener('abort', onStop);
+      return rest.close();
+    });
+  return stop.aborted || !ending.aborted ? 'stopped' : 'outdated';
 }
 
 function requestPolicy({ restapi }: AgentConfig): RequestPolicy {

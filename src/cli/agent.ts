@@ -1,9 +1,13 @@
 import { existsSync } from 'node:fs';
-import { besidePatroni } from '../config/beside-patroni.ts';
-import { besideWhoLeads } from './doctor/beside-patroni.ts';
+import { setTimeout as delay } from 'node:timers/promises';
+import { equal } from '../base/equal.ts';
 import { loadAgentConfig, type AgentConfig, type LoadedConfig } from '../config/agent.ts';
+import { besidePatroni, bootstrapNote } from '../config/patroni-file.ts';
+import { adopt } from '../config/reload.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { ConfigurationError, mistakes } from './failure.ts';
+import { gatherEvidence } from './mode/evidence.ts';
+import { besideBy, describeBeside, type Beside } from './mode/mode.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { programVersion } from './version.ts';
 
@@ -14,35 +18,85 @@ export interface AgentFileOptions {
   readonly ha: string | null;
 }
 
+/** How often an agent whose mode is not settled looks for further evidence. */
+const reviewEveryMs = 1_000;
+
 /** `slotkeeper agent`: runs until it is told to stop. */
 export async function agent(options: AgentFileOptions, terminal: Terminal): Promise<ExitCode> {
   const hadFile = existsSync(options.configFile);
+  let given = await configAsGiven(options, terminal);
   // Loaded late, so that a wrong configuration is reported at once.
-  let config = await agentConfig(options, terminal);
   const { runAgent } = await import('../run.ts');
   const { env, stop, onHangup } = terminal;
-  const read = async (): Promise<LoadedConfig> => {
-    // The environment must not stand in for a file that has disappeared.
-    const loaded = await load(options, hadFile && !existsSync(options.configFile) ? { env: {} } : terminal);
-    // The file does not mention the Patroni that was found. REST may have moved to the port after Patroni's, and stays there.
-    if (config.ha !== 'beside' || !('config' in loaded) || loaded.config.ha === 'manage') return loaded;
-    return { config: besidePatroni(loaded.config, config.restapi.listen.port - 1) };
-  };
-  const file = { path: options.configFile, read };
-  // If a Patroni appears, the agent starts again, and leaves everything but the slots to it.
-  while ((await runAgent(config, { agentVersion: programVersion(), env, file, onHangup, stop })) === 'patroni_found') {
-    config = await besideWhoLeads(config, stop);
+  for (;;) {
+    const beside = await besideNow(given, stop);
+    const config = inMode(given, beside);
+    const read = async (): Promise<LoadedConfig> => {
+      // The environment must not stand in for a file that has disappeared.
+      const loaded = await load(options, hadFile && !existsSync(options.configFile) ? { env: {} } : terminal);
+      if (!('config' in loaded) || loaded.config.ha === 'manage') return loaded;
+      given = adopt(given, loaded.config).config;
+      return { config: inMode(loaded.config, beside) };
+    };
+    const review = new AbortController();
+    if (beside !== null) void reviewMode(() => given, beside, review);
+    const ended = await runAgent(config, {
+      agentVersion: programVersion(),
+      env,
+      file: { path: options.configFile, read },
+      onHangup,
+      stop,
+      outdated: review.signal,
+      ...(beside === null ? {} : { modeNote: describeBeside(beside, config.scope, config.restapi.listen.port) }),
+    }).finally(() => review.abort());
+    if (ended === 'stopped') return exitCodes.ok;
   }
-  return exitCodes.ok;
 }
 
-/** The configuration of an agent. Throws ConfigurationError with everything that is wrong with it. */
+/** Aborts `review` as soon as the evidence calls for another mode or port than `first` did. Ends when both are known. */
+async function reviewMode(given: () => AgentConfig, first: Beside, review: AbortController): Promise<void> {
+  const { signal } = review;
+  const portsWith = (beside: Beside): readonly number[] => {
+    const { listen, connectAddress } = inMode(given(), beside).restapi;
+    return [listen.port, connectAddress.port];
+  };
+  let { isModeKnown, isPortKnown } = first;
+  while (!(isModeKnown && isPortKnown) && (await delay(reviewEveryMs, true, { signal }).catch(() => false))) {
+    const evidence = await gatherEvidence(given(), signal).catch(() => null);
+    if (evidence === null) continue;
+    const beside = besideBy(given().patroni, evidence);
+    if (beside === null) {
+      // A Patroni that was known to be here has only stopped.
+      if (!isModeKnown) review.abort();
+      continue;
+    }
+    if (beside.patroniPort !== null && !equal(portsWith(beside), portsWith(first))) review.abort();
+    isModeKnown ||= beside.isModeKnown;
+    isPortKnown ||= beside.isPortKnown;
+  }
+}
+
+/** The configuration of an agent, in the mode that it would run in now. Throws ConfigurationError with everything that is wrong with it. */
 export async function agentConfig(
   options: AgentFileOptions,
   terminal: Pick<Terminal, 'env' | 'stop'>,
 ): Promise<AgentConfig> {
+  const given = await configAsGiven(options, terminal);
+  return inMode(given, await besideNow(given, terminal.stop));
+}
+
+async function besideNow(given: AgentConfig, signal: AbortSignal): Promise<Beside | null> {
+  return given.ha === 'manage' ? null : besideBy(given.patroni, await gatherEvidence(given, signal));
+}
+
+function inMode(given: AgentConfig, beside: Beside | null): AgentConfig {
+  if (beside === null) return given;
+  return { ...besidePatroni(given, beside.patroniPort), notes: given.notes.filter((note) => note !== bootstrapNote) };
+}
+
+async function configAsGiven(options: AgentFileOptions, terminal: Pick<Terminal, 'env'>): Promise<AgentConfig> {
   const loaded = await load(options, terminal);
-  if ('config' in loaded) return besideWhoLeads(loaded.config, terminal.stop);
+  if ('config' in loaded) return loaded.config;
   if (loaded.isEmpty === true)
     throw new ConfigurationError(`${options.configFile} has no settings yet; run slotkeeper init to write them`, []);
   throw new ConfigurationError(`${mistakes(loaded.problems)} in ${options.configFile}`, loaded.problems);

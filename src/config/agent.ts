@@ -21,9 +21,9 @@ import {
   type About,
   type Field,
 } from './field.ts';
-import { besidePatroni } from './beside-patroni.ts';
 import { namesCluster, readDocument } from './document.ts';
 import { namespace, scopeName, segment } from './names.ts';
+import { besidePatroni, bootstrapNote, patroniHints, type PatroniHints } from './patroni-file.ts';
 import { bootstrapSection, type BootstrapConfig } from './sections/bootstrap.ts';
 import { consulSection, type ConsulConfig } from './sections/consul.ts';
 import { ctlSection, peerAccess, type RestAccess } from './sections/ctl.ts';
@@ -52,6 +52,7 @@ export interface AgentConfig {
   readonly log: LogConfig;
   /** The settings that take effect only with `ha: manage`; null = `ha: observe`. */
   readonly managed: ManagedConfig | null;
+  readonly patroni: PatroniHints;
   /** Settings in the file that slotkeeper does not use; logged at the start, and when a reload changes them. */
   readonly unused: readonly string[];
   /** What else is logged once, at the start. */
@@ -99,22 +100,22 @@ function decodeSources(sources: readonly Source[], env: Environment, given: read
   const document = readDocument(sources, env, given);
   if ('problems' in document) return document;
   const { read, problems, notes, unused } = document.decode(agentFile);
-  return read === wrong ? { problems, isEmpty: document.isEmpty } : { config: { ...read, unused, notes } };
+  if (read === wrong) return { problems, isEmpty: document.isEmpty };
+  const mayMeanManage = read.patroni.ha === null && read.patroni.hasBootstrap;
+  return { config: { ...read, unused, notes: mayMeanManage ? [bootstrapNote, ...notes] : notes } };
 }
 
 type AgentFile = Omit<AgentConfig, 'unused' | 'notes'>;
+type Sections = Omit<AgentFile, 'patroni'>;
 
 /** Reads a file in the way that its `ha` requires. */
 const agentFile: Field<AgentFile> = (file, place) => {
   const asked = isMap(file) ? ownValue(file, 'ha') : null;
-  if (isMap(file) && isAbsent(asked) && !isAbsent(ownValue(file, 'bootstrap'))) {
-    const note = 'with ha: manage, slotkeeper would use the bootstrap section and promote servers';
-    place.report({ kind: 'adjusted', path: ['ha'], found: null, allowed: 'observe', note });
-  }
   const mode = ha(asked, child(place, 'ha'));
   const read = asked === 'manage' ? managedFile(file, place) : observedFile(file, place);
   if (mode === wrong || read === wrong) return wrong;
-  const config = { ...read, postgresql: withBootstrapSocket(read.postgresql, file) };
+  const patroni = patroniHints(file, isAbsent(asked) ? null : mode, read.restapi);
+  const config = { ...read, postgresql: withBootstrapSocket(read.postgresql, file), patroni };
   return mode === 'beside' ? besidePatroni(config) : config;
 };
 
@@ -194,7 +195,7 @@ export const managedFileSettings: About = {
 };
 
 /** The file of an agent that only observes. */
-const observedFile: Field<AgentFile> = (file, place) => {
+const observedFile: Field<Sections> = (file, place) => {
   const read = observed(file, place);
   if (read === wrong) return wrong;
   const { scope, namespace, name, site, consul, restapi, postgresql, tags, log } = read;
@@ -228,7 +229,7 @@ const managed = (remote: readonly string[]) =>
   );
 
 /** The file of an agent that manages its server. */
-const managedFile: Field<AgentFile> = (file, place) => {
+const managedFile: Field<Sections> = (file, place) => {
   const read = managed(clusterMethodNames(valueAt(file, ['bootstrap', 'dcs'])))(file, place);
   if (read === wrong) return wrong;
   const { scope, namespace, name, site, consul, restapi, postgresql, tags, log, bootstrap, watchdog } = read;

@@ -65,6 +65,7 @@ describe("an agent's configuration", () => {
     expect(configOf(smallest)).toEqual({
       scope: 'main',
       namespace: 'service',
+      patroni: { ha: null, isUsable: false, hasBootstrap: false, configDir: null, listenPort: 8008, connectPort: 8008 },
       name: 'pg1',
       site: null,
       ha: 'observe',

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decodeAgentConfig, type AgentConfig } from '../../../src/config/agent.ts';
-import { besidePatroni } from '../../../src/config/beside-patroni.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
+import { besidePatroni } from '../../../src/config/patroni-file.ts';
 import type { DynamicConfig } from '../../../src/domain/config.ts';
 import { agentSettings } from '../../../src/ports.ts';
 
@@ -25,6 +25,20 @@ describe('an agent beside a Patroni', () => {
     expect(besidePatroni(listening(9000)).restapi.listen.port).toBe(9000);
     expect(besidePatroni(listening(9000), 9000).restapi.connectAddress.port).toBe(9001);
     expect(besidePatroni(besidePatroni(listening(8008)), 8008).restapi.listen.port).toBe(8009);
+  });
+
+  it.each([
+    ['bootstrap: {}', 9000, null, [9001, 9001]],
+    ['bootstrap: {}, ha: beside', 9000, null, [9001, 9001]],
+    ['bootstrap: {}, ha: beside', 9000, 9000, [9001, 9001]],
+    ['bootstrap: {}, ha: beside', 9000, 8008, [9000, 9000]],
+    ['bootstrap: {}', 19000, null, [9001, 19001]],
+    ['bootstrap: {}', 19000, 19000, [9001, 19001]],
+    ['ha: beside', 9000, null, [9000, 9000]],
+  ])('with %s, listen port 9000, connect port %d and Patroni at %s uses %j', (lines, connect, announced, ports) => {
+    const file = fileWith(`${lines}, restapi: {listen: "127.0.0.1:9000", connect_address: "db1:${connect}"}`);
+    const { restapi } = besidePatroni(file, announced);
+    expect([restapi.listen.port, restapi.connectAddress.port]).toEqual(ports);
   });
 });
 
