@@ -235,6 +235,17 @@ describe('files', () => {
     expect([...new Set(users.map(({ name }) => folderOf(name)))].sort()).toEqual(['cluster', 'config']);
   });
 
+  test('only cluster/config.ts and the readers use the value of the key config', () => {
+    // That value lacks the defaults and the slot keys. Others call configIn(keys), or take the View's configuration.
+    const raw = /\b[kK]eys[?!]?\.config[?!]?\.value\b|(?<!\.)\bconfig[?!]?\.value[?!]?\./;
+    const users = source.filter(({ text }) => raw.test(withoutComments(text))).map(({ name }) => name);
+    // cluster/sync.ts only asks whether the key is readable.
+    expect(users.filter((name) => !['config', 'consul'].includes(folderOf(name)))).toEqual([
+      'src/cluster/config.ts',
+      'src/cluster/sync.ts',
+    ]);
+  });
+
   test('only cluster/ and the readers use the value of the key sync', () => {
     // The key's index may be used anywhere, and `file.sync()` is something else.
     const raw = /\bsync[?!]?\.(?:value|problem)\b|\bkeys[?!]?\.sync\b(?![?!]?\.modifyIndex|, encodeSync)/;
