@@ -196,6 +196,8 @@ export interface EventKinds {
   config_accepted: { index: number; adjusted: string | null; isFirst: boolean; isEcho: boolean };
   /** The last good configuration stays in force. */
   config_refused: { index: number; why: string };
+  /** Each change in words, without secrets. */
+  config_changed: { changes: readonly string[]; isEcho: boolean };
   config_removed: { isEcho: boolean };
   synchronous_mode_off: { isEcho: boolean };
   config_written: { method: string; client: string | null };

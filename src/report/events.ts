@@ -6,6 +6,7 @@ import type { Plan, Turn } from '../plan/plan.ts';
 import { leadDeadlineMs, leadingTerm } from '../view/lead/lease.ts';
 import { freshLook, isPaused, isUnconfirmed } from '../view/select.ts';
 import type { Contact, View, SessionState } from '../view/view.ts';
+import { configChanges } from './config-changes.ts';
 import { isToldByLeader } from './echo.ts';
 import type { AgentEvent } from './event.ts';
 import { gateEventsBetween } from './gate-events.ts';
@@ -26,6 +27,7 @@ export function eventsBetween(previous: Turn | null, next: Turn, leaderAliveAtMs
     ...consulEvents(before, next.view),
     ...sessionEvents(before, next.view.session),
     ...configEvents(before, next.view),
+    ...configChangeEvents(before, next.view),
     ...synchronousModeEvents(before, next.view),
     ...leaderEvents(before, next.view, leaderAliveAtMs),
     ...clusterEvents(before?.consul.keys ?? null, next.view),
@@ -129,6 +131,11 @@ function configEvents(before: View | null, next: View): AgentEvent[] {
   return value === null
     ? [{ kind: 'config_refused', index, why: problem ?? 'it cannot be read' }]
     : [{ kind: 'config_accepted', index, adjusted: problem, isFirst: was === null, isEcho }];
+}
+
+function configChangeEvents(before: View | null, next: View): AgentEvent[] {
+  const changes = before === null ? [] : configChanges(before, next);
+  return changes.length === 0 ? [] : [{ kind: 'config_changed', changes, isEcho: isToldByLeader(next) }];
 }
 
 /** Compares the values in force, because omitting the setting also switches it off. */

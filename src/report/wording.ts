@@ -173,6 +173,7 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
   // A problem reports this.
   config_refused: ({ why }) =>
     debug(`The cluster configuration is invalid; the last valid one stays in effect: ${why}`),
+  config_changed: ({ changes, isEcho }) => unless(isEcho, info(`Configuration changes: ${changes.join('; ')}`)),
   config_removed: ({ isEcho }) =>
     unless(isEcho, warn('The cluster configuration was removed from Consul; the last valid one stays in effect')),
   synchronous_mode_off: ({ isEcho }) =>

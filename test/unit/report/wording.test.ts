@@ -256,6 +256,11 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
     'debug',
     'The cluster configuration is invalid; the last valid one stays in effect: it is no JSON',
   ],
+  config_changed: [
+    { changes: ['ttl set to 40', 'pause removed'], isEcho: false },
+    'info',
+    'Configuration changes: ttl set to 40; pause removed',
+  ],
   config_removed: [
     { isEcho: false },
     'warn',
