@@ -1,6 +1,9 @@
+import { shell, typed } from '../base/command.ts';
+import { equal } from '../base/equal.ts';
 import { type ClusterKeys, removalsIn } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import type { Removals } from '../domain/slot-drop.ts';
+import { slotKeysFolder } from '../domain/slot-key.ts';
 import { isMap, ownValue } from './field.ts';
 import { setInConfig } from './patch.ts';
 
@@ -55,13 +58,44 @@ export function withoutNullDeclarations(patched: Tree, removed: readonly string[
 export function removalsWith(keys: ClusterKeys, after: DynamicConfig | null, removed: readonly string[]): Removals {
   if (after === null) return new Map();
   const before = keys.config?.value ?? null;
+  const isDeclared = (name: string): boolean => after.slots.has(name) || keys.slotKeys.has(slotKeysFolder + name);
   const extras = keys.status?.value?.extras;
   const isKnown = (name: string): boolean =>
     before?.slots.has(name) === true ||
     extras?.declared?.includes(name) === true ||
     extras?.retiring?.has(name) === true;
   const fresh = removed.map((name) => [name, extras?.logical.get(name)?.incarnation ?? null] as const);
-  return new Map([...removalsIn(keys), ...fresh].filter(([name]) => isKnown(name) && !after.slots.has(name)));
+  return new Map([...removalsIn(keys), ...fresh].filter(([name]) => isKnown(name) && !isDeclared(name)));
+}
+
+/** A change of the document. `nulled`: the slots that it sets to null. */
+export interface DocumentChange {
+  readonly before: Tree;
+  readonly after: Tree;
+  readonly decoded: DynamicConfig | null;
+  readonly nulled: readonly string[];
+}
+
+/**
+ * Why the change cannot have its effect on a slot that has a key of its own; null = it can. Moving a declaration between the
+ * document and the key is allowed. `configKey`: the full name of the key `config`.
+ */
+export function slotKeyObstacle(
+  { slotKeys }: ClusterKeys,
+  configKey: string,
+  { before, after, decoded, nulled }: DocumentChange,
+): string | null {
+  const namesIn = (tree: Tree): ReadonlySet<string> => new Set(sections.flatMap((section) => namesAt(tree, section)));
+  const [had, has] = [namesIn(before), namesIn(after)];
+  for (const { name, slot } of slotKeys.values()) {
+    if (name === null || had.has(name)) continue;
+    const key = `${configKey}/slots/${name}`;
+    if (nulled.includes(name))
+      return `slot ${name} is declared by its own key; to remove it, run ${typed(shell`consul kv delete ${key}`)}`;
+    if (has.has(name) && slot !== null && !equal(decoded?.slots.get(name), slot))
+      return `slot ${name} is declared by its own key; to change it, write the key ${key} with consul kv put`;
+  }
+  return null;
 }
 
 /** Whether the document sets nothing. As a replacement it would reset every setting and undeclare every slot. */

@@ -6,6 +6,7 @@ import { setInConfig } from '../../config/patch.ts';
 import {
   isEmptyConfig,
   removalsWith,
+  slotKeyObstacle,
   slotsRemovedAt,
   slotsRemovedBy,
   withoutNullDeclarations,
@@ -28,7 +29,7 @@ import { removalNotices } from './removal-notice.ts';
 import { configText } from './show-config.ts';
 import { paint } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
-import { parseConfigDocument, patchConfigDocument, writeObstacle } from '../../domain/config-document.ts';
+import { patchConfigDocument, readConfigDocument, writeObstacle } from '../../domain/config-document.ts';
 
 export interface EditOptions extends AccessOptions {
   /** `path=value`, the value in YAML; null takes a setting away. */
@@ -59,12 +60,12 @@ interface Edit {
 export function editConfig(options: EditOptions, terminal: Terminal): Promise<ExitCode> {
   return withCluster(options, terminal, async (reading) => {
     if (options.replace === null) refuseLost(reading);
-    const raw = reading.config?.value ?? null;
-    const before = raw === null ? {} : parseConfigDocument(raw);
+    const present = readConfigDocument(reading.config?.value ?? '{}');
+    const before = 'error' in present ? null : present.document;
     const isScripted = options.replace !== null || options.apply !== null || options.set.length + options.pg.length > 0;
     // A configuration that is not even JSON can be edited as a text, or replaced, but not changed in parts.
-    if (before === null && isScripted && options.replace === null) {
-      throw new ConfigurationError('the current configuration is not a JSON object; use --replace', []);
+    if ('error' in present && isScripted && options.replace === null) {
+      throw new ConfigurationError(`the current configuration ${present.error}; use --replace`, []);
     }
     const put = (edit: Edit) => changeConfig(reading, { before, ...edit }, options, terminal);
     if (isScripted) return put(await scripted(before ?? {}, reading.keys, options, terminal));
@@ -92,6 +93,9 @@ async function changeConfig(
   if (excess !== null) throw new ConfigurationError(`the new configuration ${excess}; nothing was written`, []);
   const changed = JSON.stringify(after);
   const { config, problems } = decodeDynamicConfig(changed, reading.reader);
+  const change = { before: before ?? {}, after, decoded: config, nulled };
+  const obstacle = slotKeyObstacle(reading.keys, reading.names.config, change);
+  if (obstacle !== null) throw new ConfigurationError(`nothing was written: ${obstacle}`, []);
   const removed = [...removalsWith(reading.keys, config, nulled).keys()].filter((name) => nulled.includes(name));
   if (removed.length === 0 && reading.config !== null && before !== null && JSON.stringify(before) === changed) {
     if (!quiet) terminal.out('Not changed');
@@ -190,20 +194,18 @@ function refuseMistakes(errors: readonly Problem[]): void {
 function refuseLost({ isConfigLost, access }: Pick<ClusterReading, 'isConfigLost' | 'access'>): void {
   if (!isConfigLost) return;
   throw new Error(
-    `Consul has no configuration for ${access.scope}, although the cluster has a leader; nothing was written. The leader restores a lost ` +
-      'configuration, so try again in a few seconds. If there never was one, write a complete one with slotkeeper edit-config --replace FILE',
+    `the key config of ${access.scope} is missing from Consul, and a change would replace all its settings; nothing was written. With ` +
+      'ha: manage or Patroni, the leader restores the key, so try again in a few seconds. Otherwise write a complete configuration with ' +
+      'slotkeeper edit-config --replace FILE',
   );
 }
 
 /** The configuration in Consul, of which parts are to change. Throws if it is lost or not an object. */
 export function presentConfig(reading: Pick<ClusterReading, 'config' | 'isConfigLost' | 'access'>): Config {
   refuseLost(reading);
-  const value = parseConfigDocument(reading.config?.value ?? '{}');
-  if (value !== null) return value;
-  throw new ConfigurationError(
-    'the cluster configuration is not a JSON object; correct it with slotkeeper edit-config',
-    [],
-  );
+  const read = readConfigDocument(reading.config?.value ?? '{}');
+  if ('document' in read) return read.document;
+  throw new ConfigurationError(`the cluster configuration ${read.error}; correct it with slotkeeper edit-config`, []);
 }
 
 /** Writes only if the key is unchanged since it was read; index 0 = the key must not exist yet. `removed`: slots to remove explicitly. */

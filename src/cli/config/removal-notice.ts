@@ -1,4 +1,6 @@
 import { sizeText } from '../../base/size.ts';
+import { configIn, documentOf } from '../../cluster/config.ts';
+import { hasSlotKey } from '../../cluster/slot-keys.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import { formatLsn } from '../../domain/lsn.ts';
@@ -7,8 +9,8 @@ import { isIgnored } from '../../view/select.ts';
 
 /** What the configuration `after` does to the slots that it no longer declares. `removed`: the explicit removals. */
 export function removalNotices(keys: ClusterKeys, after: DynamicConfig, removed: readonly string[]): readonly string[] {
-  const omitted = [...(keys.config?.value?.slots.keys() ?? [])].filter(
-    (name) => !after.slots.has(name) && !removed.includes(name),
+  const omitted = [...(documentOf(configIn(keys))?.slots.keys() ?? [])].filter(
+    (name) => !after.slots.has(name) && !removed.includes(name) && !hasSlotKey(keys, name),
   );
   return [
     ...removed.map((name) => removalNotice(keys, after, name)),

@@ -1,31 +1,61 @@
+import { printable } from '../../base/printable.ts';
+import { configIn, documentOf, invalidSlotsIn } from '../../cluster/config.ts';
+import { judgeSlotKeys } from '../../cluster/slot-keys.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { yamlText } from '../../config/yaml/output.ts';
+import type { ClusterKeys } from '../../domain/cluster.ts';
 import { parseConfigDocument } from '../../domain/config-document.ts';
+import { issueText, type KeyVerdict } from '../../domain/config-status.ts';
 import { withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { mistakes, problemLines } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 /**
- * `slotkeeper show-config`: the cluster configuration as YAML, or as JSON. An invalid one is shown too, with its
- * mistakes on standard error.
+ * `slotkeeper show-config`: the key `config` as YAML, or as JSON. An invalid one is shown too, with its errors on standard error.
+ * Slot keys are never part of the document that is printed, so that `edit-config --replace` does not copy them into it.
  */
 export function showConfig(options: AccessOptions & { readonly json: boolean }, terminal: Terminal): Promise<ExitCode> {
-  return withCluster(options, terminal, ({ config, configProblems, names, keys }) => {
-    if (config === null) {
-      terminal.err(`slotkeeper: there is no cluster configuration (key ${names.config}); create one with edit-config`);
+  return withCluster(options, terminal, ({ configProblems, names, keys, isNew, isConfigLost }) => {
+    if (isNew || isConfigLost) {
+      const command = isNew ? 'edit-config' : 'edit-config --replace FILE';
+      terminal.err(`slotkeeper: there is no cluster configuration (key ${names.config}); create one with ${command}`);
       return exitCodes.failure;
     }
-    const raw = config.value ?? '';
+    const raw = keys.config === null ? '{}' : (keys.configText ?? '');
     const wrong = configProblems.some(({ severity }) => severity === 'error');
     terminal.out(options.json ? raw : asYaml(raw));
+    if (keys.config === null) terminal.err(`The key ${names.config} has never been written, so the defaults apply`);
+    const verdicts = [...verdictsIn(keys)];
+    for (const [path, { state }] of verdicts) {
+      const slot = keys.slotKeys.get(path)?.slot ?? null;
+      const line = printable(`${names.prefix}${path} (${state})${slot === null ? '' : `: ${JSON.stringify(slot)}`}`);
+      if (options.json) terminal.err(line);
+      else terminal.out(`# ${line}`);
+    }
     if (configProblems.length > 0) {
-      const kept = keys.config?.value?.invalidSlots === undefined ? 'configuration' : 'declarations of these slots';
+      const kept = invalidSlotsIn(keys).size === 0 ? 'configuration' : 'declarations of these slots';
       if (wrong) terminal.err(`slotkeeper: ${mistakes(configProblems)}; agents keep using the last valid ${kept}`);
       for (const line of problemLines(configProblems)) terminal.err(line);
     }
-    return wrong ? exitCodes.badConfiguration : exitCodes.ok;
+    for (const [path, { issues }] of verdicts)
+      for (const issue of issues) terminal.err(printable(`${issue.severity}: ${path}: ${issueText(issue)}`));
+    const isRejected = verdicts.some(([, { state }]) => state === 'rejected');
+    return wrong || isRejected ? exitCodes.badConfiguration : exitCodes.ok;
   });
+}
+
+/** The agents' verdict on a version comes first, because a command knows neither their mode nor their last good values. */
+function verdictsIn(keys: ClusterKeys): ReadonlyMap<string, KeyVerdict> {
+  const own = judgeSlotKeys(keys, { document: documentOf(configIn(keys)), documentText: keys.configText }).verdicts;
+  const status = keys.configStatus?.value;
+  const written = status?.document.modifyIndex === (keys.config?.modifyIndex ?? 0) ? status.slotKeys : undefined;
+  return new Map(
+    [...own].map(([path, verdict]) => {
+      const theirs = written?.get(path);
+      return [path, theirs?.modifyIndex === verdict.modifyIndex ? theirs : verdict];
+    }),
+  );
 }
 
 /** Invalid JSON is shown unchanged. */

@@ -64,8 +64,8 @@ interface OwnKeys {
 }
 
 /**
- * Everything below the scope is slotkeeper's unless a Patroni leads, or led, the cluster: then it is what lies below `slotkeeper/`,
- * whether agents run there or not. Throws where there is nothing of its own.
+ * Everything below the scope is slotkeeper's unless a Patroni leads, or led, the cluster: then it is what lies below `slotkeeper/`
+ * and `config/`, whether agents run there or not. Throws where there is nothing of its own.
  */
 async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal): Promise<OwnKeys> {
   const { namespace, scope } = access;
@@ -77,10 +77,14 @@ async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal):
     own.prefix,
     read.entries.map(({ key }) => key),
   );
-  const besideNames = names.filter((key) => key.startsWith(`${own.prefix}slotkeeper/`));
+  const besideNames = names.filter(
+    (key) => key.startsWith(`${own.prefix}slotkeeper/`) || key.startsWith(`${own.config}/`),
+  );
+  // These exist in every mode, and so do not show that agents ran beside a Patroni.
+  const isCommon = (key: string): boolean => key === own.configStatus || key.startsWith(`${own.config}/`);
   // An agent that leads lists its terms, and every primary's agent has a part of its own in `status`.
   const status = keys.status?.value ?? null;
-  const isSlotkeepers = keys.terms !== null || (status === null ? besideNames.length === 0 : status.extras !== null);
+  const isSlotkeepers = keys.terms !== null || (status === null ? besideNames.every(isCommon) : status.extras !== null);
   if (isSlotkeepers && !hasPatroni(keys)) return { isBesidePatroni: false, keys, names };
   if (besideNames.length === 0)
     throw new Error(
@@ -93,7 +97,7 @@ async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal):
 
 /** The keys of the scope `15/main` lie below those of the scope `15`, but belong to another cluster. */
 export function withoutNestedScopes(prefix: string, keys: readonly string[]): readonly string[] {
-  const ofScope = /^(?!(?:slotkeeper|members|optime)\/)(.+?\/)(?:initialize|config|leader|status|members\/.+)$/;
+  const ofScope = /^(?!(?:slotkeeper|members|optime|config)\/)(.+?\/)(?:initialize|config|leader|status|members\/.+)$/;
   const nested = [...new Set(keys.flatMap((key) => ofScope.exec(key.slice(prefix.length))?.[1] ?? []))];
   return keys.filter((key) => !nested.some((scope) => key.startsWith(prefix + scope)));
 }

@@ -4,6 +4,7 @@ import type { AccessOptions } from '../../config/cluster-access.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import type { Recreation } from '../../domain/slot-requests.ts';
+import { slotKeysFolder } from '../../domain/slot-key.ts';
 import { slotNamePattern } from '../../domain/slot.ts';
 import { withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
@@ -67,7 +68,7 @@ export function recreationOf(keys: ClusterKeys, { slot, ...given }: NamedLostSlo
   if (extras === null) throw new Error('there is no leader that has published its slots; try again when there is one');
   const config = configIn(keys);
   if (config === null)
-    throw new Error('the cluster configuration is invalid; correct it with slotkeeper edit-config first');
+    throw new Error('the cluster configuration is invalid or deleted; correct it with slotkeeper edit-config first');
   if (keys.members.get(leaderName(keys) ?? '')?.value?.role === 'standby_leader')
     throw new Error('this is a standby cluster; recreate the slot in the cluster that it follows');
   const lost = extras.lost.get(slot);
@@ -78,13 +79,14 @@ export function recreationOf(keys: ClusterKeys, { slot, ...given }: NamedLostSlo
       `the invalidated slot ${slot} is not dropped while the cluster is paused; run slotkeeper resume first`,
     );
   const declared = config.slots.get(slot);
+  const place = (config.parts?.keyed.get(slot) ?? null) === null ? `slots.${slot}` : slotKeysFolder + slot;
   if (declared?.type === 'physical')
-    throw new Error(`slots.${slot} is declared as a physical slot; correct it with slotkeeper edit-config first`);
+    throw new Error(`${place} is declared as a physical slot; correct the declaration first`);
   const valueOf = (field: 'database' | 'plugin'): string => {
     const value = given[field] ?? (declared ?? extras.logical.get(slot))?.[field] ?? '';
     if (value === '') throw new UsageError(`slot ${slot} is not declared, so --database and --plugin are required`);
     if (declared !== undefined && declared[field] !== value)
-      throw new UsageError(`--${field} differs from slots.${slot}.${field}, which is ${declared[field]}`);
+      throw new UsageError(`--${field} differs from ${place}.${field}, which is ${declared[field]}`);
     return value;
   };
   return { from: lost.from, database: valueOf('database'), plugin: valueOf('plugin') };

@@ -1,5 +1,5 @@
 import { listed } from '../../base/listed.ts';
-import { isPausedIn } from '../../cluster/config.ts';
+import { configIn, documentOf, isPausedIn } from '../../cluster/config.ts';
 import { isHarmless, outlookOf, type StandbyOutlook } from '../../cluster/outlook.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { restartAdviceNow, type RestartAdvice } from '../../plan/restart-advice.ts';
@@ -102,8 +102,9 @@ function costOf(slots: StandbyOutlook['slots']): string {
   return lost.length === 0 ? 'all slots survive' : `would lose ${listed(lost, 'and', 5)}`;
 }
 
-function slotActions({ config }: ClusterKeys): readonly Action[] {
-  const declared = [...(config?.value?.slots.keys() ?? [])];
+function slotActions(keys: ClusterKeys): readonly Action[] {
+  // A slot that has a key of its own is removed by deleting that key.
+  const declared = [...(documentOf(configIn(keys))?.slots.keys() ?? [])];
   const declare: Action = {
     ...{ name: 'declare', label: 'Declare a slot…' },
     about:

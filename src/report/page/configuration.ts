@@ -1,5 +1,7 @@
+import { configIn } from '../../cluster/config.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { parseConfigDocument } from '../../domain/config-document.ts';
+import { slotKeysFolder } from '../../domain/slot-key.ts';
 import { html, type Html } from './html.ts';
 
 /** A changed setting that takes effect only after a restart. */
@@ -42,11 +44,17 @@ const secret = /password|passwd|secret|token/i;
 
 export function configurationSection(keys: ClusterKeys | null): Html {
   const waiting = keys === null ? [] : waitingIn(keys);
-  const settings = settingsOf(parseConfigDocument(keys?.configText ?? null) ?? {});
+  const config = configIn(keys);
+  const ofKeys = [...(config?.parts?.keyed ?? [])].flatMap(([name, slot]) =>
+    slot === null ? [] : [[slotKeysFolder + name, JSON.stringify(slot)] as const],
+  );
+  const settings = [...settingsOf(parseConfigDocument(keys?.configText ?? null) ?? {}), ...ofKeys];
+  const nothing =
+    config === null ? `The settings are not known: ${whyUnknown(keys)}.` : 'All settings have their default values.';
   return html`${waiting.length === 0 ? html`<p class="quiet">No restart is pending.</p>` : waitingTable(waiting)}
   ${
     settings.length === 0
-      ? html`<p class="quiet">All settings have their default values.</p>`
+      ? html`<p class="quiet">${nothing}</p>`
       : html`<table class="settings">
           <caption>
             Cluster-wide settings
@@ -60,6 +68,11 @@ export function configurationSection(keys: ClusterKeys | null): Html {
           )}
         </table>`
   }`;
+}
+
+function whyUnknown(keys: ClusterKeys | null): string {
+  if (keys === null) return 'Consul has not answered yet';
+  return keys.config?.problem ?? 'the key config was deleted';
 }
 
 function waitingTable(waiting: readonly Waiting[]): Html {

@@ -1,8 +1,15 @@
 import { equal } from '../../base/equal.ts';
 import { describeError } from '../../base/errors.ts';
+import { isConfigLost, isOnDefaults } from '../../cluster/config.ts';
 import { errorsOfChange } from '../../config/change-errors.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
-import { isEmptyConfig, removalsWith, slotsRemovedBy, withoutNullDeclarations } from '../../config/slot-removal.ts';
+import {
+  isEmptyConfig,
+  removalsWith,
+  slotKeyObstacle,
+  slotsRemovedBy,
+  withoutNullDeclarations,
+} from '../../config/slot-removal.ts';
 import { removalsKeyBeside } from '../../consul/keys.ts';
 import type { ConsulPort, TxnOperation } from '../../consul/port.ts';
 import { removalOperations } from '../../consul/removals.ts';
@@ -22,7 +29,7 @@ export interface ConfigStore {
   readonly consul: Pick<ConsulPort, 'transact'>;
   /** The full name of the key `config`. */
   readonly key: string;
-  /** Whether PATCH may create a missing key. With `ha: manage`, a missing key was lost, and the leader restores it. */
+  /** False = a leader writes a missing key, so PATCH may create it only if `config_status` says that it was never written. */
   readonly canBegin: boolean;
 }
 
@@ -33,11 +40,10 @@ const writeTimeoutMs = 10_000;
 export function answerConfig({ turn: { view } }: AnswerContext): Answer {
   const { keys } = view.consul;
   if (keys === null) return nothingRead();
-  if (keys.config === null) return refusal(502, 'there is no cluster configuration in Consul');
-  const document = parseConfigDocument(keys.configText);
-  return document === null
-    ? refusal(502, 'the cluster configuration in Consul is not a JSON object')
-    : json(200, document);
+  if (keys.config === null)
+    return isOnDefaults(view.config) ? json(200, {}) : refusal(502, 'there is no cluster configuration in Consul');
+  const read = readConfigDocument(keys.configText ?? '');
+  return 'error' in read ? refusal(502, `the cluster configuration in Consul ${read.error}`) : json(200, read.document);
 }
 
 /** `PATCH /config`: merges the body into the configuration. 503 if there is none, although there should be. */
@@ -45,7 +51,8 @@ export async function patchConfig(store: ConfigStore, moment: AnswerContext, bod
   const read = readConfigDocument(body);
   if ('error' in read) return invalidBody(read.error);
   const patch = read.document;
-  const { keys } = moment.turn.view.consul;
+  const { view } = moment.turn;
+  const { keys } = view.consul;
   if (keys === null) return nothingRead();
   const apply = (present: ConfigDocument | null): Promise<Answer> => {
     const nulled = slotsRemovedBy(present ?? {}, patch);
@@ -53,17 +60,17 @@ export async function patchConfig(store: ConfigStore, moment: AnswerContext, bod
     return write(store, moment, present, wanted, nulled);
   };
   if (keys.config === null) {
-    return store.canBegin
+    return view.configText === null && !isConfigLost(keys, !store.canBegin)
       ? apply(null)
       : refusal(
           503,
-          'there is no cluster configuration in Consul; the leader restores a lost one, so try again, or PUT a complete one',
+          'there is no cluster configuration in Consul; with ha: manage the leader restores a lost one, so try again, or PUT a complete one',
         );
   }
-  const present = parseConfigDocument(keys.configText);
-  if (present === null)
-    return refusal(503, 'the cluster configuration in Consul is not a JSON object; PUT a complete one');
-  return apply(present);
+  const present = readConfigDocument(keys.configText ?? '');
+  if ('error' in present)
+    return refusal(503, `the cluster configuration in Consul ${present.error}; PUT a complete one`);
+  return apply(present.document);
 }
 
 /** `PUT /config`: the body is the whole new configuration. */
@@ -93,13 +100,15 @@ async function write(
   if (excess !== null) return refusal(413, `the new configuration ${excess}; nothing was written`);
   const value = JSON.stringify(wanted);
   const { config, problems } = decodeDynamicConfig(value, view.self.ha);
-  if (errorsOfChange(view.consul.keys?.configText ?? null, { config, problems }, view.self.ha).length > 0) {
+  const { keys } = view.consul;
+  if (keys === null) return nothingRead();
+  const obstacle = slotKeyObstacle(keys, key, { before: present ?? {}, after: wanted, decoded: config, nulled });
+  if (obstacle !== null) return refusal(400, `nothing was written: ${obstacle}`);
+  if (errorsOfChange(keys.configText, { config, problems }, view.self.ha).length > 0) {
     return refusal(400, 'the new configuration is invalid; nothing was written', {
       problems: problems.map(({ what }) => what),
     });
   }
-  const { keys } = view.consul;
-  if (keys === null) return nothingRead();
   const removals = removalsWith(keys, config, nulled);
   if (!nulled.some((name) => removals.has(name)) && present !== null && equal(present, wanted))
     return json(200, wanted);

@@ -1,0 +1,158 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { describe, expect, test } from 'vitest';
+import { parseDocument } from 'yaml';
+import type { KeyVerdict } from '../../src/domain/config-status.ts';
+import type { SandboxCluster } from '../sandbox/cluster.ts';
+import {
+  slotsOn,
+  timeoutMs,
+  untilLeads,
+  untilLogged,
+  untilNoProblem,
+  untilProblem,
+  untilReady,
+  untilSlots,
+} from '../support/cluster-state.ts';
+import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
+import { eventually } from '../support/eventually.ts';
+import { completePostgres } from '../support/majors.ts';
+import { untilWhole } from '../support/managed-cluster.ts';
+
+const { major } = (await completePostgres()).at(-1)!;
+const logical = '{"database":"postgres","plugin":"test_decoding"}';
+const orders = 'config/slots/orders';
+
+async function kv(cluster: SandboxCluster, method: 'PUT' | 'DELETE', path: string, body?: string): Promise<void> {
+  const { host, port } = cluster.consul.address;
+  const answer = await fetch(`http://${host}:${port}/v1/kv/${cluster.keys.prefix}${path}`, {
+    method,
+    body: body ?? null,
+  });
+  expect(await answer.json()).toBe(true);
+}
+
+/** Writes a key, and waits for the verdict on that version as a script would. */
+async function put(cluster: SandboxCluster, path: string, value: string): Promise<KeyVerdict> {
+  await kv(cluster, 'PUT', path, value);
+  return verdictOn(cluster, path);
+}
+
+function verdictOn(cluster: SandboxCluster, path: string): Promise<KeyVerdict> {
+  return eventually(
+    async () => {
+      const { config, slotKeys, configStatus } = await cluster.read();
+      const [key, verdict] =
+        path === 'config'
+          ? [config, configStatus?.value?.document]
+          : [slotKeys.get(path), configStatus?.value?.slotKeys.get(path)];
+      return verdict?.modifyIndex === (key?.modifyIndex ?? 0) ? verdict : undefined;
+    },
+    { what: `the verdict on ${path}`, timeoutMs },
+  );
+}
+
+describe(`consul kv as the only interface, PostgreSQL ${major}`, { timeout: 2 * timeoutMs }, () => {
+  const cluster = useCluster({ major, members: oneStandby });
+  const alpha = () => cluster().member('alpha');
+  const beta = () => cluster().member('beta');
+
+  test('a slot key declares a slot without a key config, and an invalid one is answered', async () => {
+    await cluster().startAgents();
+    await untilLeads(cluster(), 'alpha');
+    expect(await verdictOn(cluster(), 'config')).toMatchObject({ state: 'never_written' });
+    await put(cluster(), 'config/slots/beta', '{"type":"physical"}');
+    await put(cluster(), orders, `\uFEFF${logical}`);
+    await untilReady(cluster(), ['orders'], ['beta'], 'alpha');
+    await alpha().server.query('create table t as select generate_series(1, 100) i');
+    await untilLogged([alpha()], /Configuration changes: .*config\/slots\/orders set to/);
+    expect(await put(cluster(), orders, '{"database" 1}')).toMatchObject({
+      state: 'rejected',
+      issues: [{ line: 1, column: 13 }],
+    });
+    await untilProblem(alpha(), 'slot_key_invalid', /config\/slots\/orders/);
+    expect(await put(cluster(), orders, logical)).toMatchObject({ state: 'accepted' });
+  });
+
+  test('commands show the slot, and keep it out of the document', async () => {
+    expect(await slotkeeper(beta(), 'show-config')).toContain('# service/test/config/slots/orders (accepted)');
+    await expect(slotkeeper(beta(), 'edit-config', '--force', '--set', 'slots.orders=null')).rejects.toThrow(
+      'consul kv delete service/test/config/slots/orders',
+    );
+    expect(await (await fetch(`${beta().agent.restUrl}/config`)).json()).toEqual({});
+    await slotkeeper(beta(), 'edit-config', '--force', '--set', 'loop_wait=2');
+    expect((await cluster().read()).configText).toBe('{"loop_wait":2}');
+    expect(await verdictOn(cluster(), 'config')).toMatchObject({ state: 'accepted' });
+  });
+
+  test('after a recursive delete the slot keys return, and a restarted agent knows that config was deleted', async () => {
+    await kv(cluster(), 'DELETE', '?recurse');
+    expect(await verdictOn(cluster(), orders)).toMatchObject({ state: 'accepted' });
+    expect(await verdictOn(cluster(), 'config')).toMatchObject({ state: 'deleted' });
+    await beta().agent.stop();
+    await beta().agent.start();
+    await untilProblem(beta(), 'config_deleted', /values are unknown/);
+    await expect(slotkeeper(beta(), 'edit-config', '--force', '--set', 'ttl=40')).rejects.toThrow('--replace FILE');
+    expect(await put(cluster(), 'config', '{"loop_wait":2}')).toMatchObject({ state: 'accepted' });
+    await untilNoProblem(beta(), 'config_deleted');
+    await untilReady(cluster(), ['orders'], ['beta'], 'alpha');
+  });
+
+  test('a deleted slot key has a grace period that survives a failover, and edits are answered without a primary', async () => {
+    await kv(cluster(), 'DELETE', orders);
+    const { sinceWallMs } = await eventually(
+      async () => (await cluster().read()).status?.value?.extras?.retiring?.get('orders'),
+      { what: 'the grace period', timeoutMs },
+    );
+    await beta().server.untilReplayed(alpha().server);
+    await alpha().agent.stop();
+    await alpha().server.kill();
+    expect(await put(cluster(), 'config/slot/orders', logical)).toMatchObject({ state: 'rejected' });
+    await kv(cluster(), 'DELETE', 'config/slot/orders');
+    await beta().server.promote();
+    await untilLeads(cluster(), 'beta');
+    await untilProblem(
+      beta(),
+      'slot_retiring',
+      new RegExp(new Date(sinceWallMs + 3_600_000).toISOString().slice(0, 19)),
+    );
+    expect((await slotsOn(beta().server)).has('orders')).toBe(true);
+    await slotkeeper(beta(), 'edit-config', '--force', '--set', 'slots.orders=null');
+    await untilSlots(beta().server, { lacks: ['orders'] });
+  });
+});
+
+describe(`ha: manage on running servers without a key config, PostgreSQL ${major}`, { timeout: 2 * timeoutMs }, () => {
+  const cluster = useCluster({ major, members: oneStandby });
+  const alpha = () => cluster().member('alpha');
+
+  test('the commands that change the configuration work', async () => {
+    for (const { agent } of cluster().members.values()) {
+      const file = parseDocument(await readFile(agent.configFile, 'utf8'));
+      file.set('ha', 'manage');
+      file.setIn(['postgresql', 'authentication', 'replication', 'username'], 'postgres');
+      await writeFile(agent.configFile, file.toString());
+    }
+    await cluster().startAgents();
+    await untilLeads(cluster(), 'alpha');
+    expect(await slotkeeper(alpha(), 'show-config', '--json')).toContain('{}');
+    await slotkeeper(alpha(), 'edit-config', '--force', '--set', 'loop_wait=2');
+    await slotkeeper(alpha(), 'pause', '--wait');
+    const patched = await fetch(`${alpha().agent.restUrl}/config`, { method: 'PATCH', body: '{"pause":null}' });
+    expect(await patched.json()).toEqual({ loop_wait: 2 });
+    await untilWhole(cluster());
+  });
+
+  test('a slot key and the document return from the data directory after Consul has lost both', async () => {
+    await put(cluster(), orders, logical);
+    await untilReady(cluster(), ['orders'], ['beta'], 'alpha');
+    await slotkeeper(alpha(), 'pause', '--wait');
+    for (const { agent } of cluster().members.values()) await agent.stop();
+    await kv(cluster(), 'DELETE', '?recurse');
+    await cluster().startAgents();
+    expect(await verdictOn(cluster(), orders)).toMatchObject({ state: 'accepted' });
+    await eventually(async () => (await cluster().read()).config, { what: 'the restored key', timeoutMs });
+    await slotkeeper(alpha(), 'resume', '--wait');
+    expect((await cluster().read()).configText).toBe('{"loop_wait":2}');
+    await untilReady(cluster(), ['orders'], ['beta'], 'alpha');
+  });
+});
