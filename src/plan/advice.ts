@@ -27,21 +27,22 @@ export function setParameter(view: View, name: string, value: ParameterValue, ne
   const { scope, managed } = view.self;
   const text = typeof value === 'object' ? listOfNames(value) : String(value);
   // The value of an assignment is YAML.
-  const assignment = `${name}=${/^\w[\w ,.]*$/.test(text) ? text : JSON.stringify(text)}`;
-  const setting = `set ${name} to ${inProse(text)}`;
+  const yaml = /^\w[\w ,.]*$/.test(text) ? text : JSON.stringify(text);
+  const setting = `set ${name} to '${inProse(text)}'`;
   const then = (restart: string): string => (needs === 'restart' ? `, then ${restart}` : '');
   const mode = modeOf(view);
   if (mode === 'manage') {
     // The agent's file overrides the cluster configuration.
     const change =
       managed?.parameters[name] === undefined
-        ? typed(shell`slotkeeper edit-config --set ${`postgresql.parameters.${assignment}`}`)
+        ? typed(shell`slotkeeper edit-config --set postgresql.parameters.${name}=${yaml}`)
         : `${setting} under postgresql.parameters in the agent's file and run \`slotkeeper reload\``;
     return change + then(restartCommand(view, 'all'));
   }
   if (mode === 'beside')
     return (
-      typed(shell`patronictl edit-config ${scope} --pg ${assignment}`) + then(typed(shell`patronictl restart ${scope}`))
+      typed(shell`patronictl edit-config ${scope} --pg ${name}=${yaml}`) +
+      then(typed(shell`patronictl restart ${scope}`))
     );
   if (mode === null || view.local.look?.settings.forbidsAlterSystem === true)
     return `${setting} in the server's configuration, then ${needs} the server`;

@@ -1,10 +1,10 @@
-import { settingNames, sql, typed } from '../base/command.ts';
 import { syncSays } from '../cluster/sync.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
 import { isOverruled } from '../view/lead/lead-memory.ts';
 import { configOf, isUnconfirmed } from '../view/select.ts';
 import type { View } from '../view/view.ts';
+import { resetParameter, restartCommand, setParameter } from './advice.ts';
 import { clusterPostgresOf } from './lead/cluster-postgres.ts';
 
 /**
@@ -25,7 +25,7 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
       code: name,
       severity: 'error',
       what: `${name} is off: ${consequence}`,
-      fix: `${typed(sql`ALTER SYSTEM SET ${settingNames([name])} = on; SELECT pg_reload_conf();`)} or correct the file or option that sets it`,
+      fix: `${resetParameter(name)} and if it stays off, ${setParameter(view, name, 'on', 'reload')}`,
     });
   };
   if (!settings.fsync) switchedOff('fsync', 'an operating system crash may silently corrupt the data');
@@ -45,7 +45,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       code: 'synchronous_commit',
       severity: 'error',
       what: `synchronous_commit is ${synchronousCommit} for the whole server: commits are acknowledged before a synchronous standby has them on disk, and a failover may lose them`,
-      fix: '`ALTER SYSTEM RESET synchronous_commit; SELECT pg_reload_conf();` then remove it from postgresql.parameters if it is set there',
+      fix: `${resetParameter('synchronous_commit')} and if it keeps its value, ${setParameter(view, 'synchronous_commit', 'on', 'reload')}`,
     });
   }
   const isTried = !isSeen && !isUnconfirmed(view, 'settings') && !view.running.has('settings');
@@ -54,7 +54,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       code: 'synchronous_standby_names',
       severity: 'error',
       what: `synchronous_standby_names is '${settings.synchronousStandbyNames}', so no standby is listed as synchronous; a command-line option must be overriding slotkeeper's value`,
-      fix: 'remove the option that sets synchronous_standby_names, then run `slotkeeper restart`',
+      fix: `remove the option that sets synchronous_standby_names, then run ${restartCommand(view, 'all')}`,
     });
   }
   if (isLongAlone(view)) {
@@ -69,7 +69,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       what: `synchronous mode is on, and no standby is synchronous: ${consequence}`,
       fix:
         nameless.length === 0
-          ? 'check which standbys are streaming with `slotkeeper list`'
+          ? 'start a standby or repair its replication; one that is tagged nosync does not count'
           : `PostgreSQL cannot wait for ${nameless.join(', ')}: use names of at most 63 ASCII characters`,
     });
   }
@@ -80,7 +80,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       code: 'not_rewindable',
       severity: 'warning',
       what: 'pg_rewind cannot rewind this server after a failover, because data checksums and wal_log_hints are both off',
-      fix: '`slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`, then `slotkeeper restart`',
+      fix: setParameter(view, 'wal_log_hints', 'on', 'restart'),
     });
   }
   return problems;

@@ -3,6 +3,7 @@ import { memberSlotIn } from '../cluster/names.ts';
 import { newerKeysIn } from '../cluster/newer-keys.ts';
 import { provenPrimaries, whichToStop } from '../cluster/split.ts';
 import { newerFormatProblem } from '../domain/stored-format.ts';
+import { modeOf, setParameter } from './advice.ts';
 import { configProblems } from './config-problems.ts';
 import { healthProblems } from './health-problems.ts';
 import { patroniProblems } from './patroni-problems.ts';
@@ -31,7 +32,6 @@ import { needsFeedback } from '../view/slots/feedback.ts';
 import { mayRestartFor, methodOf, templatesSince } from '../view/slots/method.ts';
 import { hasMemberSlots, wantedPhysicalSlots } from '../view/slots/physical-slots.ts';
 import { templateDatabase, templateFor, templateIn } from '../view/slots/templates.ts';
-import { protectingCommand, unprotectedSlots } from '../view/slots/unprotected.ts';
 import type { View, Memory } from '../view/view.ts';
 import { durabilityProblems } from './durability-problems.ts';
 import { leadProblems } from './lead/problems.ts';
@@ -41,7 +41,6 @@ import { reportedProblems } from './reported-problems.ts';
 import { hasRoom, retentionProblems, roomProblem } from './slots/budget.ts';
 import { isDownForCopy } from './slots/copy.ts';
 import { isFeedbackOverruled } from './slots/feedback.ts';
-import { limitProblems } from './slots/limit-problems.ts';
 import { nativeProblems } from './slots/native-problems.ts';
 import { pluginProblems } from './slots/output-plugins.ts';
 import { positionProblems } from './slots/positions.ts';
@@ -49,6 +48,7 @@ import { declaredSlotProblems } from './slots/primary-slots.ts';
 import { retainedWalProblems } from './slots/retained-wal.ts';
 import { waitProblems } from './slots/slot-waits.ts';
 import { gateProblems } from './slots/standby-gate-problems.ts';
+import { unprotectedProblems } from './slots/unprotected-problems.ts';
 
 /** Everything that is wrong and that an operator can fix, each with the command or setting that fixes it (S7). */
 export function problemsOf(view: View): readonly Problem[] {
@@ -58,7 +58,8 @@ export function problemsOf(view: View): readonly Problem[] {
     ...healthProblems(view),
     ...clusterProblems(view),
     ...(look === null ? [] : serverProblems(view, look)),
-    ...declaredSlotProblems(view),
+    // `serverProblems` reports `wal_level` once, with its fix.
+    ...declaredSlotProblems(view).filter(({ code }) => code !== 'wal_level'),
     ...copyProblems(view),
     ...gateProblems(view),
     ...nativeProblems(view),
@@ -151,26 +152,13 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
       fix: 'upgrade PostgreSQL',
     });
   }
-  if (decodingOf(look) === 'off') problems.push(walLevelProblem(look));
+  if (decodingOf(look) === 'off') problems.push(walLevelProblem(look, view));
   problems.push(...privilegeProblems(view, look), ...retentionProblems(look), ...pluginProblems(view, look));
   problems.push(...durabilityProblems(view, look), ...replicationProblems(view), ...retainedWalProblems(view, look));
   problems.push(...waitProblems(view, look), ...unprotectedProblems(view, look));
   if (look.role === 'standby')
     problems.push(...standbyProblems(view, look), ...idleSlotProblems(view, look), ...ownSlotProblems(view, look));
   return problems;
-}
-
-/** Many consumers create their slot themselves, so no configuration tells the standbys to follow it. */
-function unprotectedProblems(view: View, look: ServerLook): readonly Problem[] {
-  const tooMany = limitProblems(view, look);
-  if (tooMany.length > 0) return tooMany;
-  return unprotectedSlots(view, look).map((slot) => ({
-    code: 'slot_unprotected',
-    subject: slot.name,
-    severity: 'warning',
-    what: `the slot ${slot.name} is not protected: no standby has it, and the next failover loses it`,
-    fix: `\`${protectingCommand(slot)}\` (each standby restarts once for it)`,
-  }));
 }
 
 function privilegeProblems(view: View, look: ServerLook): Problem[] {
@@ -228,14 +216,14 @@ function standbyProblems(view: View, look: ServerLook): Problem[] {
   const problems: Problem[] = [];
   // With `ha: manage`, slotkeeper sets `primary_slot_name` itself, unless `use_slots` is off.
   const isOurs = hasMemberSlots(view);
-  if (look.settings.primarySlotName === '' && needsFeedback(view) && !isOurs) {
-    const name = memberSlotIn(view.consul.keys, view.self.name);
-    const byHand = `${typed(shell`slotkeeper edit-config --set slots.${name}.type=physical`)}, then on this standby: ${typed(sql`ALTER SYSTEM SET primary_slot_name = ${name}; SELECT pg_reload_conf();`)}`;
+  // Patroni gives a demoted primary its upstream and its slot together, once there is a leader.
+  const awaitsPatroni = modeOf(view) === 'beside' && look.receiver === null && look.settings.upstreamHost === null;
+  if (look.settings.primarySlotName === '' && needsFeedback(view) && !isOurs && !awaitsPatroni) {
     problems.push({
       code: 'primary_slot_name',
       severity: 'error',
       what: 'this standby streams without a physical slot: catalog rows that its logical slots need may be vacuumed on the primary',
-      fix: view.self.ha === 'manage' ? '`slotkeeper edit-config --set postgresql.use_slots=true`' : byHand,
+      fix: slotNameFix(view),
     });
   }
   const missing = followed.filter((slot) => findSlot(look, slot.name) === undefined).length;
@@ -245,6 +233,21 @@ function standbyProblems(view: View, look: ServerLook): Problem[] {
   problems.push(...feedbackProblems(view, look), ...readerProblems(view.memory, followed));
   if (!mayRestartFor(view, look)) problems.push(...restartProblems(look, followed, view));
   return problems;
+}
+
+function slotNameFix(view: View): string {
+  const { scope, name, managed } = view.self;
+  const mode = modeOf(view);
+  if (mode === 'beside')
+    return `${typed(shell`patronictl edit-config ${scope} --set postgresql.use_slots=true`)}, and remove use_slots from Patroni's file if it is there`;
+  if (mode === 'manage')
+    return managed?.useSlots === false
+      ? "remove postgresql.use_slots from the agent's file, then run `slotkeeper reload`"
+      : '`slotkeeper edit-config --set postgresql.use_slots=true`';
+  const slot = memberSlotIn(view.consul.keys, name);
+  const use = `on this standby: ${setParameter(view, 'primary_slot_name', slot, 'reload')}`;
+  if (configOf(view)?.slots.get(slot)?.type === 'physical') return use;
+  return `${typed(shell`slotkeeper edit-config --set slots.${slot}.type=physical`)}, then ${use}`;
 }
 
 /** Slots that get here only by a restart, which is not allowed, or once their consumers confirm something newer. */
@@ -296,7 +299,7 @@ function feedbackProblems(view: View, look: ServerLook): Problem[] {
           : 'hot_standby_feedback is still off after the agent enabled it; a command-line option must be overriding it',
       fix:
         failure !== null
-          ? '`ALTER SYSTEM SET hot_standby_feedback = on; SELECT pg_reload_conf();`'
+          ? setParameter(view, 'hot_standby_feedback', 'on', 'reload')
           : 'start the server without the option that disables hot_standby_feedback',
     },
   ];

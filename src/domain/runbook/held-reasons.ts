@@ -25,12 +25,12 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   gap_not_recorded: { means: 'The agent records which changes are lost before it publishes the new slot.' },
   primary_slots_unknown: {
     means: 'Standbys change no slots until the primary has published its own.',
-    toDo: 'If this persists, check with `slotkeeper list` that there is a leader and that its agent is running.',
+    toDo: 'If this persists, check that there is a primary, and start its agent.',
   },
   led_last: {
     means:
       'This server was the last leader, and there is no leader now. Its slots are kept unchanged for their consumers.',
-    toDo: 'If no member takes over, run `slotkeeper doctor`.',
+    toDo: 'If no member takes over, see `slotkeeper explain no_leader`.',
   },
   handed_over: { means: 'The agent is handing the server over, and starts no new actions.' },
   settings_overruled: {
@@ -60,7 +60,7 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   no_privilege_for_snapshots: {
     means:
       "New slots on standbys wait for the primary to log its running transactions. The agent's role lacks the privilege to request that.",
-    toDo: 'Run the `GRANT` that `slotkeeper doctor` names.',
+    toDo: 'Run `GRANT EXECUTE ON FUNCTION pg_log_standby_snapshot() TO <role>` on the primary, in the database that the agent connects to.',
   },
   drop_waits: { means: dropLater },
   drop_waits_for_disuse: { means: dropLater, toDo: 'If the slot is still in use, stop its consumer.' },
@@ -125,7 +125,7 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   no_primary_slot_name: {
     means:
       'The standby streams without a physical slot, so `hot_standby_feedback` cannot protect catalog rows reliably.',
-    toDo: 'Set `primary_slot_name`. `slotkeeper doctor` prints the commands.',
+    toDo: 'See `slotkeeper explain primary_slot_name`.',
   },
   feedback_not_on: { means: 'Slots are created on this standby as soon as `hot_standby_feedback` is on.' },
   feedback_overruled: {
@@ -179,7 +179,7 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   others_turn: { means: "Standbys restart one at a time, and it is another standby's turn." },
   upstream_slot_missing: {
     means: 'The physical slot that this standby needs does not exist on the primary.',
-    toDo: "If this persists, declare it: `slotkeeper edit-config --set 'slots.<name>={type: physical}'`.",
+    toDo: 'If this persists, declare it: `slotkeeper edit-config --set slots.<name>.type=physical`.',
   },
   upstream_slot_empty: { means: 'The physical slot on the primary has not been used yet.' },
   upstream_slot_in_use: {
@@ -194,7 +194,7 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   synchronisation_off: {
     means:
       'PostgreSQL synchronized the slot to this standby. Only its synchronization can advance or drop the slot, and that is disabled.',
-    toDo: 'Run `ALTER SYSTEM SET sync_replication_slots = on`, then `SELECT pg_reload_conf()`.',
+    toDo: 'Set `sync_replication_slots = on`, and reload the server. Where Patroni or slotkeeper manages it, use `postgresql.parameters` in the cluster configuration.',
   },
   not_marked: { means: 'The slot is no longer marked for synchronization. PostgreSQL drops it on this standby.' },
 };

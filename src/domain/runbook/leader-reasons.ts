@@ -14,7 +14,7 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
   },
   no_session: {
     means: 'The agent cannot create a Consul session, which it needs to hold any key.',
-    toDo: 'Run `slotkeeper doctor`, which tries to create one and shows the error. Often the token lacks the permissions in `consul/policy.hcl`.',
+    toDo: "Fix the error in the agent's log. Often the token lacks the permissions in `consul/policy.hcl`.",
   },
   name_taken_by_agent: {
     means: "Another agent is running under this member's name.",
@@ -101,7 +101,7 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
   no_privilege_to_pass: {
     means:
       "The agent's role lacks the privileges for the WAL skip. Consumers that were ahead of this primary miss changes.",
-    toDo: 'Run the `GRANT` that `slotkeeper doctor` names, and give consumers that have read since the failover a new snapshot.',
+    toDo: 'Run `GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO <role>` on the primary, and give consumers that have read since the failover a new snapshot.',
   },
 
   failsafe_without_us: {
@@ -174,7 +174,7 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
   slots_required: {
     means: 'Slots on this member are not ready, so `promotion_guard: require` prevents its promotion.',
     byItself: noNeed,
-    toDo: 'Check `slotkeeper slots`. If no member is eligible, run `slotkeeper edit-config --set promotion_guard=prefer`.',
+    toDo: 'Wait until the slots are ready. If no member is eligible, run `slotkeeper edit-config --set promotion_guard=prefer`.',
   },
   lags: {
     means: 'This member is further behind than `maximum_lag_on_failover` allows.',
@@ -219,7 +219,7 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
   },
   starved: {
     means: 'This standby receives no WAL, although the leader is writing.',
-    toDo: 'Check the PostgreSQL log on this host. If the leader has removed the required WAL, run `slotkeeper reinit <member>`.',
+    toDo: 'Check the PostgreSQL log on this host. A standby with `recovery_min_apply_delay` reconnects only after that delay, so wait for it. For any other, if the leader has removed the required WAL, run `slotkeeper reinit <member>`.',
   },
   stray_wal_of_last: {
     means: 'This member has WAL that the last leader never wrote, so it cannot become the leader.',
@@ -315,7 +315,7 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
   candidate_down: { means: "The candidate's server is not running.", toDo: 'Start it, or name another member.' },
   candidate_not_streaming: {
     means: 'The candidate is not streaming from the leader, and would miss the last commits.',
-    toDo: 'If this persists, run `slotkeeper doctor`, or name another member.',
+    toDo: 'If this persists, check the PostgreSQL log on its host, or name another member.',
   },
   candidate_lags: { means: 'The candidate must catch up first.', toDo: 'If that takes too long, name another member.' },
   candidate_not_synchronous: {
@@ -324,6 +324,6 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
   },
   candidate_slots_unready: {
     means: 'Slots on the candidate are not ready. Their consumers would lose changes.',
-    toDo: 'Check `slotkeeper slots`. To switch over without waiting for them, run `slotkeeper switchover --unready-slots`.',
+    toDo: 'Wait until they are ready. To switch over without waiting for them, run `slotkeeper switchover --unready-slots`.',
   },
 };

@@ -9,18 +9,18 @@ export const serverProblems = {
   login_refused: {
     means:
       'PostgreSQL accepts connections, but the agent cannot log in or run its query. The server keeps its role and its clients. Slots are not maintained on it, no synchronous standby is added, and a standby cannot be promoted.',
-    toDo: "Correct what the message names: `pg_hba`, the password, the role, the database, TLS or the connection limit. After changing the agent's file, run `slotkeeper reload`. Neither that nor `slotkeeper edit-config` needs a database connection.",
+    toDo: "After a timeout, check the server's load, storage and locks. If the server refuses the login, correct what the message names: `pg_hba`, the password, the role, the database, TLS or the connection limit. After changing the agent's file, run `slotkeeper reload`. Neither that nor `slotkeeper edit-config` needs a database connection.",
   },
   server_broken: {
     means: 'The storage has failed or does not complete writes, or the postmaster hangs. Health checks answer 503.',
     byItself:
       'With `ha: manage`, a leader is replaced if another member can take over: within seconds after a storage error, otherwise after `primary_start_timeout`.',
-    toDo: 'Check the kernel log and the storage of this host. To replace a leader at once, run `slotkeeper failover --candidate <member> --force`.',
+    toDo: 'Check the kernel log and the storage of this host. With `ha: manage`, to replace a leader at once, run `slotkeeper failover --candidate <member> --force`.',
   },
   wal_level: {
     means:
       '`wal_level` is too low for logical decoding. No logical slot can be created on this server, or used after a failover to it.',
-    toDo: 'Set `wal_level = logical` on every member and restart them. Beside Patroni, run `patronictl edit-config -p wal_level=logical`, then `patronictl restart`. With `ha: manage`, `slotkeeper restart` is enough.',
+    toDo: 'With `ha: observe`, set `wal_level = logical` on every member and restart them. Beside Patroni, run `patronictl edit-config -p wal_level=logical`, then `patronictl restart <scope>`. With `ha: manage`, `slotkeeper restart --rolling` is enough.',
   },
   system_identifier: {
     means: 'This server does not belong to the cluster of this scope. The agent does not change it.',
@@ -54,28 +54,28 @@ export const serverProblems = {
   fsync: {
     means:
       '`fsync` is off, although the configuration does not ask for that. An operating system crash can silently corrupt the data.',
-    toDo: 'Enable it with the statement in the message. If the machine has crashed while it was off, clone a healthy member with `slotkeeper reinit <member>`.',
+    toDo: 'Enable it with the commands in the message. If the machine has crashed while it was off, clone a healthy member with `slotkeeper reinit <member>`.',
   },
   full_page_writes: {
     means:
       '`full_page_writes` is off, although the configuration does not ask for that. An operating system crash can leave partially written pages.',
-    toDo: 'Enable it with the statement in the message.',
+    toDo: 'Enable it with the commands in the message.',
   },
   synchronous_commit: {
     means:
       'Synchronous mode is on, but `synchronous_commit` defeats it: commits are acknowledged before a standby has them. A failover may lose them.',
-    toDo: 'Reset the setting with the statement in the message, and remove it from `postgresql.parameters` if it is there.',
+    toDo: 'Reset the setting with the commands in the message.',
   },
   synchronous_standby_names: {
     means:
       'The list of synchronous standbys that slotkeeper sets is overridden on this server. No standby is treated as synchronous, so none may take over.',
-    toDo: 'Remove the command-line option that sets `synchronous_standby_names`, then run `slotkeeper restart`.',
+    toDo: 'Remove the command-line option that sets `synchronous_standby_names`, then run `slotkeeper restart --rolling`.',
   },
   no_synchronous_standby: {
     means:
       'Synchronous mode is on, and no standby is synchronous. The primary has the only copy of new commits, or commits wait (`synchronous_mode_strict`).',
     byItself: 'A standby becomes synchronous as soon as it has caught up.',
-    toDo: 'Use `slotkeeper list` to find the standby that is not streaming, and start it.',
+    toDo: 'Start a standby, or repair its replication. One that is tagged `nosync` does not count.',
     over: '`slotkeeper list` shows a synchronous standby.',
   },
   standby_silent: {
@@ -83,7 +83,7 @@ export const serverProblems = {
       'A standby has WAL to confirm and has not replied for several seconds, even if PostgreSQL still shows it as `streaming`.',
     byItself:
       'Commits stop waiting for it, unless it is the last standby in strict mode. It is used again when it has caught up.',
-    toDo: 'Check its host, its storage and the network. `slotkeeper status` shows what a failover would lose.',
+    toDo: 'Check its host, its storage and the network.',
     over: '`slotkeeper list` shows it as streaming.',
   },
   quorum_unsupported: {
@@ -95,24 +95,24 @@ export const serverProblems = {
   },
   not_rewindable: {
     means: 'This server cannot be rewound after a failover. It would be cloned again, or stay down.',
-    toDo: 'Run `slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`, then `slotkeeper restart`.',
+    toDo: 'Run `slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`, then `slotkeeper restart --rolling`.',
   },
   pending_restart: {
     means: 'Some changed settings take effect only after a server restart.',
-    toDo: 'Run `slotkeeper restart`.',
+    toDo: 'Run `slotkeeper restart --rolling --pending`. Omit `--rolling` if the cluster is paused or no standby can take over.',
     over: '`slotkeeper list` shows no pending restart.',
   },
   settings_reverted: {
     means:
       'PostgreSQL did not start with its new configuration, so the agent started it with the last working settings.',
     byItself: 'The new configuration is tried again at the next start. The agent does not restart the server for it.',
-    toDo: 'Correct the settings or the file in the message, or provide what the host lacks and run `slotkeeper restart`.',
+    toDo: 'Correct the settings or the file in the message, or provide what the host lacks and run `slotkeeper restart --rolling`.',
     over: 'The configuration has been changed, or the server has started with it.',
   },
   recovery_paused: {
     means:
       'WAL replay is paused on this standby: by `pg_wal_replay_pause()`, or because the primary has a higher `max_connections` or a similar limit.',
-    toDo: 'If a restart is pending, run `slotkeeper restart --pending`. Otherwise run `SELECT pg_wal_replay_resume()`.',
+    toDo: 'If a restart is pending, run `slotkeeper restart --rolling --pending`. Otherwise run `SELECT pg_wal_replay_resume()`.',
   },
   server_start: {
     means:

@@ -10,6 +10,7 @@ import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
 import { answeredFailure, freshLook, isPaused, timesOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
+import { restartCommand } from '../advice.ts';
 import { ongoingFailures } from '../may-start.ts';
 import { foreignBecause } from '../refusal.ts';
 import { planPrimaryAcquires } from './acquire.ts';
@@ -228,8 +229,8 @@ function mixedProblems(view: View): readonly Problem[] {
   return [{ code: 'mixed_managers', severity: 'warning', what, fix }];
 }
 
-function restartProblems({ memory: { lead } }: View): readonly Problem[] {
-  const { pendingRestart } = lead.configured;
+function restartProblems(view: View): readonly Problem[] {
+  const { pendingRestart } = view.memory.lead.configured;
   if (pendingRestart.size === 0) return [];
   const what = `changed settings require a server restart: ${[...pendingRestart.keys()].join(', ')}`;
   return [
@@ -238,7 +239,7 @@ function restartProblems({ memory: { lead } }: View): readonly Problem[] {
       subject: [...pendingRestart.keys()].join(),
       severity: 'warning',
       what,
-      fix: '`slotkeeper restart`',
+      fix: restartCommand(view, 'pending'),
     },
   ];
 }
@@ -253,7 +254,13 @@ function streamProblems(view: View): readonly Problem[] {
   const sinceMs = Math.max(streamless?.sinceMs ?? -Infinity, followed?.atMs ?? -Infinity);
   if (why === null || view.nowMs - sinceMs < changeOverMs) return [];
   const { scope, name } = view.self;
-  const fix = `see the PostgreSQL log; if the login fails, correct postgresql.authentication.replication.password and run \`slotkeeper reload\`; if the leader has removed the required WAL, run ${typed(shell`slotkeeper reinit ${scope} ${name}`)}`;
+  const ofLogin =
+    'if the login fails, correct postgresql.authentication.replication.password and run `slotkeeper reload`';
+  // A new copy would discard the past state that such a standby exists to keep.
+  const fix =
+    freshLook(view.local)?.settings.delaysReplay === true
+      ? `this standby has recovery_min_apply_delay, and PostgreSQL reconnects only after it has replayed the WAL that it has: wait for that, then see the PostgreSQL log; ${ofLogin}`
+      : `see the PostgreSQL log; ${ofLogin}; if the leader has removed the required WAL, run ${typed(shell`slotkeeper reinit ${scope} ${name}`)}`;
   return [
     {
       code: 'no_stream',

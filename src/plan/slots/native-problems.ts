@@ -9,6 +9,7 @@ import { nativeSince } from '../../view/slots/method.ts';
 import type { NativeSetting } from '../../view/slots/native.ts';
 import { isCascade, missingNativeSettings, nativeOrphans } from '../../view/slots/native.ts';
 import type { View } from '../../view/view.ts';
+import { modeOf, setParameter } from '../advice.ts';
 import { keptOrphanBecause } from './native-orphans.ts';
 import { isOverruled, isSynchronisedHere, settingAction } from './native.ts';
 
@@ -35,12 +36,22 @@ function settingProblems(view: View, look: ServerLook): readonly Problem[] {
         severity: 'error',
         what: `PostgreSQL's slot synchronization needs ${name}, which ${failure === null ? 'was set without effect' : `could not be set: ${failure.message}`}`,
         fix:
-          name === 'dbname in primary_conninfo'
-            ? 'add dbname=postgres to primary_conninfo with ALTER SYSTEM, then `SELECT pg_reload_conf();`'
-            : '`ALTER SYSTEM SET sync_replication_slots = on; SELECT pg_reload_conf();` and start the server without any option that overrides it',
+          failure === null
+            ? 'start the server without the command-line option that overrides it'
+            : name === 'dbname in primary_conninfo'
+              ? databaseFix(view)
+              : setParameter(view, name, 'on', 'reload'),
       },
     ];
   });
+}
+
+/** No command is given, because the rest of `primary_conninfo` must stay and may contain a password. */
+function databaseFix(view: View): string {
+  const mode = modeOf(view);
+  if (mode === 'beside') return 'upgrade Patroni to a version that writes dbname into primary_conninfo';
+  if (mode === 'manage') return 'run `slotkeeper reload`, which rewrites primary_conninfo';
+  return 'add dbname=postgres to primary_conninfo, keeping its other options, then `SELECT pg_reload_conf();`';
 }
 
 /** A reload takes a moment, so the agent first waits for its effect. */

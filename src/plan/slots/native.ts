@@ -19,6 +19,7 @@ import {
   nativeVerdict,
 } from '../../view/slots/native.ts';
 import type { View, Self } from '../../view/view.ts';
+import { modeOf } from '../advice.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
@@ -113,7 +114,9 @@ export function settingAction(self: Self, look: ServerLook, name: NativeSetting)
 /** Why a setting can't be changed now; null = it can. */
 function settingObstacle(view: View, name: NativeSetting): Reason | null {
   if (isOverruled(view, name)) return { code: 'setting_overruled' };
-  return name === 'primary_slot_name' ? slotNameObstacle(view) : null;
+  if (name !== 'primary_slot_name') return null;
+  // Patroni owns this setting, and would remove the agent's value again.
+  return modeOf(view) === 'beside' ? { code: 'no_primary_slot_name' } : slotNameObstacle(view);
 }
 
 /** Whether a change had no effect, for example because a command line option overrules it. */

@@ -1,4 +1,4 @@
-import { identifiers, inProse, settingNames, shell, sql, typed } from '../../base/command.ts';
+import { inProse } from '../../base/command.ts';
 import { onceForEach } from '../../base/once.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import { listOfNames, namesIn } from '../../domain/list-setting.ts';
@@ -9,7 +9,8 @@ import { templatePlugin } from '../../domain/template.ts';
 import { configOf, followedSlots, isTransient, logicalSlots } from '../../view/select.ts';
 import { pluginObstacle, undecodableWith } from '../../view/slots/output-plugins.ts';
 import { templateDatabase } from '../../view/slots/templates.ts';
-import type { View, Self } from '../../view/view.ts';
+import type { View } from '../../view/view.ts';
+import { setParameter } from '../advice.ts';
 
 const setting = 'output_plugin_libraries';
 
@@ -35,19 +36,12 @@ export function pluginProblems(view: View, look: ServerLook): readonly Problem[]
         subject: plugin,
         severity: 'error',
         what: `${sentenceOf(why)}; slots that use it cannot be read on this server`,
-        fix: isRefused ? fixOf(view.self, list) : `install the package that provides ${inProse(plugin)} on this host`,
+        fix: isRefused
+          ? setParameter(view, setting, list, 'reload')
+          : `install the package that provides ${inProse(plugin)} on this host`,
       },
     ];
   });
-}
-
-function fixOf(self: Self, plugins: readonly string[]): string {
-  const list = listOfNames(plugins);
-  // The value of --set is YAML.
-  const assignment = `postgresql.parameters.${setting}=${list.includes('"') ? JSON.stringify(list) : list}`;
-  return self.ha === 'manage'
-    ? typed(shell`slotkeeper edit-config --set ${assignment}`)
-    : typed(sql`ALTER SYSTEM SET ${settingNames([setting])} = ${identifiers(plugins)}; SELECT pg_reload_conf();`);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { serverIdentifier, sql, typed } from '../../base/command.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
@@ -26,12 +27,16 @@ export function positionProblems(view: View): readonly Problem[] {
   const what =
     `consumers of the former primary may have read up to ${formatLsn(passing.beyond)}, and miss what this server writes until its WAL ` +
     `gets there. The WAL cannot be advanced: ${sentenceOf(passing.why)}`;
+  const privileges = freshLook(view.local)?.privileges;
+  const grant =
+    privileges?.switchWal === false
+      ? `${typed(sql`GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO ${serverIdentifier(privileges.role)};`)} and `
+      : '';
   const fix =
     passing.why.code === 'skip_exceeds_limit'
       ? 'raise max_slot_wal_keep_size'
       : passing.why.code === 'skip_exceeds_disk'
         ? 'free disk space for pg_wal'
-        : 'GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO <role>; if that is not the cause, ' +
-          'give the consumers new slots and a new snapshot';
+        : `${grant}give the consumers that have read since the failover new slots and a new snapshot`;
   return [{ code: 'consumers_ahead', severity: 'error', what, fix }];
 }

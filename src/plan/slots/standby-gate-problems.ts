@@ -5,6 +5,7 @@ import { majorOf, versionText } from '../../domain/version.ts';
 import { answeredFailure, configOf, findSlot, freshLook } from '../../view/select.ts';
 import { gateSettings, listedAsSynchronous, listedSlots } from '../../view/slots/standby-gate.ts';
 import type { GateSlotMemory, View } from '../../view/view.ts';
+import { modeOf, resetParameter, setParameter } from '../advice.ts';
 import { mayPublish } from '../leadership.ts';
 import { ongoingFailures } from '../may-start.ts';
 import { enforcerOf, gateOverruledAtMs, wantedSlots } from './standby-gate.ts';
@@ -70,7 +71,7 @@ function notEnforced(look: ServerLook): Problem {
     code: 'gate_not_enforced',
     severity: 'warning',
     what: `consumers can get ahead of the next primary: PostgreSQL ${versionText(look.versionNum)} cannot make them wait for standbys, and pg_failover_slots is not loaded`,
-    fix: 'add pg_failover_slots to shared_preload_libraries, upgrade to PostgreSQL 17, or remove failover_slots.standby_slot_names from the configuration',
+    fix: 'add pg_failover_slots to the present shared_preload_libraries, upgrade to PostgreSQL 17, or remove failover_slots.standby_slot_names from the configuration',
   };
 }
 
@@ -125,14 +126,19 @@ function waits(view: View, look: ServerLook, slots: ReadonlyMap<string, GateSlot
       code: 'gate_waits',
       severity: 'error',
       what: `consumers are stalled, waiting for these standbys: ${describe(overdue)}`,
-      fix: `start them again, or ${wayOn(view, asked, inService)}`,
+      fix: `start them again, or ${wayOn(view, look, asked, inService)}`,
     },
   ];
 }
 
-function wayOn(view: View, asked: number, inService: number): string {
+function wayOn(view: View, look: ServerLook, asked: number, inService: number): string {
   // Without the leader key the agent changes nothing, whatever the configuration says.
-  if (!mayPublish(view)) return "`ALTER SYSTEM SET synchronized_standby_slots = ''; SELECT pg_reload_conf();`";
+  if (!mayPublish(view)) {
+    const setting =
+      enforcerOf(look) === 'pg_failover_slots' ? 'pg_failover_slots.standby_slot_names' : 'synchronized_standby_slots';
+    // On a managed server the list is the agent's own ALTER SYSTEM, which the cluster configuration cannot override.
+    return modeOf(view) === 'observe' ? setParameter(view, setting, '', 'reload') : resetParameter(setting);
+  }
   // In strict synchronous mode, commits wait for the same standbys.
   const isStrict = configOf(view)?.lead.synchronousModeStrict === true && listedAsSynchronous(view).size > 0;
   if (isStrict) return '`slotkeeper edit-config --set synchronous_mode_strict=false`';

@@ -1,0 +1,225 @@
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { slotsBesidePatroni } from '../../../src/config/beside-patroni.ts';
+import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
+import { setInConfig } from '../../../src/config/patch.ts';
+import { readYaml } from '../../../src/config/yaml-document.ts';
+import type { Ha } from '../../../src/domain/config.ts';
+import { defaultConfig } from '../../../src/domain/default-config.ts';
+import type { Problem } from '../../../src/domain/problem.ts';
+import { heldReasonEntries } from '../../../src/domain/runbook/held-reasons.ts';
+import { situationEntries } from '../../../src/domain/runbook/situations.ts';
+import { slotProblems } from '../../../src/domain/runbook/slot-problems.ts';
+import { slotReasonEntries, standbyReasonEntries } from '../../../src/domain/runbook/slot-reasons.ts';
+import type { ServerSettings, ServerTrouble } from '../../../src/domain/server.ts';
+import { restartCommand, setParameter } from '../../../src/plan/advice.ts';
+import { problemsOf } from '../../../src/plan/problems.ts';
+import { entryOf, runbookCodes } from '../../../src/report/runbook.ts';
+import type { View } from '../../../src/view/view.ts';
+import { anyManagedView } from '../../support/arbitrary-lead.ts';
+import { anyView } from '../../support/arbitrary-view.ts';
+import { aManagedSelf, leadConfig, managed, managedKeys, membersKey } from '../../support/lead.ts';
+import { aFailure, inTrouble, withLook, withSettings } from '../../support/situations.ts';
+import { aLogicalSlot, aStandbyLook, aView, nowMs } from '../../support/turns.ts';
+import { commandsIn } from '../../support/typed-fix.ts';
+
+const onlyShows = /`(?:slotkeeper (?:doctor|status|slots|list)|patronictl list)`/;
+const needsManage = /slotkeeper (?:reinit|restart|failover|switchover)\b/;
+const replacesList = /(?:ignore_slots|synchronize_slot_names|template_databases|shared_preload_libraries|pg_hba)=/;
+const altersSystem = /ALTER SYSTEM SET/;
+
+const beside = (view: View): View => ({ ...view, config: slotsBesidePatroni(view.config ?? defaultConfig, new Set()) });
+const fixOf = (view: View, code: string): string | null | undefined =>
+  problemsOf(view).find((problem) => problem.code === code)?.fix;
+
+/** The generators describe well-configured servers, so this adds what provokes advice. */
+function misconfigured(views: fc.Arbitrary<View>): fc.Arbitrary<View> {
+  const settings: fc.Arbitrary<Partial<ServerSettings>> = fc.record(
+    {
+      walLevel: fc.constant('replica'),
+      primarySlotName: fc.constant(''),
+      hotStandbyFeedback: fc.constant(false),
+      outputPlugins: fc.constant(['wal2json']),
+      fsync: fc.constant(false),
+      logsHints: fc.constant(false),
+      synchronousCommit: fc.constant('off'),
+      maxReplicationSlots: fc.constant(1),
+    },
+    { requiredKeys: [] },
+  );
+  const failing = ['set_feedback', 'alter_settings:sync_replication_slots', 'set_upstream_database'];
+  return fc.tuple(views, settings, fc.subarray(failing), fc.boolean()).map(([view, wrong, failed, isBroken]) => {
+    const { look, health } = view.local;
+    const fault = { kind: 'storage_failed', detail: 'EIO', sinceMs: nowMs - 9_000 } as const;
+    return {
+      ...view,
+      failures: new Map([...view.failures, ...failed.map((key) => [key, aFailure()] as const)]),
+      local: {
+        ...view.local,
+        look: look === null ? null : { ...look, settings: { ...look.settings, ...wrong } },
+        health: isBroken ? { ...health, fault, checkedAtMs: nowMs } : health,
+      },
+    };
+  });
+}
+
+const viewsIn: Readonly<Record<Ha, fc.Arbitrary<View>>> = {
+  observe: misconfigured(anyView),
+  beside: misconfigured(anyView).map(beside),
+  manage: misconfigured(
+    fc.oneof(
+      anyManagedView,
+      anyView.map((view): View => ({ ...view, self: { ...view.self, ha: 'manage', managed: aManagedSelf() } })),
+    ),
+  ),
+};
+
+/** A sentence of the runbook may name a command of one mode if it also names that mode. */
+const unqualified = (advice: string): string =>
+  advice
+    .split(/(?<=\.) /)
+    .filter((sentence) => !sentence.includes('`ha: manage`'))
+    .join(' ');
+
+describe.each(['observe', 'beside', 'manage'] as const)('with ha: %s', (mode) => {
+  test('every hint works in that mode, changes something, and keeps lists', () => {
+    const problems: Problem[] = fc.sample(viewsIn[mode], { numRuns: 1_000, seed: 32 }).flatMap(problemsOf);
+    const codes = new Set(problems.map(({ code }) => code));
+    expect([...codes]).toEqual(
+      expect.arrayContaining(['wal_level', 'hot_standby_feedback', 'output_plugin_refused', 'server_broken']),
+    );
+    const forbidden = [
+      onlyShows,
+      replacesList,
+      ...(mode === 'observe' ? [] : [altersSystem]),
+      ...(mode === 'beside' ? [/type=physical/] : [/patronictl/]),
+      ...(mode === 'manage' ? [] : [needsManage]),
+    ];
+    const hints = new Set(problems.map(({ code, fix }) => `${code}: ${fix ?? ''}`));
+    expect([...hints].filter((hint) => forbidden.some((pattern) => pattern.test(hint)))).toEqual([]);
+    if (mode !== 'manage')
+      expect([...codes].filter((code) => needsManage.test(unqualified(entryOf(code)?.toDo ?? '')))).toEqual([]);
+  });
+});
+
+describe('the runbook', () => {
+  const adviceOf = (code: string): string => `${entryOf(code)?.toDo ?? ''} ${entryOf(code)?.inShort ?? ''}`;
+  const matching = (pattern: RegExp): readonly string[] => runbookCodes.filter((code) => pattern.test(adviceOf(code)));
+
+  test('never replaces a list, and never advises ALTER SYSTEM, which suits only one mode', () => {
+    expect([...matching(replacesList), ...matching(altersSystem)]).toEqual([]);
+  });
+
+  test('names a command that only reports where it looks up another fact', () => {
+    // An alert has no details, so these commands add them. The others look up a member's name, address, site or role.
+    const lookUps = [
+      ...Object.keys(situationEntries),
+      ...['no_leader', 'not_created_by_leader', 'primary_status_unknown', 'upstream_unknown', 'does_not_lead'],
+      ...['nobody_at_site', 'candidate_not_synchronous', 'reinitialize_without_leader'],
+    ];
+    expect(matching(onlyShows).filter((code) => !lookUps.includes(code))).toEqual([]);
+  });
+
+  test('on slots, names the mode with each command that needs ha: manage', () => {
+    const codes = Object.keys({ ...slotProblems, ...slotReasonEntries, ...standbyReasonEntries, ...heldReasonEntries });
+    expect(codes.filter((code) => needsManage.test(unqualified(adviceOf(code))))).toEqual([]);
+  });
+
+  test('restarts members one at a time', () => {
+    expect(matching(/slotkeeper restart(?! --rolling)/)).toEqual([]);
+  });
+});
+
+describe('setting a parameter', () => {
+  test.each([
+    ['observe', aView('beta'), "`ALTER SYSTEM SET wal_log_hints = 'on';` then restart the server"],
+    [
+      'beside',
+      beside(aView('beta')),
+      '`patronictl edit-config demo --pg wal_log_hints=on`, then `patronictl restart demo`',
+    ],
+    [
+      'manage',
+      managed('beta'),
+      '`slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`, then `slotkeeper restart --rolling`',
+    ],
+    [
+      'allow_alter_system = off',
+      withSettings('beta', { forbidsAlterSystem: true }),
+      "set wal_log_hints to 'on' in the server's configuration, then restart the server",
+    ],
+    [
+      "a value in the agent's file",
+      managed('beta', { self: { managed: aManagedSelf({ parameters: { wal_log_hints: 'off' } }) } }),
+      "set wal_log_hints to 'on' under postgresql.parameters in the agent's file and run `slotkeeper reload`, then `slotkeeper restart --rolling`",
+    ],
+  ])('%s', (_case, view, advice) => {
+    expect(setParameter(view, 'wal_log_hints', 'on', 'restart')).toBe(advice);
+  });
+
+  test('keeps the present output plugins beside Patroni', () => {
+    const view = beside(withSettings('alpha', { outputPlugins: ['wal2json'] }));
+    expect(fixOf(view, 'output_plugin_refused')).toMatch(/^`patronictl .*output_plugin_libraries='wal2json, pgoutput'/);
+  });
+});
+
+test('--rolling is advised only where a switchover is possible', () => {
+  expect(restartCommand(managed('alpha'), 'pending')).toBe('`slotkeeper restart --rolling --pending`');
+  const paused = managed('alpha', { config: leadConfig({}, { pause: true }) });
+  const alone = managed('alpha', { keys: managedKeys({ members: membersKey('alpha') }) });
+  for (const view of [paused, alone]) expect(restartCommand(view, 'pending')).toBe('`slotkeeper restart --pending`');
+});
+
+test.each<[ServerTrouble, boolean]>([
+  ['refused', true],
+  ['timeout', false],
+  ['not_running', false],
+  ['other', false],
+])('a failed query (%s) is blamed on pg_hba.conf: %s', (trouble, isBlamed) => {
+  const { health } = aView('beta').local;
+  const probe = { accepts: true, processes: 'server', identity: aStandbyLook() } as const;
+  const view = inTrouble('beta', { trouble, health: { ...health, probe, lockedOutSinceMs: nowMs - 9_000 } });
+  expect(fixOf(view, 'login_refused')?.includes('pg_hba')).toBe(isBlamed);
+});
+
+test('a standby without a stream is advised a reinit, unless it is delayed on purpose', () => {
+  const hint = (settings: ServerSettings): string | null | undefined => {
+    const lead = { streamless: { sinceMs: nowMs - 60_000, from: 0x1000n } };
+    const view = managed('beta', {
+      look: { receiver: null, receivedLsn: 0x1000n, replayedLsn: 0x900n, settings },
+      lead,
+    });
+    return fixOf(
+      { ...view, memory: { ...view.memory, lastStatus: view.consul.keys?.status?.value ?? null } },
+      'no_stream',
+    );
+  };
+  const { settings } = aStandbyLook();
+  expect(hint(settings)).toContain('reinit');
+  expect(hint({ ...settings, delaysReplay: true })).toMatch(/^(?!.*reinit).*recovery_min_apply_delay/);
+});
+
+test('beside Patroni, a demoted primary that has no upstream yet lacks no slot', () => {
+  const withoutSlot = { ...aStandbyLook().settings, primarySlotName: '' };
+  expect(fixOf(beside(withLook('beta', { settings: withoutSlot })), 'primary_slot_name')).toContain('use_slots=true');
+  const demoted = withLook('beta', { receiver: null, settings: { ...withoutSlot, upstreamHost: null } });
+  expect(fixOf(beside(demoted), 'primary_slot_name')).toBeUndefined();
+});
+
+const barman = { name: 'barman', type: 'physical' };
+
+test.each([
+  ['beside', 'patroni_drops_slots', [barman], [barman, { type: 'logical' }]],
+  ['observe', 'slots_ignored', [{ type: 'logical' }, barman], [barman]],
+  ['observe', 'slots_ignored', [{}], [{ type: 'physical' }]],
+] as const)('%s: the hint for %s turns ignore_slots %j into %j', (mode, code, before, after) => {
+  let document: Readonly<Record<string, unknown>> = { ignore_slots: before };
+  const { config } = decodeDynamicConfig(JSON.stringify(document), mode);
+  const view = withLook('alpha', { versionNum: 170_000, slots: [aLogicalSlot({ name: 'billing' })] }, { config });
+  const [command = ''] = commandsIn(fixOf(view, code) ?? '');
+  for (const [, path = '', value = ''] of command.matchAll(/--set '([^=]+)=([^']+)'/g)) {
+    const read = readYaml(value);
+    document = setInConfig(document, path, 'value' in read ? read.value : null);
+  }
+  expect(document).toEqual({ ignore_slots: after });
+});
