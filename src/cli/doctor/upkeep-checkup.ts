@@ -17,10 +17,9 @@ const worthTransactions = 10_000_000;
 export async function upkeepFindings(
   config: AgentConfig,
   signal: AbortSignal,
-  view?: View,
+  view: View,
 ): Promise<readonly Finding[]> {
-  const ofFailover = view === undefined ? [] : await failoverFindings(view, config, signal);
-  return [...(await growthFindings(config, signal)), ...ofFailover];
+  return [...(await growthFindings(config, signal)), ...(await failoverFindings(view, config, signal))];
 }
 
 /** WAL and dead rows for idle slots, and WAL that waits to be archived. */

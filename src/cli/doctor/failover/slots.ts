@@ -37,7 +37,7 @@ export function slotFindings(view: View, members: readonly ExaminedMember[]): re
   const describe = (slots: typeof missing): string => `${consequence}: ${slots.map(({ words }) => words).join('; ')}`;
   const undeclared = missing.filter(({ isDeclared }) => !isDeclared);
   const declared = missing.filter(({ isDeclared }) => isDeclared);
-  const options = undeclared.map(({ slot }) => shell`--set ${`slots.${slot}.type=physical`}`.text);
+  const options = undeclared.map(({ slot }) => shell`--set slots.${slot}.type=physical`.text);
   const declare = typed({ text: ['slotkeeper edit-config', ...options].join(' ') });
   const wait = "they are declared; if the agents do not create them within seconds, check those agents' logs";
   return [
