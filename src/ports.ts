@@ -295,6 +295,7 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
       port: postgresql.connectAddress.port,
       restUrl: new URL('/', restapi.apiUrl).href.replace(/\/$/, ''),
       checkIntervalSeconds: consul.serviceCheckIntervalSeconds,
+      ...(consul.serviceMaxLagBytes === undefined ? {} : { maxLagBytes: consul.serviceMaxLagBytes }),
       tlsSkipVerify: true,
       tlsServerName: consul.serviceCheckTlsServerName,
     },
