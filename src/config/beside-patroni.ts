@@ -1,33 +1,4 @@
-import { coversLogical, type DynamicConfig, type Ha } from '../domain/config.ts';
-import { type RestConfig, apiUrlOf } from './sections/restapi.ts';
-
-/** The default port of Patroni's REST interface. */
-const patroniPort = 8008;
-
-/**
- * The agent's configuration where a Patroni leads (`ha: beside`). Both may use the same file, so the agent's REST
- * interface moves to the next port if its port is Patroni's. `taken`: Patroni's port, as its member key says; null =
- * not known.
- */
-export function besidePatroni<T extends { readonly ha: Ha; readonly restapi: RestConfig }>(
-  config: T,
-  taken: number | null = null,
-): T {
-  const { restapi } = config;
-  const moved = <T extends { readonly port: number }>(address: T): T =>
-    address.port === (taken ?? patroniPort) ? { ...address, port: address.port + 1 } : address;
-  const connectAddress = moved(restapi.connectAddress);
-  return {
-    ...config,
-    ha: 'beside',
-    restapi: {
-      ...restapi,
-      listen: moved(restapi.listen),
-      connectAddress,
-      apiUrl: apiUrlOf(connectAddress, restapi.tls !== null),
-    },
-  };
-}
+import { coversLogical, type DynamicConfig } from '../domain/config.ts';
 
 /**
  * Patroni's cluster configuration, for an agent that only manages logical slots. Physical slots belong to Patroni. An
