@@ -27,12 +27,19 @@ export function documentVerdict(view: View): KeyVerdict | null {
     return { state: isOnDefaults(view.config) ? 'never_written' : 'deleted', modifyIndex: 0, issues: [] };
   }
   const { modifyIndex, issues = [] } = keys.config;
+  if (isOutdated(view, 'config')) return { state: 'rejected', modifyIndex, issues: [outdated] };
   if (isEmptied({ config: documentOf(view.config), configText: view.configText }, keys))
     return { state: 'rejected', modifyIndex, issues: [emptied] };
   const isApplied = isCurrentIn(keys, view.config) || view.configVersion === modifyIndex;
   const hasErrors = issues.some(({ severity }) => severity === 'error');
   return { state: !isApplied ? 'rejected' : hasErrors ? 'partial' : 'accepted', modifyIndex, issues };
 }
+
+const outdated: ConfigIssue = {
+  severity: 'error',
+  message:
+    'a restore of Consul brought back this version; the newer one stays in effect until the key is written again',
+};
 
 const emptied: ConfigIssue = {
   severity: 'error',
@@ -47,7 +54,7 @@ export function configStatusDue(view: View): ConfigStatus | null {
   const { keys } = view.consul;
   const document = documentVerdict(view);
   if (keys === null || document === null || keys.configStatus?.newer !== undefined) return null;
-  if (isOutdated(view, 'config') || [...keys.slotKeys.values()].some(isLostKey)) return null;
+  if ([...keys.slotKeys.values()].some(isLostKey)) return null;
   const written = keys.configStatus?.value ?? null;
   // Commands would take this as leave to write the first version, which `bootstrap.dcs` is meant to be.
   if (document.state === 'never_written' && view.self.managed?.bootstrapDcs != null) return null;
