@@ -75,7 +75,7 @@ function skippedAfter(view: View, look: ServerLook, known: ConsumerWatch['skippe
   }
   if (!settings.closedToWriters && closedBecause(view) === null) return known;
   const last = view.local.look === null ? null : positionOf(view.local.look);
-  return { from: known?.from ?? last ?? end, to: end };
+  return last === null || last >= end ? known : { from: known?.from ?? last, to: end };
 }
 
 type Connection = Omit<ConsumerReport, 'invalidAt' | 'growth'>;
