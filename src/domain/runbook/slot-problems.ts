@@ -95,6 +95,11 @@ export const slotProblems = {
       'A logical slot was created directly on this standby and is unused. It retains WAL here and dead rows on the primary.',
     toDo: 'Start its consumer. If the consumer will not return, drop the slot with the statement in the message.',
   },
+  slot_left_behind: {
+    means:
+      'An unused slot has stayed on this server, usually after a change of roles. It retains WAL, and may block VACUUM on the primary. The message says why the agent leaves it alone.',
+    toDo: 'If nothing needs the slot here, drop it with the statement in the message. Declare a physical slot that every member should have: the agents then keep it current.',
+  },
   idle_slot_wal: {
     means:
       'An unused physical slot retains WAL and can fill the disk. It is reported from 2 GiB, or from 64 MiB if its member cannot stream or the disk is nearly full.',

@@ -1,6 +1,5 @@
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
-import type { Key, Member } from '../../domain/cluster.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { maxLsn, minLsn } from '../../domain/lsn.ts';
@@ -21,7 +20,8 @@ import {
 import type { SlotUse } from '../../view/slots/physical-slots.ts';
 import { wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
 import { invalidSlots, wasAskedFor } from '../../view/slots/retirement.ts';
-import type { View, Memory, ConsulView } from '../../view/view.ts';
+import { isForMembersElsewhere, isOwnSlot, type NamedMember, usersOf } from '../../view/slots/slot-users.ts';
+import type { View, Memory } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
@@ -64,9 +64,40 @@ export function planStandbyPhysicalSlots(view: View): readonly Intent[] {
 export function planForgottenXmin(view: View): readonly Intent[] {
   const look = freshLook(view.local);
   if (look?.role !== 'standby') return [];
-  return [...new Set([...slotsWithForgottenXmin(view, look), ...slotsOfDepartedClients(view, look)])].map((slot) =>
-    dropUnused(view, slot, { code: 'xmin_left_behind' }),
+  const drop = (slot: PhysicalSlot): Intent => dropUnused(view, slot, { code: 'xmin_left_behind' });
+  // Nothing else would create these again, and their members need them after the next change of roles.
+  const replacements = handMadeMemberSlots(view, look)
+    .filter(holdsXmin)
+    .map(drop)
+    .map((intent) =>
+      intent.kind === 'act' && intent.action.kind === 'drop_slot'
+        ? act({ ...intent.action, andRecreate: true })
+        : intent,
+    );
+  const wanted = new Set([...slotsWithForgottenXmin(view, look), ...slotsOfDepartedClients(view, look)]);
+  return [...[...wanted].map(drop), ...replacements];
+}
+
+/**
+ * A standby's slots that an operator created for members that now stream elsewhere, as on a former primary. They are kept for the
+ * next change of roles, and follow their members like declared ones.
+ */
+export function handMadeMemberSlots(view: View, look: ServerLook): readonly PhysicalSlot[] {
+  if (look.role !== 'standby' || view.ledger === null || severalPrimaries(view) !== null) return [];
+  const isDroppedAnyway = ({ name }: PhysicalSlot): boolean =>
+    view.ledger?.slots.get(name)?.made === true && view.config?.slots.has(name) !== true;
+  return physicalSlots(look).filter(
+    (slot) =>
+      !slot.active &&
+      !wantedPhysicalSlots(view).has(slot.name) &&
+      !isIgnored(view.config, slot) &&
+      !isDroppedAnyway(slot) &&
+      isForMembersElsewhere(view, look, slot),
   );
+}
+
+export function holdsXmin({ xmin, catalogXmin }: PhysicalSlot): boolean {
+  return xmin !== null || catalogXmin !== null;
 }
 
 /** On a primary, only slots that slotkeeper made. */
@@ -74,7 +105,7 @@ export function slotsWithForgottenXmin(view: View, look: ServerLook): readonly P
   if (!holdsMemberSlots(view, look)) return [];
   return [...wantedPhysicalSlots(view)].flatMap(([name, use]) => {
     const slot = findSlot(look, name);
-    if (slot?.type !== 'physical' || !isForgotten(view, slot, use)) return [];
+    if (slot?.type !== 'physical' || !isForgotten(view, look, slot, use)) return [];
     return look.role === 'standby' || view.ledger?.slots.get(name)?.made === true ? [slot] : [];
   });
 }
@@ -93,10 +124,11 @@ function holdsMemberSlots(view: View, look: ServerLook): boolean {
   return isLed && holdsLeader(view) === (look.role === 'primary');
 }
 
-function isForgotten(view: View, slot: PhysicalSlot, use: SlotUse): boolean {
-  if (use !== 'elsewhere' || slot.active || (slot.xmin === null && slot.catalogXmin === null)) return false;
+function isForgotten(view: View, look: ServerLook, slot: PhysicalSlot, use: SlotUse): boolean {
+  if (use === 'here' || slot.active || !holdsXmin(slot)) return false;
   if (slot.invalidation !== undefined || isTransient(slot) || isIgnored(configOf(view), slot)) return false;
-  return membersOf(view.consul, slot.name).every(([, { value, session }]) => {
+  if (use === 'unknown') return isForMembersElsewhere(view, look, slot);
+  return usersOf(view.consul, view.self.name, slot.name).every(([, { value, session }]) => {
     if (value === null) return false;
     const upstream = value.extras?.upstream ?? null;
     return session !== null && upstream !== view.self.name && (value.role !== 'replica' || upstream !== null);
@@ -113,7 +145,9 @@ export function planPhysicalAdvances(view: View): readonly Intent[] {
   if (look.role === 'primary' && !holdsLeader(view) && agreedTerm(view) === null) return [];
   const intents: Intent[] = [];
   const retiring = currentStatus(view.consul.keys)?.extras?.retiring?.keys() ?? [];
-  for (const name of new Set([...wantedPhysicalSlots(view).keys(), ...(look.role === 'standby' ? retiring : [])])) {
+  const others =
+    look.role === 'standby' ? [...retiring, ...handMadeMemberSlots(view, look).map(({ name }) => name)] : [];
+  for (const name of new Set([...wantedPhysicalSlots(view).keys(), ...others])) {
     const slot = findSlot(look, name);
     if (slot?.type !== 'physical' || slot.active || slot.restartLsn === null || slot.invalidation !== undefined)
       continue;
@@ -135,7 +169,8 @@ function targetOf(view: View, look: ServerLook, name: string): Lsn | null {
   if (here === null) return null;
   // That site has written this WAL itself.
   if (name === slotOfPromotedSite(view, look)) return here;
-  const ofMembers = membersOf(view.consul, name).map((member) => toldByMember(view.memory, member));
+  const ofMembers = usersOf(view.consul, view.self.name, name).map((member) => toldByMember(view.memory, member));
+  if (ofMembers.length === 0 && isOwnSlot(view, look, name)) return here;
   const published = look.role === 'standby' ? currentStatus(view.consul.keys)?.slots.get(name) : undefined;
   const isShared = ofMembers.length > 1;
   if (isShared && ofMembers.includes(null)) return null;
@@ -153,10 +188,4 @@ function toldByMember(memory: Memory, [name, { value }]: NamedMember): Lsn | nul
   const inKey = value?.replayLsn ?? value?.xlogLocation ?? null;
   const answered = memory.lead.failsafe.agreement?.positions.get(name) ?? null;
   return inKey === null || answered === null ? (answered ?? inKey) : maxLsn(inKey, answered);
-}
-
-type NamedMember = readonly [name: string, key: Key<Member>];
-
-function membersOf(consul: ConsulView, slot: string): readonly NamedMember[] {
-  return [...(consul.keys?.members ?? [])].filter(([member]) => memberSlotIn(consul.keys, member) === slot);
 }

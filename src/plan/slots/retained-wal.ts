@@ -8,10 +8,11 @@ import { isTemplateName } from '../../domain/template.ts';
 import { followedSlots, physicalSlots } from '../../view/select.ts';
 import { leastWalBytes, muchWalBytes } from '../../view/slots/retention-alarms.ts';
 import type { View } from '../../view/view.ts';
+import { leftBehindProblems } from './left-behind.ts';
 
 /** Slots that retain much WAL, or WAL that nobody needs. */
 export function retainedWalProblems(view: View, look: ServerLook): readonly Problem[] {
-  return [...logicalProblems(view, look), ...physicalProblems(view, look)];
+  return [...logicalProblems(view, look), ...physicalProblems(view, look), ...leftBehindProblems(view, look)];
 }
 
 function logicalProblems(view: View, look: ServerLook): readonly Problem[] {

@@ -173,16 +173,18 @@ function dropLeftovers(view: View, look: ServerLook, followed: readonly Followed
   // The followed slots may have changed since Consul last answered.
   if (view.consul.contact.kind !== 'good') return [hold('leftover slots', { code: 'consul_silent' })];
   const names = new Set(followed.map((slot) => slot.name));
-  const isKept = view.self.ha === 'observe' || standbyClusterOf(view) === null || followsRemoteSlots(view);
-  const lost = isKept ? currentStatus(view.consul.keys)?.extras?.lost : undefined;
-  // The last copy of a slot that the primary lost may be all that is left of it. A slot that nobody has asked to protect is no copy.
-  const isLastCopy = ({ name }: LogicalSlot): boolean =>
-    lost?.has(name) === true && (lost.get(name)?.wasUnprotected !== true || config.slots.has(name));
   return logicalSlots(look)
     .filter((slot) => !names.has(slot.name) && !isTransient(slot) && !slot.synced && !isIgnored(config, slot))
     .filter((slot) => !isTemplateName(slot.name) && !isConsumersOwn(view.ledger, look, slot))
-    .filter((slot) => !isLastCopy(slot))
+    .filter((slot) => !isLastCopy(view, slot))
     .map((slot) => dropLeftover(view, slot));
+}
+
+/** The last copy of a slot that the primary lost may be all that is left of it. A slot that nobody has asked to protect is no copy. */
+export function isLastCopy(view: View, { name }: LogicalSlot): boolean {
+  const isKept = view.self.ha === 'observe' || standbyClusterOf(view) === null || followsRemoteSlots(view);
+  const lost = isKept ? currentStatus(view.consul.keys)?.extras?.lost.get(name) : undefined;
+  return lost !== undefined && (lost.wasUnprotected !== true || view.config?.slots.has(name) === true);
 }
 
 /**

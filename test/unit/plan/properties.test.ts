@@ -12,6 +12,7 @@ import { followedSlots, holdsLeader, isIgnored, sessionId } from '../../../src/v
 import { methodOf } from '../../../src/view/slots/method.ts';
 import { templateFor } from '../../../src/view/slots/templates.ts';
 import { damageOf } from '../../../src/view/slots/verdict.ts';
+import { isForMembersElsewhere } from '../../../src/view/slots/slot-users.ts';
 import type { View } from '../../../src/view/view.ts';
 import { anyView } from '../../support/arbitrary-view.ts';
 import { withDropsRecorded } from '../../support/recorded-drops.ts';
@@ -137,6 +138,10 @@ describe('what is dropped (S4)', () => {
         if (isTemplateName(slot.name) && lookOf(view).role === 'standby') continue;
         if (slot.type === 'logical' && isReplaced(view, slot)) continue;
         if (slot.type === 'physical' && hasClientOnLeader(view, slot)) continue;
+        const isCreatedAgain = action.andRecreate === true || config.slots.get(slot.name)?.type === 'physical';
+        if (slot.type === 'physical' && isCreatedAgain && isForMembersElsewhere(view, lookOf(view), slot)) {
+          if (slot.xmin !== null || slot.catalogXmin !== null) continue;
+        }
         // A standby that never leads keeps no slots for others, and one that is followed needs its name.
         const isInTheWay = followedSlots(view)?.some(({ name }) => name === slot.name) === true;
         const isOfNoUse =

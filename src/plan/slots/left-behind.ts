@@ -1,0 +1,94 @@
+import { sql, typed } from '../../base/command.ts';
+import { currentStatus } from '../../cluster/members.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import type { Lsn } from '../../domain/lsn.ts';
+import type { Problem } from '../../domain/problem.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { invalidationOf, type LogicalSlot, type PhysicalSlot } from '../../domain/slot.ts';
+import { isTemplateName } from '../../domain/template.ts';
+import { readTimestamp } from '../../domain/timestamp.ts';
+import { isIgnored, isTransient } from '../../view/select.ts';
+import { isConsumersOwn } from '../../view/slots/cluster-slots.ts';
+import { excludedBecause } from '../../view/slots/exclusion.ts';
+import { wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
+import { isForMembersElsewhere } from '../../view/slots/slot-users.ts';
+import type { View } from '../../view/view.ts';
+import { handMadeMemberSlots, holdsXmin } from './physical-slots.ts';
+import { isLastCopy } from './standby-slots.ts';
+
+/** Within this time after a promotion, clients have returned and Patroni has advanced its slots. */
+const settledAfterMs = 30_000;
+
+/** Unused slots that retain WAL or rows, and that the agent may neither advance nor drop. */
+export function leftBehindProblems(view: View, look: ServerLook): readonly Problem[] {
+  if (view.config === null || view.ledger === null) return [];
+  if (currentStatus(view.consul.keys)?.extras?.timeline !== look.timeline) return [];
+  return look.slots.flatMap((slot): readonly Problem[] => {
+    if (slot.active || slot.restartLsn === null || slot.walStatus === 'lost') return [];
+    const why = slot.type === 'logical' ? logicalBecause(view, look, slot) : physicalBecause(view, look, slot);
+    if (why === null || isTransient(slot)) return [];
+    const retained = slot.type === 'logical' || holdsXmin(slot) ? 'retains WAL and blocks VACUUM' : 'retains WAL';
+    return [
+      {
+        code: 'slot_left_behind',
+        subject: slot.name,
+        severity: 'warning',
+        what: `the unused ${slot.type} slot ${slot.name} ${retained}: ${why}`,
+        fix: `if nothing needs it, run on this server: ${typed(sql`SELECT pg_drop_replication_slot(${slot.name});`)}`,
+      },
+    ];
+  });
+}
+
+/** The reasons for which `dropLeftovers` keeps a slot for good. A consumer's own slot has a problem of its own. */
+function logicalBecause(view: View, look: ServerLook, slot: LogicalSlot): string | null {
+  const { keys } = view.consul;
+  if (look.role === 'primary' || keys === null || slot.synced || isTemplateName(slot.name)) return null;
+  if (currentStatus(keys)?.extras?.logical.has(slot.name) === true && excludedBecause(view) === null) return null;
+  if (invalidationOf(slot) !== null || isConsumersOwn(view.ledger, look, slot)) return null;
+  if (isIgnored(view.config, slot)) {
+    const onPrimary = keys.members.get(leaderName(keys) ?? '')?.value?.slots.get(slot.name)?.position ?? null;
+    return isFromBeforePromotion(view, slot.confirmedFlushLsn, onPrimary)
+      ? 'it has not moved since the last promotion, and ignore_slots covers it'
+      : null;
+  }
+  if (isLastCopy(view, slot)) return 'it is kept as the last copy of a slot that the primary has lost';
+  return view.config?.failoverSlots.dropExtraSlots === false
+    ? 'it is not followed here, and failover_slots.drop_extra_slots is off'
+    : null;
+}
+
+function physicalBecause(view: View, look: ServerLook, slot: PhysicalSlot): string | null {
+  const { name, restartLsn } = slot;
+  const extras = currentStatus(view.consul.keys)?.extras;
+  if (view.ledger?.slots.get(name)?.made === true && view.config?.slots.has(name) === false) return null;
+  const isAdvanced = wantedPhysicalSlots(view).has(name) || extras?.retiring?.has(name) === true;
+  if (look.role === 'standby') {
+    // `idle_slot_xmin` reports those with an xmin.
+    if (isAdvanced || holdsXmin(slot) || handMadeMemberSlots(view, look).includes(slot)) return null;
+    return isFromBeforePromotion(view, restartLsn, extras?.physical.get(name)?.restartLsn ?? null)
+      ? 'it has not moved since the last promotion'
+      : null;
+  }
+  // Patroni looks after the slots of its members. A slot that slotkeeper made is recreated without its xmin.
+  if (view.config?.patroni !== null || (isAdvanced && view.ledger?.slots.get(name)?.made === true)) return null;
+  const isStale = !isAdvanced && isFromBeforePromotion(view, restartLsn, null);
+  if ((holdsXmin(slot) || isStale) && isForMembersElsewhere(view, look, slot))
+    return 'its member does not stream from this server';
+  return holdsXmin(slot) && isStale ? 'it has not moved since the last promotion' : null;
+}
+
+/** `onPrimary`: the position of the primary's slot of that name. While that stays behind too, this one may be its copy. */
+function isFromBeforePromotion({ consul, nowWallMs }: View, position: Lsn | null, onPrimary: Lsn | null): boolean {
+  const promotedAt = settledPromotion(consul.keys, nowWallMs);
+  if (promotedAt === null || position === null) return false;
+  return position <= promotedAt && (onPrimary === null || onPrimary > promotedAt);
+}
+
+/** Where the present timeline begins; null = it is the first, or it began only a moment ago. */
+function settledPromotion(keys: ClusterKeys | null, nowWallMs: number): Lsn | null {
+  const last = keys?.history?.value?.at(-1);
+  if (last === undefined) return null;
+  const atWallMs = readTimestamp(last.timestamp ?? '')?.atWallMs ?? -Infinity;
+  return nowWallMs - atWallMs >= settledAfterMs ? last.lsn : null;
+}
