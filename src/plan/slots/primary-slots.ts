@@ -30,6 +30,7 @@ import { act, hold } from '../intent.ts';
 import { walLevelProblem } from '../wal-level.ts';
 import { mayPublish } from '../leadership.ts';
 import { hasRoom, roomProblem, roomReason } from './budget.ts';
+import { correctDeclaration } from './declaration-advice.ts';
 import { dropUnused } from './drop-unused.ts';
 import { planPrimaryDrops } from './primary-drops.ts';
 import { publicationProblems } from './publication-problems.ts';
@@ -104,7 +105,7 @@ function createLogical(
   // Once the slot exists again, only `slot_history` shows the loss, so the record comes first.
   if (lost !== undefined && !isLossRecorded(view.memory, name, lost.from))
     return hold(`slot ${name}`, { code: 'loss_not_recorded' });
-  const reason = obstacle(look, name, declared);
+  const reason = obstacle(view.config, look, name, declared);
   if (reason !== null) return hold(`slot ${name}`, { code: 'problem', problem: reason.code, what: reason.what });
   const refused = undecodableWith(look, declared.plugin) ?? awaitedPublications(look, name, declared);
   if (refused !== null) return hold(`slot ${name}`, refused);
@@ -186,6 +187,7 @@ function withoutTemplate(
 }
 
 function obstacle(
+  config: DynamicConfig | null,
   look: ServerLook,
   name: string,
   declared: Extract<DeclaredSlot, { type: 'logical' }>,
@@ -196,7 +198,7 @@ function obstacle(
       subject: name,
       severity: 'error',
       what: `slots.${name}.database is ${declared.database}, which is not a database of this cluster (there are ${look.databases.join(', ')})`,
-      fix: `create the database, or correct slots.${name}.database with \`slotkeeper edit-config\``,
+      fix: `create the database, or ${correctDeclaration(config, name, 'database')}`,
     };
   }
   if (decodingOf(look) === 'off') return walLevelProblem(look);
@@ -212,23 +214,23 @@ export function declaredSlotProblems(view: View): readonly Problem[] {
   for (const [name, declared] of view.config.slots) {
     const slot = findSlot(look, name);
     if (declared.type === 'physical') {
-      if (slot?.type === 'logical') problems.push(conflict('a physical slot', slot));
+      if (slot?.type === 'logical') problems.push(conflict(view.config, 'a physical slot', slot));
       continue;
     }
     if (slot === undefined) {
-      const reason = obstacle(look, name, declared);
+      const reason = obstacle(view.config, look, name, declared);
       if (reason !== null) problems.push(reason);
       const failure = view.failures.get(`create_logical_slot:${name}`);
-      if (failure !== undefined) problems.push(creationFailed(name, failure.message));
+      if (failure !== undefined) problems.push(creationFailed(view.config, name, failure.message));
     } else if (slot.type !== 'logical' || !matchesDeclaration(slot, declared)) {
-      problems.push(conflict(`${declared.plugin} in ${declared.database}`, slot));
+      problems.push(conflict(view.config, `${declared.plugin} in ${declared.database}`, slot));
     }
   }
   return problems;
 }
 
 /** The existing slot may have a consumer, so it stays protected. The declaration may be a mistake, so its slot is not created. */
-function conflict(declared: string, slot: Slot): Problem {
+function conflict(config: DynamicConfig, declared: string, slot: Slot): Problem {
   const { name } = slot;
   const found = slot.type === 'logical' ? `${slot.plugin} in ${slot.database}` : 'a physical slot';
   const consequence =
@@ -240,17 +242,17 @@ function conflict(declared: string, slot: Slot): Problem {
     subject: name,
     severity: 'error',
     what: `slots.${name} is declared as ${declared}, but the server has ${found} under that name: ${consequence}`,
-    fix: `correct slots.${name} with \`slotkeeper edit-config\`, or drop the slot on the primary if it is not needed`,
+    fix: `${correctDeclaration(config, name)}, or drop the slot on the primary if it is not needed`,
   };
 }
 
-function creationFailed(name: string, message: string): Problem {
+function creationFailed(config: DynamicConfig, name: string, message: string): Problem {
   return {
     code: 'slot_creation_failed',
     subject: name,
     severity: 'error',
     what: `the declared slot ${name} could not be created: ${message}`,
-    fix: `correct slots.${name} with \`slotkeeper edit-config\`, or install what is missing on the server`,
+    fix: `${correctDeclaration(config, name)}, or install what is missing on the server`,
   };
 }
 

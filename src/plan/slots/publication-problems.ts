@@ -7,6 +7,7 @@ import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
 import { findSlot } from '../../view/select.ts';
 import { missingPublications } from '../../view/slots/publications.ts';
+import { correctDeclaration } from './declaration-advice.ts';
 
 /** Slots on the primary that wait for a publication, or cannot deliver because of one. */
 export function publicationProblems(config: DynamicConfig, look: ServerLook): readonly Problem[] {
@@ -14,13 +15,19 @@ export function publicationProblems(config: DynamicConfig, look: ServerLook): re
     const missing = missingPublications(look, name, config.slots.get(name)) ?? [];
     const exists = findSlot(look, name) !== undefined;
     return [
-      ...(missing.length > 0 ? [missingProblem(look, name, database, missing)] : []),
+      ...(missing.length > 0 ? [missingProblem(config, look, name, database, missing)] : []),
       ...(tooNew.length > 0 && exists ? [tooNewProblem(name, database, tooNew)] : []),
     ];
   });
 }
 
-function missingProblem(look: ServerLook, slot: string, database: string, missing: readonly string[]): Problem {
+function missingProblem(
+  config: DynamicConfig,
+  look: ServerLook,
+  slot: string,
+  database: string,
+  missing: readonly string[],
+): Problem {
   const exists = findSlot(look, slot) !== undefined;
   const lacks = `the database ${inProse(database)} lacks ${inWords(missing)}`;
   const consequence =
@@ -35,7 +42,7 @@ function missingProblem(look: ServerLook, slot: string, database: string, missin
     what: exists
       ? `the slot ${slot} cannot deliver: ${lacks}, so ${consequence}`
       : `the slot ${slot} is not created yet: ${lacks}`,
-    fix: `in that database, run ${listed(creations, 'and', 5)} with your tables, or correct slots.${slot}.publications with \`slotkeeper edit-config\``,
+    fix: `in that database, run ${listed(creations, 'and', 5)} with your tables, or ${correctDeclaration(config, slot, 'publications')}`,
   };
 }
 

@@ -104,11 +104,3 @@ export function protectionOf(view: View, look: ServerLook, slot: LogicalSlot): P
   const allow = needsPermission && !isLeftToPatroni ? ' --set failover_slots.restart=allow' : '';
   return { command: declare + allow, restarts };
 }
-
-/** The command that declares the slot, so that standbys follow it. */
-export function protectingCommand({ name, database, plugin }: LogicalSlot): string {
-  const json = JSON.stringify({ type: 'logical', database, plugin });
-  // JSON's escape for a backtick is easier to read than the shell's.
-  const value = json.replaceAll('`', String.raw`\u0060`);
-  return shell`slotkeeper edit-config --set ${`slots.${name}=${value}`}`.text;
-}
