@@ -3,8 +3,9 @@ import { describeError } from '../../base/errors.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { type ConsulClient, type ConsulClientConfig, createConsulClient } from '../../consul/client.ts';
 import { scopeKeys } from '../../consul/keys.ts';
+import { expectWriteAccess } from '../../consul/write-access.ts';
 import { serviceName, slotsCheckId } from '../../domain/service.ts';
-import { redact } from '../../report/redact.ts';
+import { redact } from '../../base/redact.ts';
 import type { Finding } from './checkup.ts';
 import { isAccessDenied } from '../../consul/failure.ts';
 import { ignoreSkipped, type Skip } from './skipped.ts';
@@ -34,11 +35,7 @@ export async function consulFindings(
   }
 }
 
-/**
- * Whether the token may read and write the scope's keys. A recursive read does not tell: without rights it just finds
- * no keys. So this tries a write that Consul refuses in any case, because no key has that index. If rights are missing,
- * Consul gives that as the reason.
- */
+/** Whether the token may read and write the scope's keys. */
 async function rightsFinding(
   { name: member, namespace, scope }: Place,
   consul: ConsulClient,
@@ -47,14 +44,7 @@ async function rightsFinding(
   const { prefix, leader } = scopeKeys(namespace, scope);
   const finding = { member, subject: 'Consul token' };
   try {
-    const index = Number.MAX_SAFE_INTEGER;
-    await consul.transact(
-      [
-        { verb: 'check-index', key: leader, index },
-        { verb: 'cas', key: leader, value: '', index },
-      ],
-      signal,
-    );
+    await expectWriteAccess(consul, leader, signal);
     return { ...finding, state: 'ok', found: `may read and write below ${prefix}`, fix: null };
   } catch (error) {
     const isRefused = isAccessDenied(error);

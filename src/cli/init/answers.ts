@@ -1,10 +1,12 @@
 import { shell } from '../../base/command.ts';
 import { sqlIdentifier } from '../../base/quote.ts';
 import { titled } from '../../base/titled.ts';
-import { parseAddress, type HostPort } from '../../config/address.ts';
+import { formatAddress, parseAddress, type HostPort } from '../../config/address.ts';
+import type { AgentConfig } from '../../config/agent.ts';
 import type { Ha } from '../../domain/config.ts';
 import { mistakeIn } from '../../config/check-setting.ts';
 import type { ConsulConfig } from '../../config/sections/consul.ts';
+import { parseUrl, restAddressOf } from '../../domain/url.ts';
 import { majorOf } from '../../domain/version.ts';
 import { UsageError } from '../failure.ts';
 import type { Ask, Terminal } from '../terminal/terminal.ts';
@@ -24,6 +26,7 @@ export interface InitOptions extends ServerOptions {
   readonly connectAddress: string | null;
   readonly ha: string | null;
   readonly consul: string | null;
+  /** `-` = the token is read from standard input. */
   readonly tokenFile: string | null;
   /** Ask nothing. */
   readonly yes: boolean;
@@ -42,11 +45,15 @@ interface Question {
   readonly objection?: (answer: string) => string | null;
 }
 
-/** Takes the answers from the options, or else from what was found. Without `--yes`, a person confirms what was found. */
+/**
+ * Takes the answers from the options, or else from `previous`, the file that is replaced, or from what was found. Without `--yes`, a
+ * person confirms them.
+ */
 export async function answersFor(
   found: Found,
   consul: ConsulConfig,
   options: InitOptions,
+  previous: AgentConfig | null,
   terminal: Terminal,
 ): Promise<{ readonly answers: Answers; readonly notes: readonly string[] }> {
   const ask = options.yes ? undefined : terminal.ask;
@@ -77,18 +84,27 @@ export async function answersFor(
   const { says } = found.server;
   const scope = await answer(
     {
-      ...{ option: '--scope', setting: 'scope', words: 'the name of the cluster', suggestion: suggestedScope(found) },
+      ...{
+        option: '--scope',
+        setting: 'scope',
+        words: 'the name of the cluster',
+        suggestion: previous?.scope ?? suggestedScope(found),
+      },
       objection: (name) =>
         isTaken(name, found) ? `${name} is the name of another cluster in Consul, with different data` : null,
     },
     options.scope,
   );
   const nameWords = { option: '--name', setting: 'name', words: "this member's name" };
-  const name = await answer({ ...nameWords, suggestion: suggestedName(found, scope) }, options.name);
+  const name = await answer({ ...nameWords, suggestion: previous?.name ?? suggestedName(found, scope) }, options.name);
   const hostWords = { option: '--connect-address', words: 'the address at which other hosts reach this one' };
   const address = addressFrom(
     await answer(
-      { ...hostWords, setting: 'postgresql.connect_address', suggestion: suggestedHost(found) },
+      {
+        ...hostWords,
+        setting: 'postgresql.connect_address',
+        suggestion: keptAddress(found, previous) ?? suggestedHost(found),
+      },
       options.connectAddress,
     ),
     says.port,
@@ -98,26 +114,68 @@ export async function answersFor(
     setting: 'ha',
     words: 'whether slotkeeper promotes (manage) or another tool does (observe)',
   };
+  const keptHa = previous === null || previous.ha === 'observe' ? null : previous.ha;
   const wanted =
     options.ha === null && says.manager !== null
-      ? null
-      : await answer({ ...haWords, suggestion: 'observe', objection: haMistake }, options.ha);
+      ? keptHa
+      : await answer({ ...haWords, suggestion: keptHa ?? 'observe', objection: haMistake }, options.ha);
   const ha = haBeside(says.manager, wanted as Ha | null);
-  const login = await loginElsewhere(found.server, address, ha, terminal, ask);
-  const restPort = await freePort(8008);
+  const login = await loginElsewhere(withKeptPassword(found.server, previous), address, ha, terminal, ask);
+  const keptPassfile = previous?.postgresql.credentials.passfile ?? null;
+  const restPort = previous?.restapi.listen.port ?? portOfRunningAgent(found, scope, name) ?? (await freePort(8008));
+  const isSameHost = previous?.postgresql.connectAddress.host === address.host;
   const unit = ha === 'manage' ? null : await unitOf(says.dataDir);
   const isStartable = unit !== null && (await mayStart(unit, found.server.account));
   const isAutoctl = ha !== 'manage' && says.manager === 'pg_auto_failover';
   const commands = isAutoctl ? byAutoctl(says.dataDir, found.server.binDir) : isStartable ? byUnit(unit) : null;
   return {
-    answers: { scope, name, ha, ...address, restPort, consul, server: found.server, ...login, commands },
+    answers: {
+      scope,
+      name,
+      ha,
+      isHaExplicit: options.ha !== null || previous?.patroni.ha === 'observe',
+      host: address.host,
+      port: address.port,
+      restPort,
+      ...(isSameHost ? { restAddresses: previous.restapi } : {}),
+      consul,
+      server: found.server,
+      password: login.password,
+      passfile: login.passfile ?? keptPassfile,
+      commands,
+    },
     notes: [
       ...(isLocal(address.host) ? [notReachable] : []),
-      ...(login.isMissing ? [noPassword] : []),
+      ...(login.isMissing && keptPassfile === null ? [noPassword] : []),
       ...(unit !== null && !isStartable ? [noRule(unit)] : []),
-      ...(consul.token !== null && consul.tokenFile === null ? [noToken] : []),
     ],
   };
+}
+
+/** The previous connect_address; null = there is none, or it was local only because the server listened nowhere else. */
+function keptAddress({ server }: Found, previous: AgentConfig | null): string | null {
+  if (previous === null) return null;
+  const { connectAddress, listen } = previous.postgresql;
+  const listened = server.says.listenAddresses.split(',').map((host) => host.trim());
+  if (isLocal(connectAddress.host) && listen.hosts.every(isLocal) && !listened.every(isLocal)) return null;
+  return formatAddress(
+    connectAddress.port === listen.port ? { ...connectAddress, port: server.says.port } : connectAddress,
+  );
+}
+
+function withKeptPassword(server: FoundServer, previous: AgentConfig | null): FoundServer {
+  const credentials = previous?.postgresql.credentials;
+  return {
+    ...server,
+    password: server.password ?? (credentials?.user === server.username ? credentials.password : null),
+  };
+}
+
+/** For an agent whose file is gone or has errors; null = none runs for this server. */
+function portOfRunningAgent(found: Found, scope: string, name: string): number | null {
+  const member = found.clusters.get(scope)?.members.get(name)?.value;
+  if (member?.extras == null || parseUrl(member.connUrl ?? '')?.port !== found.server.says.port) return null;
+  return restAddressOf(member.apiUrl ?? '')?.port ?? null;
 }
 
 function addressFrom(text: string, port: number): HostPort {
@@ -125,7 +183,7 @@ function addressFrom(text: string, port: number): HostPort {
 }
 
 function haMistake(text: string): string | null {
-  return text === 'observe' || text === 'manage' ? null : `"${text}" is neither observe nor manage`;
+  return ['observe', 'manage', 'beside'].includes(text) ? null : `"${text}" is neither observe nor manage nor beside`;
 }
 
 interface Login {
@@ -173,5 +231,3 @@ const noPassword =
   'other members will require a password from the agent; rerun this command with --force and enter it, or use trust in pg_hba.conf';
 const noRule = (unit: string): string =>
   `the agent may not restart ${unit}, so systemd would lose track of the server when a slot needs a restart; install polkitd and rerun this command with --force`;
-const noToken =
-  'the token in CONSUL_HTTP_TOKEN is yours and is not saved; give the agent its own with --token-file and --force';

@@ -1,7 +1,9 @@
+import { equal } from '../../base/equal.ts';
 import { formatAddress } from '../../config/address.ts';
 import { yamlText } from '../../config/yaml/output.ts';
 import type { Ha } from '../../domain/config.ts';
 import type { ConsulConfig } from '../../config/sections/consul.ts';
+import type { RestConfig } from '../../config/sections/restapi.ts';
 import { settingsOfFile } from '../../config/settings.ts';
 import type { Introduction } from '../../postgres/sql/introduction.ts';
 import type { FoundServer } from './found.ts';
@@ -11,12 +13,18 @@ import { isLocal } from './suggestions.ts';
 /** All that a configuration file is made from. */
 export interface Answers {
   readonly scope: string;
+  /** Absent = the default. */
+  readonly namespace?: string;
   readonly name: string;
   readonly ha: Ha;
+  /** Write `ha: observe`, although it is the default, so that traces of a former Patroni are ignored. */
+  readonly isHaExplicit?: boolean;
   /** How other hosts reach this one. */
   readonly host: string;
   readonly port: number;
   readonly restPort: number;
+  /** The addresses of the REST interface, where they are kept from the previous file. They override `restPort`. */
+  readonly restAddresses?: Pick<RestConfig, 'listen' | 'connectAddress'>;
   readonly consul: ConsulConfig;
   readonly server: FoundServer;
   /** How the agent logs in on other members; both null = without a password. */
@@ -40,20 +48,19 @@ export function settingsFor(answers: Answers): readonly Line[] {
   const listen = listenText(says);
   const connect = formatAddress({ host, port });
   const isUsualSocket = socketFolder === null || usualSocketFolders.includes(socketFolder);
+  const restListen = answers.restAddresses?.listen ?? { host: isLocal(host) ? '127.0.0.1' : '0.0.0.0', port: restPort };
+  const restConnect = answers.restAddresses?.connectAddress ?? (isLocal(host) ? restListen : { host, port: restPort });
   const rest: readonly Line[] = [
-    ['restapi.listen', isLocal(host) ? `127.0.0.1:${restPort}` : `0.0.0.0:${restPort}`],
-    ...(isLocal(host)
-      ? []
-      : ([
-          ['restapi.connect_address', formatAddress({ host, port: restPort })],
-          ['restapi.allowlist_include_members', true],
-        ] as const)),
+    ['restapi.listen', formatAddress(restListen)],
+    ...given('restapi.connect_address', equal(restConnect, restListen) ? null : formatAddress(restConnect)),
+    ['restapi.allowlist_include_members', !isLocal(restListen.host)],
   ];
   const all: readonly Line[] = [
     ['scope', scope],
+    ...given('namespace', answers.namespace === 'service' ? null : (answers.namespace ?? null)),
     ['name', name],
     // `observe` is the default, unless a Patroni leads.
-    ...given('ha', ha === 'observe' ? null : ha),
+    ...given('ha', ha === 'observe' && answers.isHaExplicit !== true ? null : ha),
     consulAddress(consul),
     ...given('consul.token_file', consul.tokenFile),
     ...given('consul.dc', consul.dc),
@@ -89,6 +96,8 @@ function listenText({ listenAddresses, port }: Pick<Introduction, 'listenAddress
   return [...hosts.slice(0, -1), formatAddress({ host: hosts.at(-1) ?? 'localhost', port })].join(',');
 }
 
+export const fileHeader = '# Written by slotkeeper init.';
+
 const width = 80;
 
 /** A configuration file with a few words on each setting: those with which the setting is declared. */
@@ -111,9 +120,7 @@ export function configFileText(settings: readonly Line[]): string {
     const line = `${text.padEnd(column)} # ${comment}`;
     return line.length <= width ? [line] : [`${/^ */.exec(text)?.[0] ?? ''}# ${comment}`, text];
   });
-  return ['# Written by slotkeeper init. To list all settings, run: slotkeeper settings', '', ...written, ''].join(
-    '\n',
-  );
+  return [`${fileHeader} To list all settings, run: slotkeeper settings`, '', ...written, ''].join('\n');
 }
 
 function consulAddress(consul: ConsulConfig): [setting: string, value: string] {

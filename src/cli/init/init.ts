@@ -1,8 +1,11 @@
 import { existsSync } from 'node:fs';
+import { realpath } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { shell } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable.ts';
 import { decodeAgentConfig, type AgentConfig } from '../../config/agent.ts';
+import type { ConsulConfig } from '../../config/sections/consul.ts';
 import { agentConfig } from '../agent.ts';
 import { defaultConfigFile } from '../arguments/default-file.ts';
 import { diagnose, findingLines } from '../doctor/doctor.ts';
@@ -11,11 +14,12 @@ import { ConfigurationError, UsageError } from '../failure.ts';
 import { answersFor, type InitOptions } from './answers.ts';
 import { configFileText, settingsFor } from './config-file.ts';
 import type { Finding } from '../doctor/checkup.ts';
-import type { Found } from './found.ts';
+import type { Found, FoundServer } from './found.ts';
 import { clustersIn, consulClient, consulOf, hostName, ownAddresses } from './host.ts';
 import { presentFile, refuseUnwritable, writeConfigFile } from './place.ts';
-import { findServer } from './server.ts';
+import { consulAgain, droppedSettings, findServerAgain, previousConfig } from './previous.ts';
 import { summaryLines } from './summary.ts';
+import { askForToken, isWriteDenied, standardInput, tokenFileFor, tokenFromInput, tokenIn } from './token.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 /**
@@ -29,33 +33,90 @@ export async function init(options: InitOptions, terminal: Terminal): Promise<Ex
     throw new UsageError(
       'cannot ask questions without a terminal; use --yes to accept the detected values, and options for the rest',
     );
-  if ((await presentFile(configFile)) !== null && !force && !(await isToBeReplaced(configFile, yes, terminal))) {
+  const piped = options.tokenFile === standardInput ? await tokenFromInput(terminal) : null;
+  const before = await presentFile(configFile);
+  if (before !== null && !force && !(await isToBeReplaced(configFile, yes, terminal))) {
     const config = await agentConfig({ configFile, ha: null }, { env: {}, stop: terminal.stop });
     refuseOthers(config, options);
+    if (piped !== null && piped !== (config.consul.token ?? (await tokenIn(config.consul.tokenFile))))
+      throw new Error(`${configFile} already exists with a different token; use --force to overwrite it`);
     terminal.out(`${configFile} already exists, and was not changed.`);
     return conclude(config, configFile, terminal);
   }
   await refuseUnwritable(configFile);
-  const consul = consulOf(options, terminal.env);
+  const previous = before === null ? null : await previousConfig(configFile, terminal.stop);
+  const namespace = previous?.namespace ?? 'service';
+  const { consul, ownToken } = await consulAccess(options, previous, piped, terminal);
+  const found = await explore(consul, namespace, () => findServerAgain(options, previous, terminal), terminal.stop);
+  for (const line of summaryLines(found)) terminal.out(printable(line));
+  const tokenFile = ownToken === null ? consul.tokenFile : tokenFileFor(configFile);
+  // Another server on this host is another member.
+  const isSameServer = previous !== null && (await isSamePath(previous.postgresql.dataDir, found.server.says.dataDir));
+  const kept = isSameServer ? previous : null;
+  const { answers, notes } = await answersFor(found, { ...consul, tokenFile }, options, kept, terminal);
+  const text = configFileText(settingsFor({ ...answers, namespace }));
+  const read = decodeAgentConfig(text, {});
+  if ('problems' in read)
+    throw new ConfigurationError('no file was written, because it would be invalid', read.problems);
+  if (ownToken !== null) await writeConfigFile(tokenFileFor(configFile), `${ownToken}\n`, found.server.account);
+  await writeConfigFile(configFile, text, found.server.account);
+  terminal.out(`\nWrote ${configFile}${ownToken === null ? '' : `, and the token to ${tokenFileFor(configFile)}`}.`);
+  const dropped = droppedSettings(before ?? '', text);
+  const isTokenLacking =
+    tokenFile === null &&
+    (consul.token !== null || (await isWriteDenied(consul, { namespace, scope: answers.scope }, terminal.stop)));
+  for (const note of [
+    ...notes,
+    ...(isTokenLacking ? [consul.token === null ? noToken : tokenNotSaved] : []),
+    ...(dropped.length === 0 ? [] : [`these settings are no longer in the file: ${dropped.join(', ')}`]),
+  ])
+    terminal.out(printable(`  ! ${note}`));
+  return conclude(await agentConfig({ configFile, ha: null }, { env: {}, stop: terminal.stop }), configFile, terminal);
+}
+
+const noToken = 'Consul requires an ACL token; give the agent one with --token-file and --force';
+const tokenNotSaved =
+  'the token in CONSUL_HTTP_TOKEN is yours and is not saved; give the agent its own with --token-file and --force';
+
+/** How `init` reaches Consul. `ownToken`: the agent's token, if it is in no file yet. */
+async function consulAccess(
+  options: InitOptions,
+  previous: AgentConfig | null,
+  piped: string | null,
+  terminal: Terminal,
+): Promise<{ readonly consul: ConsulConfig; readonly ownToken: string | null }> {
+  // The agent is started from another directory.
+  const tokenFile = options.tokenFile === null || piped !== null ? null : resolve(options.tokenFile);
+  const consul = consulAgain(consulOf({ consul: options.consul, tokenFile }, terminal.env), options, previous);
+  // A token from the environment is the operator's.
+  let ownToken = piped ?? (consul.token === previous?.consul.token ? consul.token : null);
+  if (ownToken === null && consul.tokenFile === null && !options.yes && terminal.ask !== undefined) {
+    const use = { namespace: previous?.namespace ?? 'service', scope: options.scope ?? previous?.scope ?? null };
+    if (await isWriteDenied({ ...consul, token: null }, use, terminal.stop))
+      ownToken = await askForToken(consul, use, terminal, terminal.ask);
+  }
+  return { consul: ownToken === null ? consul : { ...consul, token: ownToken, tokenFile: null }, ownToken };
+}
+
+async function explore(
+  consul: ConsulConfig,
+  namespace: string,
+  server: () => Promise<FoundServer>,
+  signal: AbortSignal,
+): Promise<Found> {
   const client = consulClient(consul);
   try {
-    const clusters = await clustersIn(client, 'service', terminal.stop);
-    const addresses = await ownAddresses(client, consul, terminal.stop);
-    const server = await findServer(options, terminal);
-    const found: Found = { server, clusters, addresses, hostName: hostName() };
-    for (const line of summaryLines(found)) terminal.out(printable(line));
-    const { answers, notes } = await answersFor(found, consul, options, terminal);
-    const text = configFileText(settingsFor(answers));
-    const read = decodeAgentConfig(text, {});
-    if ('problems' in read)
-      throw new ConfigurationError('no file was written, because it would be invalid', read.problems);
-    await writeConfigFile(configFile, text, server.account);
-    terminal.out(`\nWrote ${configFile}.`);
-    for (const note of notes) terminal.out(`  ! ${note}`);
-    return await conclude(read.config, configFile, terminal);
+    const clusters = await clustersIn(client, namespace, signal);
+    const addresses = await ownAddresses(client, consul, signal);
+    return { server: await server(), clusters, addresses, hostName: hostName() };
   } finally {
     client.close();
   }
+}
+
+async function isSamePath(one: string, other: string): Promise<boolean> {
+  const [a, b] = await Promise.all([one, other].map((path) => realpath(path).catch(() => path)));
+  return a === b;
 }
 
 function isToBeReplaced(configFile: string, yes: boolean, { confirm }: Terminal): Promise<boolean> {
@@ -67,12 +128,14 @@ function isToBeReplaced(configFile: string, yes: boolean, { confirm }: Terminal)
 function refuseOthers(config: AgentConfig, options: InitOptions): void {
   const { scope, name, ha, postgresql } = config;
   const wanted = options.connectAddress?.replace(/:\d+$/, '') ?? null;
+  const resolved = (path: string | null): string | null =>
+    path === null || path === standardInput ? null : resolve(path);
   const said = [
     ['scope', scope, options.scope],
     ['name', name, options.name],
     ['ha', ha, options.ha],
     ['postgresql.connect_address', postgresql.connectAddress.host, wanted],
-    ['consul.token_file', config.consul.tokenFile, options.tokenFile],
+    ['consul.token_file', resolved(config.consul.tokenFile), resolved(options.tokenFile)],
   ] as const;
   const others = said.filter(([, present, asked]) => asked !== null && asked !== present);
   if (others.length === 0) return;
@@ -93,7 +156,8 @@ async function conclude(config: AgentConfig, configFile: string, terminal: Termi
   // It is expected that no agent runs yet. On the primary this is also why nobody leads.
   const isPrimary = findings.some((one) => isOwn(one) && one.subject === 'server' && one.found.endsWith('primary'));
   const isExpected = (one: Finding): boolean =>
-    !runs && ((isOwn(one) && one.subject === 'agent') || (isPrimary && one.subject === 'leader'));
+    !runs &&
+    ((isOwn(one) && one.subject === 'agent') || one.subject === 'failover' || (isPrimary && one.subject === 'leader'));
   const open = findings.filter((one) => one.state !== 'ok' && !isExpected(one));
   if (open.length > 0) {
     terminal.out('\nResult of slotkeeper doctor:');

@@ -1,0 +1,100 @@
+import { readFile } from 'node:fs/promises';
+import { join, parse, resolve } from 'node:path';
+import { shell } from '../../base/command.ts';
+import type { ConsulConfig } from '../../config/sections/consul.ts';
+import { isAccessDenied } from '../../consul/failure.ts';
+import { scopeKeys } from '../../consul/keys.ts';
+import { expectWriteAccess } from '../../consul/write-access.ts';
+import { UsageError } from '../failure.ts';
+import type { Ask, Terminal } from '../terminal/terminal.ts';
+import { consulClient } from './host.ts';
+
+/** The value of `--token-file` that stands for standard input. */
+export const standardInput = '-';
+
+const maxTokenBytes = 1_024;
+const tokenForm = 'a Consul token is one line of printable ASCII characters without spaces';
+
+/** Where `init` saves the token for that configuration file. Several clusters on a host can share the directory. */
+export function tokenFileFor(configFile: string): string {
+  const { dir, name } = parse(resolve(configFile));
+  return join(dir, name === 'slotkeeper' ? 'consul.token' : `${name}.consul.token`);
+}
+
+export async function tokenFromInput(terminal: Terminal): Promise<string> {
+  // Typed at a terminal, standard input would be echoed.
+  const text = await (terminal.ask?.('Consul token: ', 'secret') ?? terminal.readInput(maxTokenBytes));
+  if (!isToken(text.trim())) throw new UsageError(`--token-file -: ${tokenForm}`);
+  return text.trim();
+}
+
+/** Null = there is no such file. */
+export async function tokenIn(file: string | null): Promise<string | null> {
+  return file === null ? null : ((await readFile(file, 'utf8').catch(() => null))?.trim() ?? null);
+}
+
+/** The cluster that a token is for. `scope`: null = not known yet. */
+interface TokenUse {
+  readonly namespace: string;
+  readonly scope: string | null;
+}
+
+/** Whether Consul refuses writes to the cluster's keys with these settings. Other errors are left to the requests that follow. */
+export async function isWriteDenied(consul: ConsulConfig, use: TokenUse, signal: AbortSignal): Promise<boolean> {
+  const client = consulClient(consul);
+  try {
+    await expectWriteAccess(client, scopeKeys(use.namespace, use.scope ?? '').leader, signal);
+    return false;
+  } catch (error) {
+    return isAccessDenied(error);
+  } finally {
+    client.close();
+  }
+}
+
+/** Asks until Consul accepts the answer; its permissions can be tested only for a known scope. Null = none for now. */
+export async function askForToken(
+  consul: ConsulConfig,
+  use: TokenUse,
+  terminal: Terminal,
+  ask: Ask,
+): Promise<string | null> {
+  terminal.out("Consul requires an ACL token. To create one for the cluster's agents, run with a management token:");
+  for (const command of tokenCommands(use)) terminal.out(`  ${command}`);
+  const isRefused = use.scope === null ? isUnknown : isWriteDenied;
+  for (;;) {
+    const token = (await ask('Consul token (its SecretID; empty: none for now): ', 'secret')).trim();
+    if (token === '') return null;
+    if (!isToken(token)) terminal.err(`  ${tokenForm}`);
+    else if (await isRefused({ ...consul, token }, use, terminal.stop))
+      terminal.err("  Consul does not know this token, or does not let it write the cluster's keys");
+    else return token;
+  }
+}
+
+/** A recursive read is refused only for a token that does not exist. */
+async function isUnknown(consul: ConsulConfig, { namespace }: TokenUse, signal: AbortSignal): Promise<boolean> {
+  const client = consulClient(consul);
+  return client
+    .readPrefix(scopeKeys(namespace, '').leader, { index: 0, waitMs: 0, signal })
+    .then(
+      () => false,
+      (error: unknown) => isAccessDenied(error),
+    )
+    .finally(() => client.close());
+}
+
+function tokenCommands({ namespace, scope }: TokenUse): readonly string[] {
+  const name = scope ?? 'CLUSTER';
+  // Policy names allow fewer characters than scopes.
+  const policy = `slotkeeper-${name.replaceAll(/[^\w-]/g, '-')}`;
+  const place = namespace === 'service' ? '' : shell` --namespace ${namespace}`.text;
+  return [
+    `${shell`slotkeeper policy agent --scope ${name}`.text}${place} | ${shell`consul acl policy create -name ${policy} -rules -`.text}`,
+    shell`consul acl token create -policy-name ${policy}`.text,
+  ];
+}
+
+function isToken(text: string): boolean {
+  return text.length <= maxTokenBytes && /^[!-~]+$/.test(text);
+}
