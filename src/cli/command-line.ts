@@ -1,7 +1,7 @@
 import yargs, { type Argv } from 'yargs';
 import type { AgentFileOptions } from './agent.ts';
 import { withConsumerCommands } from './consumer-commands.ts';
-import { configFileArgument } from './arguments/default-file.ts';
+import { agentFileOf, configFileArgument } from './arguments/default-file.ts';
 import { jsonOption } from './arguments/display-options.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { UsageError } from './failure.ts';
@@ -28,6 +28,11 @@ export async function runCommandLine(
       ended = await command(args);
     };
 
+  const fileOptions = async (config: string | undefined, ha: string | undefined): Promise<AgentFileOptions> => ({
+    configFile: await agentFileOf(config, terminal.env),
+    ha: ha ?? null,
+  });
+
   const withSetup = withSetupCommand(yargs(fromPatronictl(withoutSeparator(words))), run, terminal);
   const withLook = withLookCommands(withSetup, run, terminal);
   const program = withConsumerCommands(withOperatorCommands(withLook, run, terminal), run, terminal)
@@ -37,7 +42,7 @@ export async function runCommandLine(
       'agent [config]',
       'Run the agent beside a PostgreSQL server, until SIGTERM or SIGINT',
       (y) => configArgument(y).example('$0 agent', 'The file uses the setting names of patroni.yml'),
-      run(async ({ config, ha }) => (await import('./agent.ts')).agent(fileOptions(config, ha), terminal)),
+      run(async ({ config, ha }) => (await import('./agent.ts')).agent(await fileOptions(config, ha), terminal)),
     )
     .command(
       'promote [config]',
@@ -54,7 +59,7 @@ export async function runCommandLine(
           .example('$0 promote', 'Instead of pg_ctl promote'),
       run(async ({ config, ha, beyond, force, prepare }) =>
         (await import('./promote/promote.ts')).promote(
-          { ...fileOptions(config, ha), beyond: beyond ?? null, force, prepare },
+          { ...(await fileOptions(config, ha)), beyond: beyond ?? null, force, prepare },
           terminal,
         ),
       ),
@@ -64,7 +69,7 @@ export async function runCommandLine(
       'Show what the agent would do now, and why other actions wait; changes nothing',
       (y) => jsonOption(configArgument(y)).example('$0 plan', 'Before the first start of an agent'),
       run(async ({ config, ha, json }) =>
-        (await import('./status/plan.ts')).plan({ ...fileOptions(config, ha), json }, terminal),
+        (await import('./status/plan.ts')).plan({ ...(await fileOptions(config, ha)), json }, terminal),
       ),
     )
     .command(
@@ -72,7 +77,7 @@ export async function runCommandLine(
       'Check the prerequisites of every member, and show how to fix each problem',
       (y) => jsonOption(configArgument(y)).example('$0 doctor', 'Exits with status 1 if there are errors'),
       run(async ({ config, ha, json }) =>
-        (await import('./doctor/doctor.ts')).doctor({ ...fileOptions(config, ha), json }, terminal),
+        (await import('./doctor/doctor.ts')).doctor({ ...(await fileOptions(config, ha)), json }, terminal),
       ),
     )
     .command(
@@ -83,7 +88,7 @@ export async function runCommandLine(
           "pre_promote: sh -c 'slotkeeper ready; test $? -ne 1'",
           'In the postgresql section of patroni.yml',
         ),
-      run(async ({ config, ha }) => (await import('./slots/ready.ts')).ready(fileOptions(config, ha), terminal)),
+      run(async ({ config, ha }) => (await import('./slots/ready.ts')).ready(await fileOptions(config, ha), terminal)),
     )
     .command(
       'explain [code]',
@@ -181,8 +186,4 @@ function configArgument<T>(y: Argv<T>) {
     requiresArg: true,
     describe: 'manage, observe or beside; overrides SLOTKEEPER_HA and the file',
   });
-}
-
-function fileOptions(configFile: string, ha: string | undefined): AgentFileOptions {
-  return { configFile, ha: ha ?? null };
 }

@@ -1,6 +1,6 @@
 import type { Argv } from 'yargs';
 import { accessOf, accessOptions, placeOptions } from './arguments/access-arguments.ts';
-import { configFileArgument } from './arguments/default-file.ts';
+import { agentFileOf, configFileArgument } from './arguments/default-file.ts';
 import type { ExitCode } from './exit-code.ts';
 import { UsageError } from './failure.ts';
 import { roleWords } from './members/members.ts';
@@ -212,10 +212,14 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .example('$0 upgrade --to 18 --dry-run', 'Check the prerequisites; changes nothing')
           .example('$0 upgrade --undo', 'Revert to the old data directory'),
       run(async (args) => {
-        const { config: configFile, undo, force } = args;
+        const { undo, force } = args;
+        const configFile = await agentFileOf(args.config, terminal.env);
         if (undo)
           return (await import('./upgrade/upgrade-undo.ts')).undoUpgrade({ configFile, ha: null, force }, terminal);
-        return (await import('./upgrade/upgrade.ts')).upgrade(await upgradeOf(args), terminal);
+        return (await import('./upgrade/upgrade.ts')).upgrade(
+          await upgradeOf({ ...args, config: configFile }),
+          terminal,
+        );
       }),
     )
     .command(

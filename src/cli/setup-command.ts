@@ -1,5 +1,5 @@
 import type { Argv } from 'yargs';
-import { configFileArgument, defaultConfigFile } from './arguments/default-file.ts';
+import { agentFileOf, configFileArgument, defaultConfigFile } from './arguments/default-file.ts';
 import type { ExitCode } from './exit-code.ts';
 import type { Run } from './operator-commands.ts';
 import type { Terminal } from './terminal/terminal.ts';
@@ -61,20 +61,27 @@ export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Termin
     "Write the agent's configuration file: detect settings from this host and Consul, and ask for the rest",
     (y) =>
       y
-        .positional('config', { ...configFileArgument, describe: 'File to write' })
+        .positional('config', { ...configFileArgument, describe: 'File to write; overrides PATRONICTL_CONFIG_FILE' })
         .option('yes', {
           alias: 'y',
           type: 'boolean',
           default: false,
           describe: 'Do not ask; accept the detected values',
         })
-        .option('force', { type: 'boolean', default: false, describe: 'Overwrite an existing file' })
+        .option('force', {
+          type: 'boolean',
+          default: false,
+          describe: 'Overwrite an existing file; its answers are the defaults',
+        })
         .option('scope', text('Name of the cluster'))
         .option('name', text('Name of this member'))
         .option('connect-address', text('Address at which other hosts reach this one: host or host:port'))
-        .option('ha', text('manage: slotkeeper promotes; observe: another tool does'))
+        .option('ha', text('manage: slotkeeper promotes; beside: Patroni does; observe: another tool does'))
         .option('consul', text('Consul: host:port or URL'))
-        .option('token-file', text("File with the agent's ACL token for Consul"))
+        .option(
+          'token-file',
+          text("File with the agent's ACL token for Consul; - = read the token from standard input and save it"),
+        )
         .option('host', text('PostgreSQL host or socket directory'))
         .option('port', { type: 'number', requiresArg: true, describe: 'PostgreSQL port' })
         .option('username', { ...text('PostgreSQL user name of the agent'), alias: 'U' })
@@ -82,8 +89,11 @@ export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Termin
         .example('$0 init --yes --scope shop', 'For scripts: the same result each time'),
     run(async (args): Promise<ExitCode> => {
       const { init } = await import('./init/init.ts');
-      const { config: configFile, yes, force } = args;
+      const { yes, force } = args;
       const { env } = terminal;
+      const configFile = await agentFileOf(args.config, env);
+      if (args.config === undefined && configFile !== defaultConfigFile)
+        await (await import('./init/place.ts')).refusePatronisFile(configFile);
       const port = args.port ?? (env['PGPORT'] === undefined ? null : Number(env['PGPORT']));
       return init(
         {

@@ -3,7 +3,7 @@ import { parseAddress } from './address.ts';
 import type { Problem } from '../domain/problem.ts';
 import { configurationVariable, namesCluster, readDocument } from './document.ts';
 import type { Environment, GivenSetting } from './environment.ts';
-import { child, isAbsent, isMap, optional, ownValue, wrong, type Field } from './field.ts';
+import { child, isAbsent, isMap, optional, ownValue, valueAt, wrong, type Field } from './field.ts';
 import { namespace, scopeName } from './names.ts';
 import { consulSection, type ConsulConfig } from './sections/consul.ts';
 import { restAccess, type RestAccess } from './sections/ctl.ts';
@@ -60,6 +60,16 @@ export async function loadClusterAccess(
 export function accessFile(options: AccessOptions, env: Environment, defaultFile: string): string | null {
   const path = options.configFile ?? env['PATRONICTL_CONFIG_FILE'] ?? fileOfThisHost(options, defaultFile);
   return path === '' ? null : path;
+}
+
+/** Whether the file has settings, but none that describe a member, like a patronictl.yaml. */
+export async function isForClientsOnly(path: string): Promise<boolean> {
+  const sources = await readSources(path);
+  const document = 'problems' in sources ? sources : readDocument(sources, {}, []);
+  if ('problems' in document || document.isEmpty) return false;
+  const describesMember: Field<boolean> = (value) =>
+    ['name', 'postgresql'].some((key) => !isAbsent(valueAt(value, [key])));
+  return document.decode(describesMember).read === false;
 }
 
 /** With `--consul` this host's file is not read: a Consul of another cluster must not get this one's token. */

@@ -2,9 +2,12 @@ import { constants } from 'node:fs';
 import { access, chmod, chown, mkdir, open, readFile, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { hasCode } from '../../base/errors.ts';
+import { decodeAgentConfig } from '../../config/agent.ts';
 import { isMap } from '../../config/field.ts';
 import { readYaml } from '../../config/yaml-document.ts';
 import type { Account } from '../../postgres/control/server-user.ts';
+import { UsageError } from '../failure.ts';
+import { fileHeader } from './config-file.ts';
 
 /** Null = there is no file, or nothing is set in it, as in the one that a package installs. */
 export async function presentFile(path: string): Promise<string | null> {
@@ -16,6 +19,17 @@ export async function presentFile(path: string): Promise<string | null> {
   const document = readYaml(text);
   const says = 'problems' in document || (isMap(document.value) ? Object.keys(document.value).length > 0 : true);
   return says && !('value' in document && document.value === null) ? text : null;
+}
+
+/** PATRONICTL_CONFIG_FILE often names Patroni's or patronictl's own file, which must not be replaced by accident. */
+export async function refusePatronisFile(path: string): Promise<void> {
+  const text = await presentFile(path);
+  if (text === null || text.startsWith(fileHeader)) return;
+  const read = decodeAgentConfig(text, {});
+  if ('config' in read && !read.config.patroni.isUsable) return;
+  throw new UsageError(
+    `PATRONICTL_CONFIG_FILE names ${path}, which may belong to Patroni or patronictl; name the file to write with -c`,
+  );
 }
 
 /** Called early, so that nobody answers questions before this fails. */

@@ -1,0 +1,120 @@
+import { execFile } from 'node:child_process';
+import { appendFile, readFile, stat } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { agentConfig } from '../../../src/cli/agent.ts';
+import { runCommandLine } from '../../../src/cli/command-line.ts';
+import { agentPolicy } from '../../../src/consul/policy.ts';
+import { slotkeeperScript } from '../../sandbox/cluster.ts';
+import { startConsul, type ConsulAgent } from '../../sandbox/consul-server.ts';
+import { findConsul, findPostgres } from '../../sandbox/locate.ts';
+import { startPrimary, type PostgresServer } from '../../sandbox/postgres-server.ts';
+import { Sandbox } from '../../sandbox/processes.ts';
+
+const never = new AbortController().signal;
+let sandbox: Sandbox;
+let consul: ConsulAgent;
+let primary: PostgresServer;
+let token: string;
+let otherToken: string;
+
+async function tokenFor(scope: string): Promise<string> {
+  const Rules = agentPolicy({ namespace: 'service', scope });
+  await consul.request('PUT', '/v1/acl/policy', JSON.stringify({ Name: scope, Rules }));
+  const created = await consul.request('PUT', '/v1/acl/token', JSON.stringify({ Policies: [{ Name: scope }] }));
+  return (JSON.parse(created) as { readonly SecretID: string }).SecretID;
+}
+
+beforeAll(async () => {
+  sandbox = await Sandbox.open();
+  consul = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev', acl: true });
+  primary = await startPrimary(sandbox, { name: 'first', postgres: await findPostgres(undefined) });
+  [token, otherToken] = [await tokenFor('shop'), await tokenFor('other')];
+}, 120_000);
+afterAll(() => sandbox.close());
+
+const fileOf = (name: string): string => join(sandbox.folder, 'etc', name);
+const configOf = (configFile: string) => agentConfig({ configFile, ha: null }, { env: {}, stop: never });
+const place = (): readonly string[] => ['--consul', consul.url, '--host', '127.0.0.1', '--port', String(primary.port)];
+
+/** Runs the built program as a script does, with the file named only by the variable. */
+function scripted(file: string, words: readonly string[], input = ''): Promise<string> {
+  return new Promise((resolve) => {
+    const env = { PATH: process.env['PATH'], PATRONICTL_CONFIG_FILE: file };
+    const args = [slotkeeperScript(), ...words];
+    execFile(process.execPath, args, { env }, (_error, out, err) => resolve(out + err)).stdin?.end(input);
+  });
+}
+
+/** Runs init with a person who types these secrets, and presses Enter otherwise. */
+async function asked(words: readonly string[], secrets: readonly string[]): Promise<string> {
+  const left = [...secrets];
+  const said: string[] = [];
+  await runCommandLine(['init', ...place(), ...words], {
+    out: (line) => void said.push(line),
+    err: (line) => void said.push(line),
+    columns: 80,
+    colour: false,
+    env: { CONSUL_HTTP_TOKEN: consul.token },
+    onHangup: () => undefined,
+    stop: never,
+    readInput: () => Promise.resolve(''),
+    confirm: () => Promise.resolve(false),
+    ask: (question, secret) => {
+      said.push(question);
+      if (question.includes('name of the cluster')) return Promise.resolve('shop');
+      return Promise.resolve(secret === 'secret' ? (left.shift() ?? '') : '');
+    },
+  });
+  expect(left).toEqual([]);
+  return said.join('\n');
+}
+
+test("init asks for a token until Consul accepts it, and saves neither a wrong one nor the operator's", async () => {
+  const file = fileOf('asked.yml');
+  const said = await asked([file, '--scope', 'shop'], ['two words', otherToken, token]);
+  expect(said).toContain('slotkeeper policy agent --scope shop | consul acl policy create');
+  expect(said + (await readFile(file, 'utf8'))).not.toMatch(new RegExp(`${token}|${otherToken}|${consul.token ?? ''}`));
+  const saved = fileOf('asked.consul.token');
+  expect((await configOf(file)).consul).toMatchObject({ token: null, tokenFile: saved });
+  expect(await readFile(saved, 'utf8')).toBe(`${token}\n`);
+  expect((await stat(saved)).mode & 0o777).toBe(0o640);
+  expect(said).not.toContain('Consul token: it may not');
+});
+
+test('before the scope is known, it refuses only a token that does not exist', async () => {
+  await asked([fileOf('slotkeeper.yml')], ['00000000-1111-2222-3333-444444444444', token]);
+  expect(await readFile(fileOf('consul.token'), 'utf8')).toBe(`${token}\n`);
+});
+
+test('a script is told that a token is missing, and passes it on standard input', async () => {
+  const file = fileOf('script.yml');
+  const init = ['init', '--yes', '--scope', 'shop', ...place()];
+  expect(await scripted(file, init)).toContain('Consul requires an ACL token');
+  expect(await scripted(file, [...init, '--token-file', '-'], '')).toContain('one line of printable ASCII');
+  expect(await scripted(file, [...init, '--token-file', '-'], token)).toContain('with a different token; use --force');
+  const said = await scripted(file, [...init, '--force', '--token-file', '-'], `${token}\n`);
+  expect(said).toContain(`and the token to ${fileOf('script.consul.token')}`);
+  expect(said).not.toContain(token);
+  expect(await scripted(file, [...init, '--token-file', '-'], token)).toContain('was not changed');
+});
+
+test('init --force keeps every answer, and the REST port that the agent occupies', async () => {
+  const file = fileOf('again.yml');
+  const answers = ['--scope', 'shop', '--name', 'chosen', '--ha', 'manage', '--connect-address', '127.0.0.1:6432'];
+  await scripted(file, ['init', '--yes', ...place(), ...answers, '--token-file', '-'], token);
+  const first = await readFile(file, 'utf8');
+  const agent = createServer();
+  onTestFinished(() => void agent.close());
+  const { port } = (await configOf(file)).restapi.listen;
+  // An error means that another test has taken the port, which serves as well.
+  await new Promise<unknown>((resolve) => agent.once('error', resolve).listen(port, '127.0.0.1', () => resolve(null)));
+
+  await appendFile(file, 'tags: {nofailover: true}\n');
+  expect(await scripted(file, ['init', '--yes', '--force'])).toContain('no longer in the file: tags');
+  expect(await readFile(file, 'utf8')).toBe(first);
+
+  await scripted(file, ['init', '--yes', '--force', '--name', 'renamed']);
+  expect(await configOf(file)).toMatchObject({ name: 'renamed', ha: 'manage', restapi: { listen: { port } } });
+});
