@@ -69,6 +69,13 @@ export const suites: Readonly<Record<string, Suite>> = {
     ci: all,
     timeoutMinutes: 5,
   },
+  firstday: {
+    about: "the manual's first steps on existing clusters, with ACLs and Consul's own tools",
+    folder: 'suites/firstday',
+    ci: all,
+    timeoutMinutes: 5,
+    needs: ['python3-pip'],
+  },
   cases: { about: "servers in Debian's layout", folder: 'suites/cases', ci: ['tls'], timeoutMinutes: 5 },
   patroni: {
     about: 'beside Patroni, and in one cluster with it',

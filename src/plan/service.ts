@@ -19,7 +19,7 @@ export const checkEveryMs = 20_000;
 const rewordEveryMs = 3_000;
 
 /** The Consul services of this member: the tags of `<scope>` give its role, and the check `slots` the health of the cluster. */
-export function planService(view: View, problems: readonly Problem[] = []): readonly Intent[] {
+export function planService(view: View, problems: readonly Problem[]): readonly Intent[] {
   const { keys } = view.consul;
   // Until the role is known, the registration of an earlier run stays as it is.
   if (!view.self.registerService || view.local.contact.kind === 'never' || keys === null) return [];

@@ -43,6 +43,8 @@ export function memberSlots(cluster: SandboxCluster): Record<string, unknown> {
 }
 
 interface UsedOptions extends Omit<ClusterOptions, 'scope'> {
+  /** `test` by default. */
+  readonly scope?: string;
   /** The terms of the verdict in which each test ends. */
   readonly verdict?: Terms;
 }

@@ -16,6 +16,7 @@ export const played = [
 ] as const;
 
 export const notPlayed: Readonly<Record<string, string>> = {
+  'docs/observe.md': 'it begins without agents: test/suites/firstday/observe.test.ts',
   'docs/beside-patroni.md': 'there is no Patroni: test/suites/patroni/beside.test.ts',
   'docs/from-patroni.md': 'there is no Patroni: test/suites/adoption/patroni.test.ts',
   'docs/patroni-differences.md': 'there is no Patroni: test/suites/patroni/configuration.test.ts',
