@@ -30,6 +30,8 @@ describe(`slots of a hand-made cluster, PostgreSQL ${major}`, { timeout: 3 * tim
     const [now] = await beta.server.query<{ lsn: string }>(
       `select pg_logical_emit_message(true, 't', '')::text as lsn`,
     );
+    // Members do not publish a change of a few bytes.
+    await beta.server.query(`select pg_logical_emit_message(true, 't', repeat('x', 100000))`);
     const current = `select from pg_replication_slots where slot_name in ('standby_b', 'gamma')
       and restart_lsn >= $1 and xmin is null and catalog_xmin is null`;
     await eventually(async () => (await alpha.server.query(current, [now!.lsn])).length === 2, {
@@ -46,20 +48,25 @@ describe(`slots of a hand-made cluster, PostgreSQL ${major}`, { timeout: 3 * tim
 
   test('a slot that approaches max_slot_wal_keep_size is reported with its size until it catches up', async () => {
     const beta = cluster().member('beta');
+    const catchUp = async (): Promise<void> => {
+      const [now] = await beta.server.query<{ lsn: string }>('select pg_current_wal_lsn()::text as lsn');
+      const passed = `select from pg_replication_slots where slot_name = 'orders' and restart_lsn >= $1`;
+      await eventually(
+        async () => {
+          await beta.server.query('checkpoint');
+          await beta.server.query(`select pg_replication_slot_advance('orders', pg_current_wal_lsn())`);
+          return (await beta.server.query(passed, [now!.lsn])).length > 0;
+        },
+        { what: 'the slot to catch up', timeoutMs },
+      );
+    };
+    // The WAL that the promotion skipped would not count.
+    await catchUp();
     await beta.server.alterSystem({ max_slot_wal_keep_size: '128MB' });
-    const advance = `select pg_replication_slot_advance('orders', pg_current_wal_lsn())`;
-    const retained = `select from pg_replication_slots where slot_name = 'orders' and safe_wal_size > 32 * 1024 * 1024`;
-    while ((await beta.server.query(retained)).length > 0)
+    for (let segment = 0; segment < 7; segment += 1)
       await beta.server.query(`select pg_logical_emit_message(true, 't', ''), pg_switch_wal()`);
     await untilProblem(beta, 'slot_retains_wal', /orders retains \d+ MB of WAL; max_slot_wal_keep_size invalidates it/);
-    await eventually(
-      async () => {
-        await beta.server.query('checkpoint');
-        await beta.server.query(advance);
-        return (await beta.server.query(retained)).length > 0;
-      },
-      { what: 'the slot to catch up', timeoutMs },
-    );
+    await catchUp();
     await untilNoProblem(beta, 'slot_retains_wal');
   });
 });
