@@ -1,5 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { timeoutMs, untilLeads, untilNoProblem, untilProblem, untilReady } from '../support/cluster-state.ts';
+import {
+  timeoutMs,
+  untilAllRun,
+  untilLeads,
+  untilNoProblem,
+  untilProblem,
+  untilReady,
+} from '../support/cluster-state.ts';
 import { twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { managedMajors } from '../support/majors.ts';
@@ -16,10 +23,13 @@ describe(`slots of a hand-made cluster, PostgreSQL ${major}`, { timeout: 3 * tim
     const drop = `select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = 'beta' and not active`;
     await eventually(async () => (await alpha.server.query(drop)).length > 0, { what: 'beta to change its slot' });
     await alpha.server.query(`select pg_create_physical_replication_slot('barman', true)`);
+    // A standby whose agent starts after the slot was created would have to wait for its consumer.
+    await cluster().startAgents();
+    await untilAllRun(cluster());
     await cluster().configure({
       slots: { orders: { type: 'logical', database: 'postgres', plugin: 'test_decoding' } },
+      failover_slots: { move_idle_slots: true },
     });
-    await cluster().startAgents();
     await untilReady(cluster(), ['orders'], ['beta', 'gamma'], 'alpha');
 
     await alpha.server.stop();
