@@ -1,5 +1,6 @@
 import { equal } from '../base/equal.ts';
 import { listed } from '../base/listed.ts';
+import { onceForEach } from '../base/once.ts';
 import type { ClusterKeys, StoredSlotKey } from '../domain/cluster.ts';
 import { namesSourceCluster, parseConfigDocument } from '../domain/config-document.ts';
 import type { ConfigIssue, KeyVerdict } from '../domain/config-status.ts';
@@ -13,6 +14,11 @@ import { missingMembersIn } from './roster.ts';
 export function hasSlotKey({ slotKeys }: ClusterKeys, name: string): boolean {
   return slotKeys.has(slotKeysFolder + name);
 }
+
+/** The names of all such slots, sorted. */
+export const slotsWithKeys = onceForEach((slotKeys: ClusterKeys['slotKeys']): readonly string[] =>
+  [...slotKeys.values()].flatMap(({ name }) => name ?? []).sort(),
+);
 
 /** The members that are not known to read slot keys; sorted. A missing member counts until an agent has seen that it does. */
 export function olderMembersIn(keys: ClusterKeys): readonly string[] {

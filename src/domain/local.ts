@@ -55,6 +55,8 @@ export interface Ledger {
    * Sorted. Absent = not known yet.
    */
   readonly clusterSlots?: readonly string[];
+  /** The slots that have a slot key, sorted; absent = none. The file hides from older agents that these are `made`. */
+  readonly keyedSlots?: readonly string[];
   /** slotkeeper switched hot_standby_feedback on here. */
   readonly feedbackSet: boolean;
   /** The settings that slotkeeper changed here. Only those are ever reset. */

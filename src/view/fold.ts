@@ -41,7 +41,7 @@ import { findSlot, sessionId } from './select.ts';
 import { isAdvance, withFinishedAdvances, withStartedAdvances } from './slots/advances.ts';
 import { asPrimaryAfterDisk } from './slots/as-primary.ts';
 import { rememberClusterSlots } from './slots/cluster-slots.ts';
-import { ledgerAfterLook, ledgerAfterOutcome } from './slots/ledger.ts';
+import { ledgerAfterLook, ledgerAfterOutcome, withKeyedSlots } from './slots/ledger.ts';
 import { nativeAfterOutcome, rememberNative } from './slots/native-memory.ts';
 import { withLaterMoves } from './slots/moved-slots.ts';
 import { rememberGate } from './slots/standby-gate.ts';
@@ -105,7 +105,7 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
     case 'tick':
       return view;
     case 'keys': {
-      const next = withSavedSlotKeys(withKeys(view, observation.keys), decodeConfig);
+      const next = withKeyedSlots(withSavedSlotKeys(withKeys(view, observation.keys), decodeConfig));
       const isUnchanged = next.consul.keys?.config === view.consul.keys?.config;
       return isUnchanged ? withConfigInForce(next, decodeConfig) : withLastGoodConfig(next, decodeConfig);
     }
@@ -144,12 +144,12 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
       return withSavedConfig(next, { config: saved.config, configText: text }, decodeConfig);
     }
     case 'ledger':
-      return {
+      return withKeyedSlots({
         ...view,
         ledger: observation.ledger,
         savedLedger: observation.ledger,
         memory: memoryAfterLedger(view, observation.ledger),
-      };
+      });
     case 'batch':
       return withBatch(view, observation.parts, decodeConfig);
     case 'started':

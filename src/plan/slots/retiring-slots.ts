@@ -1,6 +1,7 @@
 import { shell, typed } from '../../base/command.ts';
 import { onceForEach } from '../../base/once.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
+import { slotsWithKeys } from '../../cluster/slot-keys.ts';
 import type { StatusExtras } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Problem } from '../../domain/problem.ts';
@@ -113,13 +114,10 @@ export function retirementReport(view: View): Pick<StatusExtras, 'declared' | 'r
   const periods = [...(view.config === null ? (before?.retiring ?? []) : retiringSlots(view))];
   const retiring = new Map(periods.map(([name, { type, sinceWallMs }]) => [name, { type, sinceWallMs }]));
   const look = freshLook(view.local);
-  const keyed = [...(view.consul.keys?.slotKeys.values() ?? [])].flatMap(({ name }) => name ?? []);
-  const madeForKeys = keyed
-    .filter((name) => {
-      const slot = look?.role === 'primary' ? findSlot(look, name) : undefined;
-      return slot?.type === 'logical' && slot.confirmedFlushLsn !== null && isMade(view, slot);
-    })
-    .sort();
+  const madeForKeys = (view.consul.keys === null ? [] : slotsWithKeys(view.consul.keys.slotKeys)).filter((name) => {
+    const slot = look?.role === 'primary' ? findSlot(look, name) : undefined;
+    return slot?.type === 'logical' && slot.confirmedFlushLsn !== null && isMade(view, slot);
+  });
   return {
     ...(declared.length === 0 ? {} : { declared }),
     ...(madeForKeys.length === 0 ? {} : { madeForKeys }),

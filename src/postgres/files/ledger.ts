@@ -38,10 +38,12 @@ const ledgerFile = z.object({
   feedbackSet: z.boolean(),
   settingsSet: z.array(z.enum(alterable)).default([]),
   clusterSlots: z.array(z.string()).exactOptional(),
+  keyedSlots: z.array(z.string()).exactOptional(),
   slots: z.array(
     z.object({
       name: z.string(),
       made: z.boolean(),
+      madeForKey: z.boolean().default(false),
       decodable: z.boolean(),
       mappingsFrom: lsn.exactOptional(),
       firstRestartLsn: lsn.nullable(),
@@ -118,9 +120,12 @@ export async function writeLedgerFile(directory: DataDirectory, ledger: Ledger):
 }
 
 export function encodeLedger(ledger: Ledger): string {
+  // After a downgrade, the agent does not read slot keys, and would drop such a slot if it knew that slotkeeper made it.
+  const keyed = new Set(ledger.keyedSlots);
   const slots = [...ledger.slots].map(([name, slot]) => ({
     name,
-    made: slot.made,
+    made: slot.made && !keyed.has(name),
+    ...(slot.made && keyed.has(name) ? { madeForKey: true } : {}),
     decodable: slot.decodable,
     ...(slot.mappingsFrom === undefined ? {} : { mappingsFrom: formatLsn(slot.mappingsFrom) }),
     firstRestartLsn: textOf(slot.firstRestartLsn),
@@ -137,7 +142,10 @@ export function decodeLedger(text: string, place: string = ledgerFileName): Ledg
     const issue = parsed.error.issues[0];
     throw new Error(`${issue?.path.join('.') ?? '?'}: ${issue?.message ?? 'not a ledger'}`);
   }
-  return { ...parsed.data, slots: new Map(parsed.data.slots.map(({ name, ...slot }) => [name, slot])) };
+  const slots = parsed.data.slots.map(
+    ({ name, madeForKey, ...slot }) => [name, { ...slot, made: slot.made || madeForKey }] as const,
+  );
+  return { ...parsed.data, slots: new Map(slots) };
 }
 
 function textOf(position: Lsn | null): string | null {

@@ -1,5 +1,7 @@
+import { equal } from '../../base/equal.ts';
 import { withFields } from '../../base/with-fields.ts';
 import { currentStatus } from '../../cluster/members.ts';
+import { slotsWithKeys } from '../../cluster/slot-keys.ts';
 import type { Outcome } from '../../domain/action.ts';
 import type { LogicalSlotReport } from '../../domain/cluster.ts';
 import type { Ledger, LedgerSlot } from '../../domain/local.ts';
@@ -108,6 +110,16 @@ function provenBy(look: ServerLook, slot: LogicalSlot, before: LedgerSlot): Ledg
     identity: slot.identity ?? before.identity,
     ...(mappingsFrom === null ? {} : { mappingsFrom }),
   });
+}
+
+/** Keeps `Ledger.keyedSlots` equal to what Consul has. */
+export function withKeyedSlots(view: View): View {
+  const { keys } = view.consul;
+  if (view.ledger === null || keys === null) return view;
+  const { keyedSlots: before = [], ...rest } = view.ledger;
+  const keyedSlots = slotsWithKeys(keys.slotKeys);
+  if (equal(before, keyedSlots)) return view;
+  return { ...view, ledger: keyedSlots.length === 0 ? rest : { ...rest, keyedSlots } };
 }
 
 /** The ledger after a successful action. */

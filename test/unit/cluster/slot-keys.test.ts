@@ -8,8 +8,10 @@ import { encodeStatus } from '../../../src/consul/codec/status.ts';
 import { decodeKeys } from '../../../src/consul/codec.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { configProblems } from '../../../src/plan/config-problems.ts';
+import { planSavedConfig } from '../../../src/plan/lead/saved-config.ts';
 import { retiringSlots } from '../../../src/plan/slots/retiring-slots.ts';
 import { wantedStatus } from '../../../src/plan/slots/status.ts';
+import { decodeLedger, encodeLedger } from '../../../src/postgres/files/ledger.ts';
 import { configChanges } from '../../../src/report/config-changes.ts';
 import { fold } from '../../../src/view/fold.ts';
 import { isLostKey } from '../../../src/view/lost-slot-keys.ts';
@@ -235,6 +237,9 @@ describe('with an older member', () => {
     const text = encodeStatus(status);
     expect(JSON.parse(text)).toMatchObject({ slotkeeper: { logical: { orders: { made: false } } } });
     expect(decoded(entry('status', text)).status?.value).toEqual(status);
+    const file = encodeLedger(view.ledger!);
+    expect(JSON.parse(file)).toMatchObject({ slots: [{ name: 'orders', made: false }] });
+    expect(decodeLedger(file)).toEqual(view.ledger);
   });
 });
 
@@ -269,7 +274,9 @@ describe('a slot key that Consul has lost', () => {
       );
     };
     const config = '{"ttl":40}';
-    const [saved] = actionsOf(startedWith(null, { config, [path]: value }), 'save_config');
+    const [saved] = planSavedConfig(startedWith(null, { config, [path]: value })).flatMap((intent) =>
+      intent.kind === 'act' && intent.action.kind === 'save_config' ? [intent.action] : [],
+    );
     const view = startedWith(saved!.text, {});
     expect(lostIn(view)).toEqual([path]);
     expect(view.config?.slots.get('orders')).toEqual(orders);
