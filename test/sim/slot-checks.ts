@@ -1,7 +1,7 @@
 import type { Status } from '../../src/domain/cluster.ts';
 import { formatLsn, type Lsn } from '../../src/domain/lsn.ts';
 import type { AlterableSetting, SettingChange } from '../../src/domain/server.ts';
-import { tableSyncSlotPattern } from '../../src/domain/slot.ts';
+import { slotNameFromMemberName, tableSyncSlotPattern } from '../../src/domain/slot.ts';
 import { isTemplateName } from '../../src/domain/template.ts';
 import { flawOf } from './oracle.ts';
 import type { PgServer } from './pg-server.ts';
@@ -222,6 +222,10 @@ export class SlotChecks implements ServerChanges {
       slot.invalidation !== null &&
       !this.#always((past) => !past.recreateLost || !past.logical.has(name));
     if (isWreck || (slot.type === 'physical' && slot.invalidation !== null)) return;
+    // A standby recreates the slot of a member that has left its xmin there (S4.36).
+    const isMembers = this.#world.members.some((member) => slotNameFromMemberName(member.name) === name);
+    const holdsXmin = slot.type === 'physical' && (slot.xmin !== null || slot.catalogXmin !== null);
+    if (server.role === 'standby' && isMembers && holdsXmin) return;
     if (slot.madeBy !== 'agent') this.#broken('S4', server, `slot ${name}, which somebody else made, was dropped`);
     if (this.#always((past) => past.logical.has(name) || past.physical.includes(name)))
       this.#broken('S4', server, `declared slot ${name} was dropped`);

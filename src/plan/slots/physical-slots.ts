@@ -67,7 +67,7 @@ export function planForgottenXmin(view: View): readonly Intent[] {
   const drop = (slot: PhysicalSlot): Intent => dropUnused(view, slot, { code: 'xmin_left_behind' });
   // Nothing else would create these again, and their members need them after the next change of roles.
   const replacements = handMadeMemberSlots(view, look)
-    .filter(holdsXmin)
+    .filter((slot) => holdsXmin(slot) && view.config?.failoverSlots.dropExtraSlots === true)
     .map(drop)
     .map((intent) =>
       intent.kind === 'act' && intent.action.kind === 'drop_slot'

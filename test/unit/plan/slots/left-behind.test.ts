@@ -65,6 +65,12 @@ describe('a hand-made slot on a standby', () => {
   });
 });
 
+test('a hand-made slot keeps its xmin without drop_extra_slots, and is reported', () => {
+  const view = viewWith(unused('standby_c', { xmin: 700 }), { config: aConfig({}, { dropExtraSlots: false }) });
+  expect(actionsOf(view, 'drop_slot')).toEqual([]);
+  expect(plan(view).problems.map(({ code }) => code)).toContain('idle_slot_xmin');
+});
+
 describe('what the agent may not touch', () => {
   const logical = aLogicalSlot({ name: 'left', active: false });
   const cascaded: Scene = { on: 'alpha', gammaExtras: { upstream: 'beta' } };
