@@ -194,7 +194,7 @@ function refuseMistakes(errors: readonly Problem[]): void {
 function refuseLost({ isConfigLost, access }: Pick<ClusterReading, 'isConfigLost' | 'access'>): void {
   if (!isConfigLost) return;
   throw new Error(
-    `the key config of ${access.scope} is missing from Consul, and a change would replace all its settings; nothing was written. With ` +
+    `Consul has no configuration for ${access.scope}, and a change would replace all of the lost one; nothing was written. With ` +
       'ha: manage or Patroni, the leader restores the key, so try again in a few seconds. Otherwise write a complete configuration with ' +
       'slotkeeper edit-config --replace FILE',
   );
