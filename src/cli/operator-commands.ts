@@ -402,7 +402,10 @@ function editOptions<T>(y: Argv<T>) {
     })
     .option('force', { type: 'boolean', default: false, describe: 'Do not ask for confirmation' })
     .option('quiet', { alias: 'q', type: 'boolean', default: false, describe: 'Do not show the diff' })
-    .example('$0 edit-config -s slots.orders.plugin=pgoutput -s slots.orders.database=shop', 'Declare a logical slot')
+    .example(
+      '$0 edit-config -s slots.orders.plugin=pgoutput -s slots.orders.database=shop -s slots.orders.publications=orders',
+      'Declare a logical slot',
+    )
     .example('$0 edit-config -s failover_slots.restart=never', 'Never restart a standby for a slot')
     .example('$0 edit-config', 'Open an editor');
 }
