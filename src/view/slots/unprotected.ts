@@ -43,12 +43,12 @@ export const unfollowedSlots = onceForEachPair((view: View, look: ServerLook): r
 
 /**
  * The setting with which an operator has left this undeclared slot out; null = none. An entry of `ignore_slots` for all logical
- * slots is no such choice: it is written for Patroni.
+ * slots is no such choice, nor is any entry beside Patroni: those are written to keep Patroni from dropping a slot.
  */
 export function excludedBy(config: DynamicConfig | null, slot: LogicalSlot): Exclusion | null {
   if (config === null) return null;
   const ignoreSlots = config.ignoreSlots.filter((matcher) => !coversLogical(matcher));
-  if (isIgnored({ ignoreSlots, slots: config.slots }, slot)) return 'ignore_slots';
+  if (config.patroni === null && isIgnored({ ignoreSlots, slots: config.slots }, slot)) return 'ignore_slots';
   const terms = config.failoverSlots.synchronizeSlotNames;
   return terms === null || matchesFilter(terms, slot) ? null : 'failover_slots.synchronize_slot_names';
 }

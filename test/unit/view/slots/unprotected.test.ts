@@ -86,6 +86,13 @@ describe.each([150_018, 180_006])('on version %i', (versionNum) => {
 const beside = (config: DynamicConfig): DynamicConfig => slotsBesidePatroni(config, new Set());
 const unselected = aConfig({}, { synchronizeSlotNames: [] });
 
+test('beside Patroni, a slot in ignore_slots is reported as unprotected', () => {
+  const view = told({ config: beside(aConfig({ ignoreSlots: [{ name: 'debezium' }] })) }, { versionNum: 180_000 });
+  expect(unprotectedProblems(view, view.local.look!)).toMatchObject([
+    { code: 'slot_unprotected', subject: 'debezium' },
+  ]);
+});
+
 test.each<[string, number, DynamicConfig, Partial<LogicalSlot>, string, boolean, boolean]>([
   ['by default', 15, aConfig(), {}, 'slots', false, true],
   ['with restart: never', 15, aConfig({}, { restart: 'never' }), {}, 'slots', true, true],
