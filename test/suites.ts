@@ -80,7 +80,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   patroni: {
     about: 'beside Patroni, and in one cluster with it',
     folder: 'suites/patroni',
-    ci: ['beside', 'configuration'],
+    ci: ['beside', 'beside-start-order', 'configuration'],
     timeoutMinutes: 10,
     needs: ['python3-pip'],
   },

@@ -379,7 +379,7 @@ function editOptions<T>(y: Argv<T>) {
       array: true,
       nargs: 1,
       default: [],
-      describe: 'Set path=value; the value null removes the key',
+      describe: 'Set path=value; null removes the key, and += or -= changes one entry of a list',
     })
     .option('pg', {
       alias: 'p',

@@ -8,7 +8,7 @@ import type { AgentEvent, EventKind } from './event.ts';
 import type { LogFallback, LogFile } from './log-file.ts';
 import { jsonLine, plainLine } from './log-line.ts';
 import type { TransportEvent, TransportOptions } from './log-transport.ts';
-import { redact } from './redact.ts';
+import { redact } from '../base/redact.ts';
 import { fieldsOf, wordsOf } from './wording.ts';
 
 export interface LogSettings extends LogOutput {

@@ -1,7 +1,7 @@
 import type { Outlook, SlotOutlook } from '../cluster/outlook.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 import { sayOutlook } from '../plan/outlook-words.ts';
-import { redact } from './redact.ts';
+import { redact } from '../base/redact.ts';
 
 /** The outlook for `GET /failover-outlook` and `slotkeeper status --json`. */
 export function outlookToJson(outlook: Outlook): Readonly<Record<string, unknown>> {

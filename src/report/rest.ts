@@ -4,7 +4,7 @@ import type { CommandTools } from './rest/command.ts';
 import type { Turn } from '../plan/plan.ts';
 import type { AgentEvent } from './event.ts';
 import { currentKeys, sampleOf, seenOf } from './page/seen.ts';
-import { redact } from './redact.ts';
+import { redact } from '../base/redact.ts';
 import type { AnswerContext } from './rest/answer.ts';
 import { isOpenToAll } from './rest/access.ts';
 import { followMoments } from './rest/following.ts';

@@ -4,7 +4,7 @@ import { serviceNameIn } from '../../cluster/names.ts';
 import { formatAddress, parseAddress } from '../../config/address.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { serversIn, targetOf, type Target } from '../../postgres/connection/libpq.ts';
-import { redact } from '../../report/redact.ts';
+import { redact } from '../../base/redact.ts';
 import { withCluster } from '../cluster.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';

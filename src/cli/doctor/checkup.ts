@@ -194,9 +194,14 @@ function walLevelOf(look: ServerLook): string {
   return `${walLevel} (effective level: ${effectiveWalLevel}; PostgreSQL raises it while logical slots exist)`;
 }
 
-function unreachable({ self, local }: View): Finding {
+function unreachable(view: View): Finding {
+  const { self, local } = view;
   const found = local.contact.kind === 'broken' ? local.contact.why : 'it has not been checked';
-  const fix = local.trouble === null ? null : troubleFixes[local.trouble];
+  const isStartedByOthers = local.trouble === 'not_running' && modeOf(view) !== 'observe';
+  const usual = local.trouble === null ? null : troubleFixes[local.trouble];
+  const fix = isStartedByOthers
+    ? 'check the log of the program that manages the server, and that of PostgreSQL'
+    : usual;
   return { member: self.name, subject: 'server', state: 'error', found: `cannot query PostgreSQL: ${found}`, fix };
 }
 

@@ -93,7 +93,7 @@ export async function diagnoseFrom(
     ...(groups === null ? [] : [groups]),
     ...units.map((unit) => bootUnitFinding(config.name, unit)),
     ...(await consulFindings(config, signal, skip)),
-    ...(await upkeepFindings(config, signal, turn.view)),
+    ...(await upkeepFindings(config, signal, turn.view, skip)),
     ...(await subscriptionFindings(turn.view, config, signal)),
     ...(await examine(turn, signal, memberAccess(config), ofPatroni)),
   ];

@@ -6,7 +6,7 @@ import type { ClusterKeys, Member } from '../../domain/cluster.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { versionText } from '../../domain/version.ts';
 import { askMember } from '../../peer/member-rest.ts';
-import { redact } from '../../report/redact.ts';
+import { redact } from '../../base/redact.ts';
 import { findingOf, slotFinding, type Finding } from './checkup.ts';
 
 /** A member that does not answer must not keep a person waiting. */

@@ -1,12 +1,16 @@
 import { realpath } from 'node:fs/promises';
 import { inProse, sql, typed } from '../../base/command.ts';
+import { describeError } from '../../base/errors.ts';
+import { redact } from '../../base/redact.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { connect } from '../../postgres/connection/client.ts';
 import { localAddress } from '../../postgres/connection/local-address.ts';
 import { type UnreadSlot, type Upkeep, upkeep } from '../../postgres/sql/upkeep.ts';
+import { freshLook } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Finding } from './checkup.ts';
 import { failoverFindings } from './failover/checkup.ts';
+import { ignoreSkipped, type Skip } from './skipped.ts';
 
 const timeouts = { connectTimeoutMs: 5_000, statementTimeoutMs: 5_000 };
 /** From these limits on, a slot without a reader is reported: so much WAL, or so many transactions without vacuum. */
@@ -18,12 +22,16 @@ export async function upkeepFindings(
   config: AgentConfig,
   signal: AbortSignal,
   view: View,
+  skip: Skip,
 ): Promise<readonly Finding[]> {
-  return [...(await growthFindings(config, signal)), ...(await failoverFindings(view, config, signal))];
+  return [
+    ...(await growthFindings(config, signal, freshLook(view.local) === null ? ignoreSkipped : skip)),
+    ...(await failoverFindings(view, config, signal)),
+  ];
 }
 
 /** WAL and dead rows for idle slots, and WAL that waits to be archived. */
-async function growthFindings(config: AgentConfig, signal: AbortSignal): Promise<readonly Finding[]> {
+async function growthFindings(config: AgentConfig, signal: AbortSignal, skip: Skip): Promise<readonly Finding[]> {
   const { name, postgresql } = config;
   try {
     const connection = await connect(localAddress(postgresql), postgresql.credentials, timeouts, signal);
@@ -33,8 +41,8 @@ async function growthFindings(config: AgentConfig, signal: AbortSignal): Promise
     } finally {
       await connection.close();
     }
-  } catch {
-    // A server that does not answer is reported separately.
+  } catch (error) {
+    skip({ subject: 'idle slots, archiving, data_dir', why: redact(describeError(error)), fix: null });
     return [];
   }
 }

@@ -7,7 +7,7 @@ import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { alertText, healthWord } from '../../plan/assessment-words.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
-import { redact } from '../../report/redact.ts';
+import { redact } from '../../base/redact.ts';
 import { withCluster } from '../cluster.ts';
 import type { ExitCode } from '../exit-code.ts';
 import type { Terminal } from '../terminal/terminal.ts';

@@ -1,6 +1,6 @@
 import { piecesOf } from '../../base/advice.ts';
 import { printable } from '../../base/printable.ts';
-import { redact } from '../redact.ts';
+import { redact } from '../../base/redact.ts';
 
 /** Text that a browser may take for HTML: everything from outside in it is escaped. Made by `html` alone. */
 export class Html {

@@ -1,7 +1,7 @@
 import { describeError } from '../../base/errors.ts';
 import { memberHeader } from '../../peer/member-rest.ts';
 import type { AgentEvent } from '../event.ts';
-import { redact } from '../redact.ts';
+import { redact } from '../../base/redact.ts';
 import { accessOfAgents, refuseAccess, type Access } from './access.ts';
 import { refusal, type Answer, type AnswerContext } from './answer.ts';
 import type { Body } from './body.ts';

@@ -10,7 +10,7 @@ import { isFailsafeActive } from '../../view/lead/failsafe.ts';
 import { freshLook, isPaused } from '../../view/select.ts';
 import type { Contact, LocalView, SessionState } from '../../view/view.ts';
 import { plain } from '../plain.ts';
-import { redact } from '../redact.ts';
+import { redact } from '../../base/redact.ts';
 import type { AnswerContext } from './answer.ts';
 import { isInQuorum, isSynchronous, replicationState } from './health-answers.ts';
 

@@ -54,7 +54,7 @@ describe('doctor on real servers', () => {
     const { code, findings } = await examined('alpha');
     expect(code).toBe(exitCodes.failure);
     expect(subjects(findings, 'error')).toEqual(['* leader']);
-    expect(subjects(findings, 'warning')).toEqual(['alpha agent', 'alpha session_ttl']);
+    expect(subjects(findings, 'warning')).toEqual(['alpha agent', 'alpha session_ttl', '* failover']);
     expect(findings.find(({ subject }) => subject === 'session_ttl')).toMatchObject({
       found: expect.stringContaining('the session has 20 s') as string,
       fix: expect.stringContaining('--set ttl=40') as string,
@@ -92,7 +92,7 @@ describe('doctor on real servers', () => {
   });
 
   it('gives a fix that is one command in a form that a shell can run', async () => {
-    await cluster.configure({ slots: { absent: { type: 'logical', database: 'absent', plugin: 'pgoutput' } } });
+    await cluster.configure({ failover_slots: { restart: 'allow', no_such_setting: 1 } });
     await expect
       .poll(async () => (await examined('alpha')).findings, { timeout: 20_000, interval: 500 })
       .toContainEqual(expect.objectContaining({ fix: 'slotkeeper slots', advice: '`slotkeeper slots`' }));

@@ -8,7 +8,7 @@ import { identifiers, sql } from '../../../src/base/command.ts';
 import { connect } from '../../../src/postgres/connection/client.ts';
 import { targetOf } from '../../../src/postgres/connection/libpq.ts';
 import { readSsl, sslModes } from '../../../src/postgres/connection/ssl-options.ts';
-import { redact } from '../../../src/report/redact.ts';
+import { redact } from '../../../src/base/redact.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { awkwardNames } from '../../support/awkward-names.ts';
 import { makeAuthority, type Authority, type KeyPair } from '../../support/certificates.ts';

@@ -101,7 +101,7 @@ describe.each([15, 18])('the first day with ha: observe on PostgreSQL %i', (majo
       Status: 'critical',
       Output: expect.stringContaining('run `slotkeeper promote` on beta') as string,
     });
-    await operator.type(beta, `slotkeeper promote ${beta.agent.configFile}`);
+    await operator.type(beta, 'slotkeeper promote');
     await traffic?.untilMore(40);
     await traffic?.untilAllArrived();
     await expect.poll(async () => (await ownText())?.Output, waiting).toContain('alpha: its agent is not in Consul');

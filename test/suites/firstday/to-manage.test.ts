@@ -7,7 +7,7 @@ import { editFile } from '../../support/member-file.ts';
 import { refereeOf } from '../../support/verdict/referee.ts';
 
 const waiting = { timeout: 120_000, interval: 1_000 };
-const cluster = useCluster({ scope: 'shop', members: oneStandby, major: 18 });
+const cluster = useCluster({ scope: 'shop', members: oneStandby, major: 18, settings: { fsync: true } });
 
 test('the manual leads from observe to manage without a restart, and a switchover keeps the slot', async ({
   onTestFinished,

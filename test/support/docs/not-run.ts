@@ -34,7 +34,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/FACTS.md': 'it has no commands',
   'docs/development.md': 'for a clone of this repository',
   'docs/tutorial.md': 'it makes its own cluster: test/suites/network/tutorial.test.ts',
-  'docs/manual-failover.md': 'the primary stays up: test/cluster/promote.test.ts',
+  'docs/manual-failover.md': 'the primary stays up: test/cluster/manual-failover.test.ts',
   'docs/standby-cluster.md': 'there is one site: test/cluster/long/lost-site.test.ts',
   'docs/glossary.md': 'it only names commands',
   'docs/benchmarks.md': 'for a clone of this repository',

@@ -76,12 +76,14 @@ export class Operator {
   /** The checks that the manual's `consul watch` shows. */
   async watch(member: SandboxMember, token: string): Promise<readonly ServiceCheck[]> {
     const [command = ''] = await commandsOfPage('observe.md', /^consul watch/);
-    return JSON.parse(await this.type(member, command, token)) as readonly ServiceCheck[];
+    const checks = JSON.parse(await this.type(member, command, token)) as readonly ServiceCheck[];
+    // Beside Patroni the service also has a role check.
+    return checks.filter(({ CheckID }) => CheckID.endsWith(':slots'));
   }
 
   /** The warnings and errors of `doctor` on a member's host. */
   async doctor(member: SandboxMember): Promise<readonly Hint[]> {
-    const printed = await this.type(member, `slotkeeper doctor ${member.agent.configFile} --json || test $? = 1`);
+    const printed = await this.type(member, 'slotkeeper doctor --json || test $? = 1');
     return (JSON.parse(printed) as { findings: readonly Hint[] }).findings.filter(({ state }) => state !== 'ok');
   }
 

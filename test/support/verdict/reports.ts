@@ -55,9 +55,11 @@ async function reportsOn(member: SandboxMember, published: Member): Promise<Repo
   // The test has cut this agent off from Consul.
   if (metric === undefined || metric === 'unknown') return undefined;
   const { configFile } = member.agent;
+  // A test may have started the agent with this option.
+  const mode = published.extras?.observes === true ? ['--ha', 'observe'] : [];
   const [status, doctor] = await Promise.all([
     printed<{ health: string; problems: readonly Listed[] }>('status', '--config', configFile),
-    printed<{ health: string; findings: readonly Listed[] }>('doctor', configFile),
+    printed<{ health: string; findings: readonly Listed[] }>('doctor', configFile, ...mode),
   ]);
   const subjectsOf = (all: readonly Listed[]): readonly string[] =>
     all.filter(({ state }) => state !== 'ok').map(({ subject }) => subject);

@@ -12,7 +12,7 @@ import { wantedServerPlan } from '../../../plan/lead/server-plan.ts';
 import type { Turn } from '../../../plan/plan.ts';
 import { previewConf } from '../../../postgres/managed/conf-preview.ts';
 import { workOn } from '../../../postgres/managed/work-on.ts';
-import { redact } from '../../../report/redact.ts';
+import { redact } from '../../../base/redact.ts';
 import { configOf, freshLook } from '../../../view/select.ts';
 import { excludedBecause } from '../../../view/slots/exclusion.ts';
 import { needsFeedback } from '../../../view/slots/feedback.ts';

@@ -1,7 +1,7 @@
 import { diffArrays } from 'diff';
 import { settingsOf } from '../../../postgres/connection/conninfo.ts';
 import type { ConfPreview } from '../../../postgres/managed/conf-preview.ts';
-import { redact } from '../../../report/redact.ts';
+import { redact } from '../../../base/redact.ts';
 import { difference, type Difference } from './difference.ts';
 
 const hidden = '***';

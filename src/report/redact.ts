@@ -1,1 +1,0 @@
-export { redact } from '../base/redact.ts';
