@@ -17,6 +17,7 @@ export function memberConcerns(keys: ClusterKeys): readonly Concern[] {
   const members = [...keys.members].sort(([a], [b]) => (a < b ? -1 : 1));
   return [
     ...missingMembersIn(keys).map(missingConcern),
+    ...agentlessConcerns(keys),
     ...nameConcerns(keys),
     ...members.flatMap(([name, key]) => concernsOf(keys, name, key)),
   ];
@@ -33,6 +34,23 @@ function missingConcern({ name, lastSeenWallMs }: MissingMember): Concern {
     fix: `start the agent on ${inProse(name)}, or run ${forget} if the member was removed on purpose`,
     code: 'member_missing',
   };
+}
+
+/** Patroni chooses the successor without regard to slots, so each of its candidates needs an agent. */
+function agentlessConcerns(keys: ClusterKeys): readonly Concern[] {
+  const known = new Set([
+    ...[...keys.members].flatMap(([name, { value }]) => [name, value?.connUrl ?? name]),
+    ...missingMembersIn(keys).map(({ name }) => name),
+  ]);
+  return [...(keys.patroniCandidates ?? [])]
+    .filter(([name, connUrl]) => !known.has(name) && !known.has(connUrl ?? name))
+    .map(([member]) => ({
+      member,
+      subject: 'agent',
+      state: 'warning',
+      found: 'Patroni can promote it, but it has no slotkeeper agent, so its slots are not protected',
+      fix: `start slotkeeper on ${inProse(member)}, or give it Patroni's tag nofailover`,
+    }));
 }
 
 function nameConcerns({ members }: ClusterKeys): readonly Concern[] {

@@ -1,3 +1,4 @@
+import { equal } from '../base/equal.ts';
 import { noKeys, type ClusterKeys, type Key, type Member, type StoredSlotKey } from '../domain/cluster.ts';
 import { withoutByteOrderMark } from '../domain/config-document.ts';
 import type { DecodedConfig } from '../domain/config.ts';
@@ -51,12 +52,31 @@ export function decodeKeys(
     if (entry.key.endsWith('/') && (entry.value ?? '') === '') continue;
     if (place !== null) parts.set(entry.key, partOf(entry, place, decodeConfig, previous?.parts.get(entry.key)));
   }
-  return { keys: { ...assemble(read.index, parts), slotKeys: slotKeysOf(parts, previous) }, parts };
+  const keys = { ...assemble(read.index, parts), slotKeys: slotKeysOf(parts, previous) };
+  const patroniCandidates = patroniCandidatesIn(names, read);
+  return { keys: patroniCandidates.size === 0 ? keys : { ...keys, patroniCandidates }, parts };
+}
+
+/** Patroni rewrites its member keys all the time, so they are no parts: only a change of this result is news. */
+function patroniCandidatesIn(
+  { patroniMembersPrefix: prefix }: ScopeKeys,
+  { entries }: PrefixRead,
+): ReadonlyMap<string, string | null> {
+  const candidates = new Map<string, string | null>();
+  if (prefix === undefined) return candidates;
+  for (const { key, value, session } of entries) {
+    if (!key.startsWith(prefix) || session === null) continue;
+    const member = decodeMember(value ?? '', () => undefined);
+    if (member?.extras === null && !member.tags.nofailover && member.tags.failoverPriority > 0)
+      candidates.set(key.slice(prefix.length), member.connUrl);
+  }
+  return candidates;
 }
 
 /** Whether the second, decoded with the first as its `previous`, has the same content; a different index alone does not matter. */
 export function sameContent(before: Decoded, after: Decoded): boolean {
   if (before.parts.size !== after.parts.size) return false;
+  if (!equal(before.keys.patroniCandidates, after.keys.patroniCandidates)) return false;
   return [...after.parts].every(([name, part]) => before.parts.get(name) === part);
 }
 

@@ -23,6 +23,8 @@ export interface ScopeKeys {
   readonly beat: string;
   readonly upgradeProgress: string;
   readonly membersPrefix: string;
+  /** Beside Patroni: where its own member keys are. */
+  readonly patroniMembersPrefix?: string;
 }
 
 /** What a key below the prefix is for. Keys that slotkeeper does not read have no place. */
@@ -92,6 +94,7 @@ export function scopeKeys(namespace: string, scope: string, layout: KeyLayout = 
     beat: `${prefix}slotkeeper/beat`,
     upgradeProgress: `${prefix}slotkeeper/upgrade_progress`,
     membersPrefix: `${home}members/`,
+    ...(layout === 'own' ? {} : { patroniMembersPrefix: `${prefix}members/` }),
   };
 }
 

@@ -294,6 +294,8 @@ export interface ClusterKeys {
   readonly configStatus: Key<ConfigStatus> | null;
   readonly leader: Key<string> | null;
   readonly members: ReadonlyMap<string, Key<Member>>;
+  /** Beside Patroni: the members that it may promote, with their connection URLs. Absent = none. */
+  readonly patroniCandidates?: ReadonlyMap<string, string | null>;
   readonly status: Key<Status> | null;
   readonly optimeLeader: Key<Lsn> | null;
   readonly history: Key<readonly HistoryEntry[]> | null;

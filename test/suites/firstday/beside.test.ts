@@ -71,22 +71,15 @@ describe.each([15, 18])('the first day beside Patroni on PostgreSQL %i', (major)
       await expect.poll(async () => (await fetch(`${member.agent.restUrl}/health`)).status, waiting).toBe(200);
     }
     traffic = await startTraffic(alpha.server, () => operator.primaryUrl(tokens.reader));
-    for (const member of [alpha, beta]) agents.set(member.name, await startBeside(cluster().sandbox, member));
+    agents.set('alpha', await startBeside(cluster().sandbox, alpha));
+    await expect.poll(async () => (await checks())[0]?.Output, waiting).toContain('beta: Patroni can promote it');
+    agents.set('beta', await startBeside(cluster().sandbox, beta));
     await untilChecks('warning', /Slot cdc would be lost/);
     refereeOf(cluster()).expect({ required: ['reportsAgree'] });
   });
 
   test("the hints of doctor protect it, and keep Patroni's ignore_slots", async () => {
-    const typed = new Set<string>();
-    const remaining = async () => {
-      const hints = [];
-      for (const member of cluster().members.values()) {
-        hints.push(...(await operator.doctor(member)));
-        await operator.follow(member, hints, typed);
-      }
-      return hints;
-    };
-    await expect.poll(remaining, waiting).toEqual([]);
+    await expect.poll(() => operator.followHints(), waiting).toEqual([]);
     await untilChecks('passing', /slot cdc survives/);
     const config = await operator.type(cluster().member('alpha'), 'consul kv get service/shop/config', tokens.reader);
     expect(JSON.parse(config)).toMatchObject({ ignore_slots: expect.arrayContaining(ignored) as unknown });
@@ -98,6 +91,11 @@ describe.each([15, 18])('the first day beside Patroni on PostgreSQL %i', (major)
     await alpha.server.withClient((client) => client.query('create publication orders'), 'shop');
     const [put = ''] = await commandsOfPage('observe.md', /^consul kv put/);
     await operator.type(alpha, put, tokens.agent);
+    if (major < 16) {
+      // Such a copy restarts Patroni's standby, which needs the operator's permission.
+      await untilChecks('warning', /Slot orders would be lost/);
+      await expect.poll(() => operator.followHints(), waiting).toEqual([]);
+    }
     await untilChecks('passing', /both slots survive/);
   });
 

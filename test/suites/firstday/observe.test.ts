@@ -62,16 +62,7 @@ describe.each([15, 18])('the first day with ha: observe on PostgreSQL %i', (majo
   });
 
   test('the hints of doctor leave nothing to report', async () => {
-    const typed = new Set<string>();
-    const remaining = async () => {
-      const hints = [];
-      for (const member of cluster().members.values()) {
-        hints.push(...(await operator.doctor(member)));
-        await operator.follow(member, hints, typed);
-      }
-      return hints;
-    };
-    await expect.poll(remaining, waiting).toEqual([]);
+    await expect.poll(() => operator.followHints(), waiting).toEqual([]);
     await untilChecks('passing', /slot cdc survives/);
   });
 

@@ -36,6 +36,7 @@ export async function commandsOfPage(page: string, pattern: RegExp): Promise<rea
 export class Operator {
   readonly #cluster: ClusterUnderTest;
   readonly #programs: string;
+  readonly #typed = new Set<string>();
 
   private constructor(cluster: ClusterUnderTest, programs: string) {
     this.#cluster = cluster;
@@ -87,14 +88,20 @@ export class Operator {
     return (JSON.parse(printed) as { findings: readonly Hint[] }).findings.filter(({ state }) => state !== 'ok');
   }
 
-  /** Types the first command of each hint about this member or the cluster that is not in `typed` yet. */
-  async follow(member: SandboxMember, hints: readonly Hint[], typed: Set<string>): Promise<void> {
-    for (const { advice } of hints.filter((hint) => hint.member === null || hint.member === member.name)) {
-      const [command] = commandsIn(advice ?? '');
-      if (command === undefined || typed.has(command)) continue;
-      typed.add(command);
-      await typeOn(this.#cluster.sandbox, member, command);
+  /** Runs `doctor` on each host and types the first command of each hint, once. Resolves to all that it reported. */
+  async followHints(): Promise<readonly Hint[]> {
+    const all: Hint[] = [];
+    for (const member of this.#cluster.members.values()) {
+      const hints = await this.doctor(member);
+      all.push(...hints);
+      for (const { advice } of hints.filter((hint) => hint.member === null || hint.member === member.name)) {
+        const [command] = commandsIn(advice ?? '');
+        if (command === undefined || this.#typed.has(`${member.name} ${command}`)) continue;
+        this.#typed.add(`${member.name} ${command}`);
+        await typeOn(this.#cluster.sandbox, member, command);
+      }
     }
+    return all;
   }
 
   /** The URL of the primary, as a client with the readers' token finds it in Consul; null = there is none. */

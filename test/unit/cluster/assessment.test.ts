@@ -10,9 +10,14 @@ import { statusLines } from '../../../src/cli/status/status.ts';
 import { assess, type ClusterHealth, healthCodes } from '../../../src/cluster/assessment.ts';
 import { isOnlyObserved } from '../../../src/cluster/handover-refusal.ts';
 import { missingMembersIn, wantedRoster } from '../../../src/cluster/roster.ts';
+import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
+import { decodeKeys, sameContent } from '../../../src/consul/codec.ts';
+import { encodeMember } from '../../../src/consul/codec/member.ts';
 import { readWith } from '../../../src/consul/codec/reading.ts';
 import { decodeRoster, encodeRoster } from '../../../src/consul/codec/records.ts';
+import { scopeKeys } from '../../../src/consul/keys.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
+import { noTags } from '../../../src/domain/config.ts';
 import type { Roster } from '../../../src/domain/records.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
 import { plan } from '../../../src/plan/plan.ts';
@@ -116,6 +121,27 @@ test('a slot that the configuration excludes is named, and is no alert', () => {
   const { health, outlook } = assess(someKeys({ members: membersOf({ alpha, beta: aMember('beta') }) }));
   expect(health).toBe('ok');
   expect(sayOutlook(outlook)).toContain('slot orders survives. The configuration leaves slot scratch unprotected.');
+});
+
+test('a member that Patroni can promote needs an agent', () => {
+  const names = scopeKeys('service', 'demo', 'beside_patroni');
+  const read = (position: bigint, ...members: readonly (readonly [string, Partial<Member>])[]) => ({
+    index: 1,
+    entries: members.map(([name, over]) => ({
+      ...aKey(encodeMember(aMember(name, { extras: null, xlogLocation: position, ...over })), { session: 's' }),
+      key: `service/demo/members/${name}`,
+    })),
+  });
+  const members = [
+    ['beta', {}],
+    ['gamma', {}],
+    ['delta', { tags: { ...noTags, nofailover: true } }],
+  ] as const;
+  const first = decodeKeys(names, read(1n, ...members), decodeDynamicConfig);
+  const { health, concerns } = assess(someKeys({ patroniCandidates: first.keys.patroniCandidates! }));
+  expect([health, concerns]).toMatchObject(['warning', [{ member: 'gamma', subject: 'agent' }]]);
+  expect(sameContent(first, decodeKeys(names, read(2n, ...members), decodeDynamicConfig, first))).toBe(true);
+  expect(sameContent(first, decodeKeys(names, read(2n, members[0]), decodeDynamicConfig, first))).toBe(false);
 });
 
 describe('a missing member', () => {
