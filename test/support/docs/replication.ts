@@ -32,7 +32,7 @@ export async function startConsulOn(hosts: readonly Host[]): Promise<void> {
   }
 }
 
-/** Plain streaming replication from the first host to the others, each through a slot. There is a database `shop`. */
+/** Plain streaming replication from the first host to the others, each through a slot. There is a database `shop` with a publication `orders`. */
 export async function startReplication([primary, ...standbys]: readonly [Host, ...Host[]]): Promise<void> {
   for (const host of [primary, ...standbys]) {
     for (const [name, value] of Object.entries(settings)) await host.set(`pg_conftool 15 main set ${name} '${value}'`);
@@ -40,7 +40,10 @@ export async function startReplication([primary, ...standbys]: readonly [Host, .
   }
   await primary.set('systemctl restart postgresql@15-main');
   const sql = `create role repl login replication password '${password}'; alter role postgres password '${password}';`;
-  await primary.set('cd / && runuser -u postgres -- psql --set=ON_ERROR_STOP=1', `${sql}\ncreate database shop;`);
+  await primary.set(
+    'cd / && runuser -u postgres -- psql --set=ON_ERROR_STOP=1',
+    `${sql}\ncreate database shop;\n\\connect shop\ncreate publication orders;`,
+  );
   for (const { name, set } of standbys) {
     await set(`systemctl stop postgresql@15-main && rm -r ${data}`);
     await set(`umask 077; cat > ~postgres/.pgpass && chown postgres: ~postgres/.pgpass`, passwords);
