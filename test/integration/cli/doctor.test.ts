@@ -92,11 +92,11 @@ describe('doctor on real servers', () => {
   });
 
   it('gives a fix that is one command in a form that a shell can run', async () => {
-    await cluster.configure({ failover_slots: { restart: 'allow', no_such_setting: 1 } });
+    await cluster.member('alpha').server.query(`select pg_create_logical_replication_slot('own', 'pgoutput')`);
+    const command = `slotkeeper edit-config --set 'slots.own={"type":"logical","database":"postgres","plugin":"pgoutput"}'`;
     await expect
       .poll(async () => (await examined('alpha')).findings, { timeout: 20_000, interval: 500 })
-      .toContainEqual(expect.objectContaining({ fix: 'slotkeeper slots', advice: '`slotkeeper slots`' }));
-    await cluster.configure({});
+      .toContainEqual(expect.objectContaining({ fix: command, advice: `\`${command}\`` }));
   });
 
   it('with the server of this host down', async () => {

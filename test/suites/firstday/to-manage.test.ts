@@ -9,7 +9,7 @@ import { refereeOf } from '../../support/verdict/referee.ts';
 const waiting = { timeout: 120_000, interval: 1_000 };
 const cluster = useCluster({ scope: 'shop', members: oneStandby, major: 18, settings: { fsync: true } });
 
-test('the manual leads from observe to manage without a restart, and a switchover keeps the slot', async ({
+test('the manual leads from observe to manage without a restart, and a rolling restart keeps the slot', async ({
   onTestFinished,
 }) => {
   const [alpha, beta] = [cluster().member('alpha'), cluster().member('beta')];
@@ -22,9 +22,9 @@ test('the manual leads from observe to manage without a restart, and a switchove
   const starts = () => Promise.all([startedAt(alpha.server), startedAt(beta.server)]);
   const before = await starts();
 
-  const [share = '', pause = '', resume = ''] = await commandsOfPage(
+  const [share = '', pause = '', resume = '', restart = ''] = await commandsOfPage(
     'observe.md',
-    /^slotkeeper (?:edit-config|pause|resume)/,
+    /^slotkeeper (?:edit-config|pause|resume|restart)/,
   );
   await operator.type(
     alpha,
@@ -44,10 +44,11 @@ test('the manual leads from observe to manage without a restart, and a switchove
       .toMatch(/alpha .*Leader +\| running[^]*beta .*streaming/);
   }
   await operator.type(alpha, resume);
-  await expect.poll(() => operator.type(alpha, 'slotkeeper status --check'), waiting).toContain('slot cdc survives');
+  await expect.poll(() => slotkeeper(alpha, 'status'), waiting).toMatch(/beta takes over[^]*slot\s+cdc\s+survives/);
   expect(await starts()).toEqual(before);
 
-  await operator.type(alpha, 'slotkeeper switchover --candidate beta --force');
+  await operator.type(alpha, `${restart} --force`);
+  await expect.poll(() => slotkeeper(alpha, 'list'), waiting).toMatch(/alpha .*streaming[^]*beta .*Leader/);
   await traffic.untilMore(40);
   await traffic.untilAllArrived();
   refereeOf(cluster()).expect({ gapsIn: [], required: ['oneWritable', 'rowsKept', 'missesRecorded', 'reportsAgree'] });
