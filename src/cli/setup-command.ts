@@ -48,10 +48,18 @@ export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Termin
           nargs: 1,
         })
         .example('$0 policy agent --scope shop', 'Pipe it to consul acl policy create -name slotkeeper-shop -rules -'),
-    run(async ({ holder, config = null, scope = null, namespace = null, node = [] }): Promise<ExitCode> => {
+    run(async ({ holder, config, scope, namespace, node }): Promise<ExitCode> => {
       const { policy } = await import('./reference/policy.ts');
       return policy(
-        { holder, nodes: node, configFile: config, scope, namespace, consul: null, tokenFile: null },
+        {
+          holder,
+          nodes: node ?? [],
+          configFile: config ?? null,
+          scope: scope ?? null,
+          namespace: namespace ?? null,
+          consul: null,
+          tokenFile: null,
+        },
         terminal,
       );
     }),

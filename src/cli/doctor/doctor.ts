@@ -5,6 +5,7 @@ import type { Concern } from '../../cluster/concern.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
+import type { ProblemCode } from '../../domain/problem.ts';
 import { healthWord } from '../../plan/assessment-words.ts';
 import { assessmentOfView } from '../../plan/outlook.ts';
 import type { Turn } from '../../plan/plan.ts';
@@ -115,9 +116,10 @@ export async function examine(
   const { keys } = consul;
   if (keys === null) return localFindings(turn);
   const others = [...keys.members.keys()].filter((name) => name !== self.name).sort();
+  const reported = keys.members.get(self.name)?.value?.extras?.problems ?? [];
   const checked = [
     ...clusterFindings(keys, ofPatroni),
-    ...localFindings(turn),
+    ...localFindings(turn).filter(({ subject }) => !(needsMemory.has(subject) && reported.includes(subject))),
     ...others.flatMap((name) => memberFindings(keys, name)),
   ];
   // What was just found here is newer and more exact. The running agent also knows what has failed, or has lasted too long.
@@ -128,6 +130,9 @@ export async function examine(
   const contradicted = troubledSubjects(detailed);
   return merged([...checked.filter((one) => !contradicted.has(subjectKey(one))), ...detailed]);
 }
+
+/** Only the running agent has the last valid configuration, so only it knows the consequences of these. */
+const needsMemory: ReadonlySet<string> = new Set<ProblemCode>(['config_invalid', 'config_deleted']);
 
 type Subject = Pick<Finding, 'member' | 'subject'>;
 

@@ -91,6 +91,17 @@ describe('this server', () => {
     ]);
   });
 
+  it("has its running agent's account of a deleted configuration", async () => {
+    const known = { code: 'config_deleted', severity: 'warning', what: 'its last values stay', fix: null } as const;
+    const members = new Map(someKeys().members).set(
+      'beta',
+      aKey(await problemed([known]), { session: sessionOf('beta') }),
+    );
+    const problems = [{ ...known, severity: 'error', what: 'its values are unknown' } as const];
+    const findings = await examine(turnOf('beta', someKeys({ members }), { plan: { problems } }), never);
+    expect(wrong(findings)).toMatchObject([{ state: 'warning', found: known.what }]);
+  });
+
   it('is not well in a setting that its running agent could not change', async () => {
     const what = 'hot_standby_feedback is off and could not be enabled: permission denied';
     const member = await problemed([{ code: 'hot_standby_feedback', severity: 'error', what, fix: null }]);
