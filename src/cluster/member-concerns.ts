@@ -110,7 +110,14 @@ function streamConcerns(keys: ClusterKeys, name: string, member: Member): readon
     const fix = 'check primary_conninfo there: it must name a member by the address in its member key';
     return [concern('it is not known to stream from any member', fix)];
   }
-  if (replicationState === 'streaming' || abandonedLeader(keys).length > 0) return [];
+  if (replicationState === 'streaming') {
+    // A WAL receiver that hangs still says `streaming` after its upstream has closed the connection.
+    const slot = extras.primarySlotName ?? '';
+    const isUnused = keys.members.get(extras.upstream)?.value?.extras?.physical.get(slot)?.active === false;
+    const found = `its slot ${slot} on ${extras.upstream} is not in use, although it reports streaming`;
+    return isUnused ? [concern(found, 'check its WAL receiver, its storage and its network')] : [];
+  }
+  if (abandonedLeader(keys).length > 0) return [];
   const found = `it does not stream from ${extras.upstream}${replicationState === null ? '' : ` (${replicationState})`}`;
   return [concern(found, `the PostgreSQL log on ${inProse(name)} has the reason`)];
 }

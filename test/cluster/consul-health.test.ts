@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { signalProcess } from '../sandbox/system.ts';
 import { editFile } from '../support/member-file.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
 import { passingInstances, serviceChecks } from '../support/services.ts';
@@ -86,6 +87,30 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await standby.query('alter system reset primary_slot_name');
     await standby.follow(primary);
     await expect.poll(() => routed('replica'), waiting).toEqual(['test/beta', 'test/gamma']);
+  });
+
+  test('warns of a hung standby whose slot and application name are not those of its member', async () => {
+    const [primary, standby] = [cluster().member('alpha').server, cluster().member('gamma').server];
+    await primary.query(`select pg_create_physical_replication_slot('sb_two', true)`);
+    await standby.alterSystem({ primary_conninfo: primary.conninfo('walreceiver'), primary_slot_name: 'sb_two' });
+    const receivers = () =>
+      standby.query<{ pid: number }>(
+        `select pid from pg_stat_wal_receiver where slot_name = 'sb_two' and status = 'streaming'`,
+      );
+    await expect.poll(receivers, waiting).toHaveLength(1);
+    await expect
+      .poll(async () => (await cluster().read()).members.get('gamma')?.value?.extras?.primarySlotName, waiting)
+      .toBe('sb_two');
+    await untilChecks(all, 'passing', 'both slots survive');
+    const [{ pid } = { pid: NaN }] = await receivers();
+    signalProcess(pid, 'SIGSTOP');
+    try {
+      await primary.query(`select pg_logical_emit_message(true, 'test', 'x')`);
+      await untilChecks(all, 'warning', 'gamma has stopped confirming WAL');
+    } finally {
+      signalProcess(pid, 'SIGCONT');
+    }
+    await untilChecks(all, 'passing', 'both slots survive');
   });
 
   test('reports a dead host in the checks of the living members', async () => {

@@ -29,8 +29,11 @@ export function repliesAfter(view: View, look: ServerLook): LeadMemory['replies'
   for (const [name, { value }] of keys.members) {
     if (value === null || name === view.self.name) continue;
     const before = view.memory.lead.replies.get(name);
-    const isExpected = before !== undefined && followsDirectly(value, view.self.name);
-    const sample = connected(look, name) ?? (isExpected ? disconnected(look, value, before) : null);
+    const isDirect = followsDirectly(value, view.self.name);
+    const isExpected = before !== undefined && isDirect;
+    // A standby that was set up by hand has a slot and an application name of its own.
+    const slot = isDirect ? (value.extras?.primarySlotName ?? null) : null;
+    const sample = connected(look, name, slot) ?? (isExpected ? disconnected(look, value, before) : null);
     if (sample !== null) after.set(name, withSample(before, sample, view.nowMs));
   }
   return after;
@@ -63,9 +66,10 @@ function followsDirectly({ state, tags, extras }: Member, leader: string): boole
 }
 
 /** The newest connection counts, because a dead one can remain beside it. */
-function connected(look: ServerLook, name: string): Sample | null {
+function connected(look: ServerLook, name: string, slot: string | null): Sample | null {
   const [row] = look.replication
-    .filter((each) => isStreamOf(each, name) && findSlot(look, each.slotName ?? '')?.type !== 'logical')
+    .filter((each) => isStreamOf(each, name) || (slot !== null && each.slotName === slot))
+    .filter((each) => findSlot(look, each.slotName ?? '')?.type !== 'logical')
     .toSorted((a, b) => (b.sinceWallMs ?? 0) - (a.sinceWallMs ?? 0));
   if (row?.flushLsn == null || row.unconfirmedBytes === undefined) return null;
   return { replyAtWallMs: row.replyAtWallMs ?? null, flushed: row.flushLsn, unconfirmedBytes: row.unconfirmedBytes };

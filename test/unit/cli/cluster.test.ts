@@ -57,8 +57,9 @@ describe('list', () => {
       ['b', { ...key(member({ role: 'primary' })), session: 'b' }],
     ]);
     expect(summarize('main', { ...keys, members: two, leader: null }, []).problems).toEqual([
-      'no member holds the leader lock',
       'more than one member reports a running primary: a, b',
+      'no member holds the leader lock',
+      'gone: its consumer cannot get the changes since 0/1 (it was dropped)',
       'a: no slotkeeper agent: another tool wrote its key',
       'b: no slotkeeper agent: another tool wrote its key',
     ]);

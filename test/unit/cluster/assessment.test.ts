@@ -46,6 +46,11 @@ function withGamma(over: Partial<Member>): ClusterKeys {
 const uncreated = someKeys({ config: aKey(aConfig({ slots: new Map([['audit', declared]]) })) });
 const disconnected = aMember('beta', { replicationState: null });
 const abandoned = someKeys({ members: membersOf({ alpha: aMember('alpha'), beta: disconnected }) });
+const unusedSlot = { restartLsn: null, xmin: null, catalogXmin: null, active: false };
+const alphaWithUnusedSlot = aMember('alpha', {
+  extras: { ...aMember('alpha').extras!, physical: new Map([['beta', unusedSlot]]) },
+});
+const hung = someKeys({ members: membersOf({ alpha: alphaWithUnusedSlot, beta: aMember('beta') }) });
 const withProblem = withGamma({ apiUrl: null, extras: { ...aMember('gamma').extras!, problems: ['fsync'] } });
 
 test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
@@ -70,6 +75,12 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
     abandoned,
     'warning',
     'no standby streams from the leader, alpha; it may be down or unreachable',
+  ],
+  [
+    'a WAL receiver hangs',
+    hung,
+    'warning',
+    'beta: its slot beta on alpha is not in use, although it reports streaming',
   ],
   ['there is no leader', someKeys({ leader: null }), 'critical', 'no member holds the leader lock'],
   ['there is no standby', someKeys({ members: membersOf({ alpha: aMember('alpha') }) }), 'critical', null],
