@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { useCluster } from '../support/cluster.ts';
+import { slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { passingInstances, serviceChecks } from '../support/services.ts';
 
@@ -40,5 +40,31 @@ describe.each(['observe', 'manage'] as const)('Consul services with ha: %s', (ha
     const { consul, agent } = cluster().member('alpha');
     await agent.stop();
     expect(JSON.parse(await consul.request('GET', '/v1/agent/services'))).toEqual({});
+  });
+});
+
+describe('a lost slot that was never declared', () => {
+  const cluster = useCluster({
+    members: [{ name: 'alpha', upstream: null }],
+    major: 17,
+    settings: { max_slot_wal_keep_size: '1MB', wal_keep_size: 0 },
+  });
+
+  test('is no longer reported once it was recreated and dropped, as the hint says', async () => {
+    const alpha = cluster().member('alpha');
+    const published = async () => (await cluster().read()).status?.value?.extras;
+    await alpha.server.query(`select pg_create_logical_replication_slot('search', 'test_decoding')`);
+    await cluster().startAgents();
+    await expect.poll(async () => (await published())?.logical.has('search'), waiting).toBe(true);
+    const isLostAfterMoreWal = async () => {
+      await alpha.server.query(`select pg_logical_emit_message(true, 'test', 'x'), pg_switch_wal()`);
+      await alpha.server.query('checkpoint');
+      return (await published())?.lost.has('search');
+    };
+    await expect.poll(isLostAfterMoreWal, { ...waiting, interval: 500 }).toBe(true);
+    await slotkeeper(alpha, 'recreate-slot', 'search', '--force');
+    await alpha.server.query(`select pg_drop_replication_slot('search')`);
+    await expect.poll(async () => (await published())?.logical.size, waiting).toBe(0);
+    expect((await published())?.lost.size).toBe(0);
   });
 });
