@@ -252,7 +252,7 @@ export function slotFinding(member: string, verdicts: readonly SlotVerdict[], pr
 /** Findings that several members report in the same words are shown once, for the cluster. */
 export function merged(findings: readonly Finding[]): readonly Finding[] {
   const sayers = new Map<string, Set<string | null>>();
-  const keyOf = ({ subject, found, state }: Finding): string => [subject, state, found].join('\n');
+  const keyOf = ({ subject, found, state, fix }: Finding): string => [subject, state, found, fix].join('\n');
   for (const finding of findings) {
     if (finding.state === 'ok') continue;
     sayers.set(keyOf(finding), (sayers.get(keyOf(finding)) ?? new Set()).add(finding.member));

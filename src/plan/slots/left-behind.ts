@@ -1,5 +1,6 @@
-import { sql, typed } from '../../base/command.ts';
+import { inProse, sql, typed } from '../../base/command.ts';
 import { currentStatus } from '../../cluster/members.ts';
+import { missingMembersIn } from '../../cluster/roster.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
@@ -11,8 +12,9 @@ import { isIgnored, isTransient } from '../../view/select.ts';
 import { isConsumersOwn } from '../../view/slots/cluster-slots.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
-import { isForMembersElsewhere } from '../../view/slots/slot-users.ts';
+import { isForMembersElsewhere, isOwnSlot, usersOf } from '../../view/slots/slot-users.ts';
 import type { View } from '../../view/view.ts';
+import { modeOf } from '../advice.ts';
 import { handMadeMemberSlots, holdsXmin } from './physical-slots.ts';
 import { isLastCopy } from './standby-slots.ts';
 
@@ -28,13 +30,15 @@ export function leftBehindProblems(view: View, look: ServerLook): readonly Probl
     const why = slot.type === 'logical' ? logicalBecause(view, look, slot) : physicalBecause(view, look, slot);
     if (why === null || isTransient(slot)) return [];
     const retained = slot.type === 'logical' || holdsXmin(slot) ? 'retains WAL and blocks VACUUM' : 'retains WAL';
+    const isDeclared = view.config?.slots.has(slot.name) === true;
+    const drop = typed(sql`SELECT pg_drop_replication_slot(${slot.name});`);
     return [
       {
         code: 'slot_left_behind',
         subject: slot.name,
         severity: 'warning',
         what: `the unused ${slot.type} slot ${slot.name} ${retained}: ${why}`,
-        fix: `if nothing needs it, run on this server: ${typed(sql`SELECT pg_drop_replication_slot(${slot.name});`)}`,
+        fix: `if nothing needs it, ${isDeclared ? 'remove its declaration and ' : ''}run on ${inProse(view.self.name)}: ${drop}`,
       },
     ];
   });
@@ -70,12 +74,21 @@ function physicalBecause(view: View, look: ServerLook, slot: PhysicalSlot): stri
       ? 'it has not moved since the last promotion'
       : null;
   }
+  const isOrphaned = holdsXmin(slot) && !isOwnSlot(view, look, name) && hasNoMember(view, slot);
+  if (isOrphaned) return 'no member streams through it';
   // Patroni looks after the slots of its members. A slot that slotkeeper made is recreated without its xmin.
   if (view.config?.patroni !== null || (isAdvanced && view.ledger?.slots.get(name)?.made === true)) return null;
   const isStale = !isAdvanced && isFromBeforePromotion(view, restartLsn, null);
   if ((holdsXmin(slot) || isStale) && isForMembersElsewhere(view, look, slot))
     return 'its member does not stream from this server';
   return holdsXmin(slot) && isStale ? 'it has not moved since the last promotion' : null;
+}
+
+/** Only a standby sends an xmin, so this one has left the cluster, or is down and has no agent. A missing member is reported itself. */
+function hasNoMember(view: View, slot: PhysicalSlot): boolean {
+  const { consul, self } = view;
+  if (modeOf(view) !== 'observe' || consul.keys === null || isIgnored(view.config, slot)) return false;
+  return missingMembersIn(consul.keys).length === 0 && usersOf(consul, self.name, slot.name).length === 0;
 }
 
 /** `onPrimary`: the position of the primary's slot of that name. While that stays behind too, this one may be its copy. */

@@ -97,3 +97,15 @@ describe('what the agent may not touch', () => {
     expect(fixes).toEqual(isReported ? [expect.stringContaining(`pg_drop_replication_slot('${slot.name}')`)] : []);
   });
 });
+
+test("a forgotten member's slot that blocks VACUUM on the primary is reported, unlike that of a member that is down", () => {
+  const reported = (name: string) => {
+    const slot = unused(name, { restartLsn: 0x4800n, xmin: 700 });
+    const view = viewWith(slot, { on: 'alpha', config: declaring(name), gamma: { state: 'stopped' } });
+    return plan(view).problems.filter(({ code }) => code === 'slot_left_behind');
+  };
+  expect(reported('standby_c')).toEqual([]);
+  expect(reported('standby_d')).toMatchObject([
+    { fix: expect.stringContaining('remove its declaration and run on alpha') as string },
+  ]);
+});
