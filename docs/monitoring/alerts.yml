@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.scope }} has no primary'
-          description: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`, or with `ha: observe`, `slotkeeper promote` on the standby that `slotkeeper status` names. Commits that this member lacks are lost. If the cluster is paused, run `slotkeeper resume`.'
+          description: 'Start the last leader. If it is lost, promote a standby, which loses the commits that it lacks. With `ha: manage`, run `slotkeeper failover --candidate <member>`. With `ha: observe`, run `slotkeeper promote` on the standby that `slotkeeper status` names. Beside Patroni, run `patronictl failover`. If the cluster is paused, run `slotkeeper resume`.'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#no_leader'
       - alert: SlotkeeperTwoPrimaries
         expr: max by (scope) (slotkeeper_problems{code="two_primaries"}) > 0
@@ -64,7 +64,7 @@ groups:
           severity: critical
         annotations:
           summary: A slot on {{ $labels.name }} ({{ $labels.scope }}) is about to lose the WAL that its consumer needs
-          description: If the disk has room, immediately raise `max_slot_wal_keep_size` (`ALTER SYSTEM`, then `SELECT pg_reload_conf()`). Then start the consumer, or find out why it is slow.
+          description: If the disk has room, immediately raise `max_slot_wal_keep_size` (a reload is enough). Then start the consumer, or find out why it is slow.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#wal_retention'
       - alert: SlotkeeperSlotInvalidationNear
         expr: slotkeeper_slot_invalidation_seconds < 3600
@@ -91,7 +91,7 @@ groups:
           severity: critical
         annotations:
           summary: The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has lost changes
-          description: Stop the consumer and run `slotkeeper recreate-slot <slot>`. Only then take a new snapshot for the consumer. If the slot is not needed, remove it from the configuration.
+          description: Stop the consumer and run `slotkeeper recreate-slot <slot>`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is not needed, remove any declaration of it; the loss is then reported for 24 hours. To end that sooner, recreate the slot first, and then remove it or drop it on the primary.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#changes_lost'
       - alert: SlotkeeperSlotWithoutStandby
         expr: max by (scope, slot) (slotkeeper_slot_verdict{type="logical", verdict="ready"} and on (scope, name) patroni_replica == 1) == 0
@@ -109,7 +109,7 @@ groups:
           severity: warning
         annotations:
           summary: A failover of {{ $labels.scope }} would lose an undeclared slot
-          description: Declare the slot with the command in the message. On PostgreSQL 15 and older, each standby restarts once to copy it. If the slot need not survive a failover, add it to `ignore_slots`.
+          description: Run the command that the agent logs for it. On PostgreSQL 15 and older, each standby restarts once to copy the slot. If the slot need not survive a failover, add its name to `ignore_slots`; beside Patroni, set a `failover_slots.synchronize_slot_names` that does not match it.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#slot_unprotected'
       - alert: SlotkeeperConsumerBehind
         expr: slotkeeper_slot_consumer_lag_bytes > 10 * 1024 ^ 3 unless on (scope, name) patroni_replica == 1
@@ -163,7 +163,7 @@ groups:
           severity: warning
         annotations:
           summary: A certificate on {{ $labels.name }} ({{ $labels.scope }}) expires soon
-          description: Replace the file with a renewed certificate. `slotkeeper doctor` names the file.
+          description: Replace the file with a renewed certificate. The log of the agent names the file.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#certificate_expiring'
       - alert: SlotkeeperCertificateExpired
         expr: slotkeeper_problems{code="certificate_expired"} > 0
@@ -172,7 +172,7 @@ groups:
           severity: critical
         annotations:
           summary: A certificate on {{ $labels.name }} ({{ $labels.scope }}) has expired
-          description: Replace the file with a renewed certificate now. `slotkeeper doctor` names the file.
+          description: Replace the file with a renewed certificate now. The log of the agent names the file.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#certificate_expired'
       - alert: SlotkeeperCredentialUnusable
         expr: slotkeeper_problems{code="credential_unusable"} > 0

@@ -44,7 +44,9 @@ export function wantedCheck(view: View, problems: readonly Problem[]): CheckStat
   const session = view.session.kind === 'held' ? [] : [`${name}: its agent has no Consul session: ${view.session.why}`];
   const lines = [...concerns.map(alertText), ...session, ...own].map((line) => printable(redact(line)));
   const heading = [sayOutlook(assessment.outlook), ...fitted(lines, longestProblems)];
-  const { output } = checkStateOf(view.verdicts, heading);
+  // Without a leader a standby has no verdicts, which does not mean that it has no slots.
+  const isSilentOnSlots = view.verdicts.length === 0 && assessment.outlook.leader === null;
+  const output = isSilentOnSlots ? heading.join('\n') : checkStateOf(view.verdicts, heading).output;
   return { status: checkStatus(view, problems), output: redact(output), gist: checkGist(view, problems) };
 }
 

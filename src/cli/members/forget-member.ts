@@ -21,6 +21,9 @@ export function forgetMember(
     if (written.kind === 'refused')
       throw new Error(`the list of members was changed at the same time (${written.why}); try again`);
     terminal.out(`Success: ${options.member} is no longer expected in the cluster`);
+    terminal.err(
+      "Hint: if its host is gone, run `consul force-leave` with that host's Consul node, or its checks keep their last status",
+    );
     return exitCodes.ok;
   });
 }

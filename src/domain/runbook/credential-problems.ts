@@ -9,11 +9,11 @@ export const credentialProblemEntries = {
   },
   certificate_expiring: {
     means: 'A certificate in use is in the last fifth of its lifetime, and expires within 30 days.',
-    toDo: 'Replace the file with a renewed certificate. The message names the file.',
+    toDo: 'Replace the file with a renewed certificate. The log of the agent names the file.',
   },
   certificate_expired: {
     means: 'A certificate in use has expired. Open connections continue, but new ones fail.',
     byItself: 'With `ha: manage`, a primary whose agent cannot reach Consul is stopped at the end of its lease.',
-    toDo: 'Replace the file with a renewed certificate now. The message names the file.',
+    toDo: 'Replace the file with a renewed certificate now. The log of the agent names the file.',
   },
 } as const satisfies Readonly<Record<string, Entry>>;

@@ -6,7 +6,7 @@ const slotsSayReady = '`slotkeeper slots` shows the slot as `ready` on every sta
 export const slotProblems = {
   slot_unprotected: {
     means: 'A consumer created this slot, and no standby has a copy. The next failover loses it.',
-    toDo: 'Run the command in the message. On PostgreSQL 15 and older, each standby restarts once to copy the slot. If the slot need not survive a failover, add its name to `ignore_slots`.',
+    toDo: 'Run the command that the agent logs for it. On PostgreSQL 15 and older, each standby restarts once to copy the slot. If the slot need not survive a failover, add its name to `ignore_slots`; beside Patroni, set a `failover_slots.synchronize_slot_names` that does not match it.',
     over: slotsSayReady,
   },
   slot_retiring: {
