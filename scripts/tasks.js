@@ -91,6 +91,8 @@ const tasks = {
     const packages = new Set(suites.flatMap((suite) => suite.packages ?? []));
     if (packages.size > 0) await tasks.package(['--fast', ...packages]);
     const isWholeRun = args.every((arg) => arg === '--ci' || arg === '--long');
+    // The check `types` covers the source, so the build that the tests wait for need not repeat it.
+    if (isWholeRun) await build(['--noCheck']);
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
     const [checks, tests] = await Promise.all([
       isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined) : { passed: 0, failed: 0 },

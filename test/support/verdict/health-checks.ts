@@ -29,16 +29,24 @@ export function checkReportsAgree({ reports }: Evidence): Finding {
     : failed(`status reports ${reports.status.health}, but ${differences.join('; ')}`);
 }
 
-function differencesIn({ status, doctor, page, metric, check }: Reports): readonly string[] {
+/** In what `doctor` differs from `status`. */
+export function commandDifferences({ status, doctor }: Reports): readonly string[] {
+  const unnamed = status.subjects.filter((subject) => !doctor.subjects.includes(subject));
+  return [
+    ...(doctor.health === status.health ? [] : [`doctor ${doctor.health}`]),
+    ...(status.health !== 'ok' && doctor.subjects.length === 0 ? ['doctor has no finding'] : []),
+    ...(unnamed.length === 0 ? [] : [`doctor omits ${unnamed.join(', ')}`]),
+  ];
+}
+
+function differencesIn(reports: Reports): readonly string[] {
+  const { status, page, metric, check } = reports;
   const { health } = status;
   const isWrong = health !== 'ok';
-  const unnamed = status.subjects.filter((subject) => !doctor.subjects.includes(subject));
   // The check is also critical for a lost copy on its own member.
   const wanted = check?.hasLostCopy === true ? 'critical' : health === 'ok' ? 'passing' : health;
   return [
-    ...(doctor.health === health ? [] : [`doctor ${doctor.health}`]),
-    ...(isWrong && doctor.subjects.length === 0 ? ['doctor has no finding'] : []),
-    ...(unnamed.length === 0 ? [] : [`doctor omits ${unnamed.join(', ')}`]),
+    ...commandDifferences(reports),
     ...(page.health === health ? [] : [`the page ${page.health}`]),
     ...(page.hasTasks === isWrong ? [] : [`the page has ${page.hasTasks ? '' : 'no '}tasks`]),
     ...(metric === health ? [] : [`the metric ${metric}`]),

@@ -10,8 +10,8 @@ import { eventually } from '../eventually.ts';
 import { slowdown } from '../slowdown.ts';
 import type { Allowance, Evidence, Failover, Prediction, PrimarySample, Reports, WritableRun } from './evidence.ts';
 import { notChecked } from './finding.ts';
-import { checkReportsAgree } from './health-checks.ts';
-import { agentKeys, reportsOf } from './reports.ts';
+import { checkReportsAgree, commandDifferences } from './health-checks.ts';
+import { agentKeys, reportsOf, type Printed } from './reports.ts';
 import { consumerEvidence, rowsOnPrimary, writePeriods } from './traffic.ts';
 import { failuresOf, judge, type Check, type Verdict } from './verdict.ts';
 import { Witness, type Probe, type SlotListener } from './witness.ts';
@@ -80,6 +80,7 @@ export class Referee {
   #kills: Kill[] = [];
   #sinceMs = performance.now();
   #primaries: PrimarySample[] = [];
+  readonly #printed: Printed = new Map();
 
   readonly #sample: SlotListener = (server, slots) => {
     const sample: PrimarySample = { server, slots, health: null };
@@ -157,6 +158,7 @@ export class Referee {
     // With two sites, a writer belongs to the one that accepted its last row.
     const logs = [...this.writers].filter(({ rows }) => this.#servers.some(({ port }) => port === rows.at(-1)?.port));
     const writes = logs.flatMap((log) => writePeriods(log, this.#sinceMs));
+    if (terms.required?.includes('reportsAgree') === true) this.#printed.clear();
     const reports = terms.exempt?.reportsAgree === undefined ? await this.#settledReports() : undefined;
     const deadlineMs = performance.now() + terms.catchUpMs;
     let tables: readonly Table[] = [];
@@ -188,9 +190,12 @@ export class Referee {
   async #settledReports(): Promise<Reports | undefined> {
     const deadlineMs = performance.now() + reportsSettleMs * slowdown();
     for (;;) {
-      const reports = await reportsOf(this.#cluster);
-      const differ = reports !== undefined && checkReportsAgree({ reports }).result === 'failed';
-      if (!differ || performance.now() > deadlineMs) return reports;
+      const reports = await reportsOf(this.#cluster, this.#printed);
+      if (reports === undefined) return undefined;
+      const { status, doctor, metric } = reports;
+      if (commandDifferences(reports).length === 0 && status.health === metric)
+        this.#printed.set(metric, { status, doctor });
+      if (checkReportsAgree({ reports }).result === 'passed' || performance.now() > deadlineMs) return reports;
       await delay(1_000);
     }
   }

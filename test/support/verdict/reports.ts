@@ -26,16 +26,23 @@ export async function agentKeys({ client, keys: own }: SandboxCluster): Promise<
   return decodeKeys(isBeside ? beside : own, read, decodeDynamicConfig).keys;
 }
 
-/** The reports on the first member whose agent can give them; undefined = none can. */
-export async function reportsOf(cluster: SandboxCluster): Promise<Reports | undefined> {
+/** What `status` and `doctor` have printed, by the health at that time. */
+export type Printed = Map<string, Pick<Reports, 'status' | 'doctor'>>;
+
+/**
+ * The reports on the first member whose agent can give them; undefined = none can. The two commands take seconds of CPU time, so
+ * they run only for a health that `known` lacks.
+ */
+export async function reportsOf(cluster: SandboxCluster, known: Printed): Promise<Reports | undefined> {
   const members = [...cluster.members.values()];
   // An older release assesses a cluster differently.
   if (members.some(({ agent }) => agent.isOtherVersion())) return undefined;
   const keys = await agentKeys(cluster).catch(() => null);
+  if (keys === null) return undefined;
   for (const member of members) {
-    const key = keys?.members.get(member.name);
+    const key = keys.members.get(member.name);
     if (key?.session == null || key.value?.extras == null) continue;
-    const reports = await reportsOn(member, key.value).catch(() => undefined);
+    const reports = await reportsOn(member, key.value, known).catch(() => undefined);
     if (reports !== undefined) return reports;
   }
   return undefined;
@@ -46,7 +53,7 @@ interface Listed {
   readonly state: string;
 }
 
-async function reportsOn(member: SandboxMember, published: Member): Promise<Reports | undefined> {
+async function reportsOn(member: SandboxMember, published: Member, known: Printed): Promise<Reports | undefined> {
   const get = async (path: string): Promise<string> => {
     const options = { headers: { Accept: 'text/html' }, signal: AbortSignal.timeout(answerWithinMs) };
     return (await fetch(new URL(path, published.apiUrl ?? ''), options)).text();
@@ -54,6 +61,21 @@ async function reportsOn(member: SandboxMember, published: Member): Promise<Repo
   const metric = healths[Number(/^slotkeeper_cluster_health\S* (\d)/m.exec(await get('/metrics'))?.[1])];
   // The test has cut this agent off from Consul.
   if (metric === undefined || metric === 'unknown') return undefined;
+  const { status, doctor } = known.get(metric) ?? (await printedOn(member, published));
+  const page = await get('/');
+  const look = /<div id="outlook"[^>]*>\s*<p class="(\w+)"/.exec(page)?.[1] ?? '';
+  const check = await checkOf(member);
+  const hasLostCopy = [...published.slots.values()].some(({ verdict }) => verdict.kind === 'lost');
+  return {
+    status,
+    doctor,
+    page: { health: looks[look] ?? 'unreadable', hasTasks: page.includes('<ol class="tasks">') },
+    metric,
+    ...(check === undefined ? {} : { check: { status: check.Status, output: check.Output, hasLostCopy } }),
+  };
+}
+
+async function printedOn(member: SandboxMember, published: Member): Promise<Pick<Reports, 'status' | 'doctor'>> {
   const { configFile } = member.agent;
   // A test may have started the agent with this option.
   const mode = published.extras?.observes === true ? ['--ha', 'observe'] : [];
@@ -63,16 +85,9 @@ async function reportsOn(member: SandboxMember, published: Member): Promise<Repo
   ]);
   const subjectsOf = (all: readonly Listed[]): readonly string[] =>
     all.filter(({ state }) => state !== 'ok').map(({ subject }) => subject);
-  const page = await get('/');
-  const look = /<div id="outlook"[^>]*>\s*<p class="(\w+)"/.exec(page)?.[1] ?? '';
-  const check = await checkOf(member);
-  const hasLostCopy = [...published.slots.values()].some(({ verdict }) => verdict.kind === 'lost');
   return {
     status: { health: status.health, subjects: subjectsOf(status.problems) },
     doctor: { health: doctor.health, subjects: subjectsOf(doctor.findings) },
-    page: { health: looks[look] ?? 'unreadable', hasTasks: page.includes('<ol class="tasks">') },
-    metric,
-    ...(check === undefined ? {} : { check: { status: check.Status, output: check.Output, hasLostCopy } }),
   };
 }
 

@@ -40,10 +40,15 @@ test("the names are Patroni's, and ours beside them", () => {
   });
 });
 
-test('where a Patroni leads, only its configuration and its synchronous standbys are shared', () => {
+test('where a Patroni leads, only its configuration, its synchronous standbys and its members are read', () => {
   const beside = scopeKeys('service', 'main', 'beside_patroni');
   const own = Object.entries({ ...beside }).filter(([, path]) => path.startsWith('service/main/slotkeeper/'));
-  expect(Object.keys(beside).filter((name) => !own.some(([it]) => it === name))).toEqual(['prefix', 'config', 'sync']);
+  expect(Object.keys(beside).filter((name) => !own.some(([it]) => it === name))).toEqual([
+    'prefix',
+    'config',
+    'sync',
+    'patroniMembersPrefix',
+  ]);
   expect(placeOf(beside, 'service/main/members/node1')).toBeNull();
   expect(placeOf(beside, 'service/main/leader')).toBeNull();
   expect(placeOf(beside, 'service/main/slotkeeper/members/node1')).toEqual({ kind: 'member', name: 'node1' });
