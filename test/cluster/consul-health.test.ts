@@ -32,8 +32,10 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await editFile(cluster().member('gamma'), ({ consul }) => {
       Object.assign(consul, { service_max_lag: 16 * 2 ** 20, service_check_interval: '1s' });
     });
-    await cluster().configure({ ...settings, slots: { orders: slot } });
+    await cluster().configure(settings);
     await cluster().startAgents();
+    await untilChecks(all, 'passing', '');
+    await cluster().configure({ ...settings, slots: { orders: slot } });
     await untilChecks(all, 'passing', 'slot orders survives');
     await cluster().configure({ ...settings, slots: { orders: slot, audit: slot } });
     await untilChecks(all, 'passing', 'both slots survive');
