@@ -13,6 +13,8 @@ import { agentOf } from './agent-of.ts';
 const from = process.env['SLOTKEEPER_UPGRADE_FROM'] ?? 'a3254266';
 /** The first release does not handle SIGUSR2. */
 const needsPause = from.startsWith('498a554');
+/** The releases numbered 0.1.0 know only the basic lease. */
+const olderLease = /^(498a554|8279f3e)/.test(from) ? 'basic' : 'extended';
 const slot = 'orders';
 const [postgres] = await completePostgres();
 
@@ -109,7 +111,7 @@ describe(`from ${from} to this version, one host after the other`, { timeout: 6 
   test('back to the older version, with a switchover between the two', async () => {
     const leader = await untilWhole(cluster());
     for (const name of othersThan(leader)) await replaceAgent(name, older);
-    await untilLeaseIs('basic');
+    await untilLeaseIs(olderLease);
     await untilAllIsWell();
     const [candidate = ''] = await untilStandbysAreSynchronous(cluster());
     await slotkeeper(cluster().member(leader), 'switchover', '--candidate', candidate, '--force');
