@@ -59,7 +59,7 @@ export async function memberState({ name: member, server, consul }: SandboxMembe
     }
   }
   for (const { Node } of await read<readonly { readonly Node: string }[]>('catalog/nodes'))
-    if (Node.endsWith(`-test-${member}`)) values[keyOf('node', Node)] = 'registered for sessions';
+    if (Node === `slotkeeper:test:${member}`) values[keyOf('node', Node)] = 'registered for sessions';
   const rules = await server.query<{ rule: string }>(rulesQuery);
   return { values, rules: rules.map(({ rule }) => rule) };
 }
