@@ -26,8 +26,12 @@ const keyOf = (kind: string, name: string, part: string | null = null): string =
   [kind, name, part ?? []].flat().join(' ');
 
 /** Either standby may be the synchronous one after a restart. */
-const comparable = (name: string, value: string): string =>
-  name === 'synchronous_standby_names' ? value.replace(/beta|gamma/, 'standby') : value;
+function comparable(name: string, value: string): string {
+  if (name === 'synchronous_standby_names') return value.replace(/beta|gamma/, 'standby');
+  const tags = value.split(', ');
+  if (!name.startsWith('test/') || !tags.includes('sync')) return value;
+  return ['async', ...tags.filter((tag) => tag !== 'sync')].sort().join(', ');
+}
 
 /** PostgreSQL computes the internal settings from the others. */
 const settingsQuery = `select name, setting from pg_settings where context <> 'internal'`;
@@ -55,7 +59,7 @@ export async function memberState({ name: member, server, consul }: SandboxMembe
         enable_tag_override: Service.EnableTagOverride ? 'true' : '',
       };
       for (const [part, value] of Object.entries(parts))
-        if (value !== '') values[keyOf('service', Service.ID, part)] = value;
+        if (value !== '') values[keyOf('service', Service.ID, part)] = comparable(Service.ID, value);
     }
   }
   for (const { Node } of await read<readonly { readonly Node: string }[]>('catalog/nodes'))
