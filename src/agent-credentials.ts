@@ -4,7 +4,7 @@ import { rotating } from './credentials/rotating.ts';
 import type { LifelineProcess } from './lifeline/lifeline.ts';
 import type { RealPorts } from './ports.ts';
 import { keepServerCertificate } from './postgres/connection/server-certificate.ts';
-import { restTls } from './report/rest/tls.ts';
+import { restTls } from './report/http/tls.ts';
 
 export interface CredentialUsers {
   readonly ports: RealPorts;

@@ -19,14 +19,14 @@ import { holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts'
 import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
 import { machineMs, type NoticeFacts } from './lifeline/message.ts';
 import { localAddress } from './postgres/connection/local-address.ts';
-import { serverUserOf, type ServerUser } from './postgres/control/server-user.ts';
+import { serverUserOf, type ServerUser } from './postgres/files/server-user.ts';
 import { createLocalServer } from './postgres/local-server.ts';
 import { keepLogin } from './postgres/connection/login.ts';
-import { createManagedServer } from './postgres/managed/managed-server.ts';
-import { refuseOtherServer } from './postgres/managed/own-server.ts';
+import { createManagedServer } from './postgres/managed-server.ts';
+import { refuseOtherServer } from './postgres/conf/own-server.ts';
 import { createPeers } from './peer/client.ts';
 import type { ManagedServer } from './postgres/managed-port.ts';
-import type { ManagedServerSettings } from './postgres/managed/settings.ts';
+import type { ManagedServerSettings } from './postgres/managed-settings.ts';
 import {
   defaultTimeouts,
   type Credentials,

@@ -7,7 +7,7 @@ import { CredentialError } from './credentials/files.ts';
 import { loadOnce } from './credentials/rotating.ts';
 import type { Problem } from './domain/problem.ts';
 import { roleTls } from './postgres/connection/tls-files.ts';
-import { loadTls } from './report/rest/tls.ts';
+import { loadTls } from './report/http/tls.ts';
 
 /** The file that an agent was started with. */
 export interface AgentFile {

@@ -4,7 +4,7 @@ import { describeError } from '../base/errors.ts';
 import type { Left } from '../domain/lead.ts';
 import type { CallbackCommands, CallbackKind, CommandLine } from '../domain/server-commands.ts';
 import { asAccount, loginOf } from '../postgres/control/server-program.ts';
-import type { ServerUser } from '../postgres/control/server-user.ts';
+import type { ServerUser } from '../postgres/files/server-user.ts';
 import { callbacksOf } from '../view/lead/commands.ts';
 import { holdsLeader } from '../view/select.ts';
 import type { Observation } from '../view/observation.ts';

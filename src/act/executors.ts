@@ -11,7 +11,7 @@ import { encodeFailsafe, encodeSync, encodeTerms } from '../consul/codec/lead.ts
 import type { Peers } from '../peer/port.ts';
 import type { ManagedServer } from '../postgres/managed-port.ts';
 import type { LocalServer } from '../postgres/port.ts';
-import { reportOrThrow } from '../postgres/restart/settings-error.ts';
+import { reportOrThrow } from '../postgres/conf/settings-error.ts';
 import { askOthers } from './failsafe.ts';
 import { serviceReporter, type ServiceConfig } from './service.ts';
 

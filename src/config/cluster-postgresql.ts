@@ -20,7 +20,7 @@ import { roleKeys, settingsByRole } from './role-settings.ts';
 import { methodsNamed, replicaMethods, replicaMethodSetting } from './sections/replica-methods.ts';
 import { clusterParameters, configLines, recoveryParameters } from './server-parameters.ts';
 import { withoutReservedOptions } from './tool-options.ts';
-import { reservedOptions } from '../postgres/managed/settings.ts';
+import { reservedOptions } from '../postgres/managed-settings.ts';
 
 const defaults = defaultConfig.lead;
 const flag = (fallback: boolean): Field<boolean> => optional(bool, fallback);

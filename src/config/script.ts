@@ -1,4 +1,4 @@
-import type { ProgramOption } from '../postgres/managed/settings.ts';
+import type { ProgramOption } from '../postgres/managed-settings.ts';
 import type { CommandLine } from '../postgres/settings.ts';
 import { commandLine } from './command-line.ts';
 import {

@@ -1,4 +1,4 @@
-import type { ProgramOption } from '../postgres/managed/settings.ts';
+import type { ProgramOption } from '../postgres/managed-settings.ts';
 import { child, isAbsent, isMap, refuse, wrong, type Field, type Place } from './field.ts';
 
 const allowed = 'options without their dashes: a list of names and {name: value}, or an object';

@@ -1,8 +1,8 @@
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readLockFile } from '../postgres/files/lock-file.ts';
-import { isMarkedPrimary } from '../postgres/managed/recovery-signal.ts';
-import { findServer, isSingleUser } from '../postgres/control/server-processes.ts';
+import { isMarkedPrimary } from '../postgres/files/recovery-signal.ts';
+import { findServer, isSingleUser } from '../postgres/files/server-processes.ts';
 import type { ProcessIdentity } from '../process/process-table.ts';
 
 /** `isAlone`: it has no postmaster and takes no connections, as the recovery before pg_rewind (`postgres --single`). */

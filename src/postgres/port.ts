@@ -5,7 +5,6 @@ import type { DeclaredSlot, SlotPosition } from '../domain/slot.ts';
 import type { NewerFormat } from '../domain/stored-format.ts';
 import type { SkipWarning, WalReserve } from '../domain/wal-skip.ts';
 import type { ServerMonitor } from './monitor-port.ts';
-import type { WriteListener } from './look/write-watch.ts';
 
 /**
  * The PostgreSQL server beside the agent. `client.ts` and `control.ts` are the real one; the simulator has its own.
@@ -141,4 +140,11 @@ export class LedgerError extends Error {
     super(message, options);
     this.empty = empty;
   }
+}
+
+export interface WriteListener {
+  /** Called once, as soon as the server writes WAL; null = the caller does not need that. */
+  readonly onWal: (() => void) | null;
+  /** Called once, as soon as the server makes or drops a slot. */
+  readonly onSlots: () => void;
 }

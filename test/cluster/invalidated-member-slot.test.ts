@@ -2,7 +2,7 @@ import { chown, copyFile, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { isWalFile } from '../../src/postgres/files/data-directory.ts';
-import { dropsOf } from '../../src/report/slot-drops.ts';
+import { dropsOf } from '../../src/report/summaries/slot-drops.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { timeoutMs, untilLeads, untilReady, untilVerdict } from '../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../support/cluster.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { exitCodes } from '../../src/cli/exit-code.ts';
-import { eventKinds } from '../../src/report/wording.ts';
+import { eventKinds } from '../../src/report/words/wording.ts';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
 import { useCluster } from '../support/cluster.ts';
 import { readyMembers } from '../support/patroni/beside.ts';

@@ -2,12 +2,12 @@ import { MessageChannel } from 'node:worker_threads';
 import { onTestFinished } from 'vitest';
 import { decodeDynamicConfig } from '../../src/config/dynamic.ts';
 import type { ConsulPort } from '../../src/consul/port.ts';
-import type { AgentEvent } from '../../src/report/event.ts';
-import { metricsPage, outcomeTally } from '../../src/report/metrics.ts';
+import type { AgentEvent } from '../../src/report/event/event.ts';
+import { metricsPage, outcomeTally } from '../../src/report/metrics/metrics.ts';
 import type { Access } from '../../src/report/rest/access.ts';
 import { openFront } from '../../src/report/rest/front.ts';
 import type { StartFront } from '../../src/report/rest/front-port.ts';
-import { openRest, type RestOptions, type RestServer } from '../../src/report/rest.ts';
+import { openRest, type RestOptions, type RestServer } from '../../src/report/rest/rest.ts';
 import { ConsulState } from '../sim/consul-state.ts';
 import { aKey, aView, nowMs, nowWallMs, someKeys } from './turns.ts';
 

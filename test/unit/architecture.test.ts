@@ -111,6 +111,44 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'bin.ts': ['main.ts'],
 };
 
+/** The parts of a large folder, lowest first. Each imports only from those before it. */
+const layers: Readonly<Record<string, readonly string[]>> = {
+  postgres: [
+    ...['settings.ts', 'managed-settings.ts', 'monitor-port.ts', 'port.ts', 'managed-port.ts'],
+    ...['files', 'connection', 'sql', 'required-version.ts', 'setting-actions.ts', 'slots', 'control', 'conf', 'wal'],
+    ...['mappings', 'promotion', 'look', 'monitor', 'data', 'remote', 'server', 'copy', 'rebuild', 'backup', 'upgrade'],
+    ...['local-server.ts', 'managed-server.ts'],
+  ],
+  report: [
+    ...['event', 'words', 'changes', 'log', 'service', 'summaries', 'manual'],
+    ...['http', 'page', 'rest', 'metrics', 'monitoring'],
+  ],
+};
+
+describe.each(Object.entries(layers))('the layers of %s', (folder, order) => {
+  const partOf = (name: string): string => name.split('/')[2] ?? name;
+
+  test('contain every file', () => {
+    expect(new Set(inFolders(folder).map(({ name }) => partOf(name)))).toEqual(new Set(order));
+  });
+
+  test('import only from lower ones', () => {
+    const upward = inFolders(folder).flatMap(({ name, imports }) =>
+      imports
+        .filter((one) => one.startsWith(`src/${folder}/`) && order.indexOf(partOf(one)) > order.indexOf(partOf(name)))
+        .map((one) => `${name} → ${one}`),
+    );
+    expect(upward).toEqual([]);
+  });
+
+  test('are listed in that order in src/README.md', () => {
+    const sections = readFileSync(path.join(root, 'src/README.md'), 'utf8').split(/^#+ /m);
+    const table = sections.find((section) => section.startsWith(`Inside \`${folder}/\``)) ?? '';
+    const firstCells = [...table.matchAll(/^\|([^|]*)/gm)].map(([, cell]) => cell).join('');
+    expect([...firstCells.matchAll(/`([\w.-]+)\/?`/g)].map(([, part]) => part)).toEqual(order);
+  });
+});
+
 describe('who imports whom', () => {
   test.each([...new Set(source.map(({ name }) => folderOf(name)))].sort())('%s', (folder) => {
     const allowed = [folder, ...(mayImport[folder] ?? [])];
@@ -154,7 +192,7 @@ describe('who uses which package', () => {
       .sort();
 
   test('consul: one file', () => expect(users('consul')).toEqual(['src/consul/client.ts']));
-  test('pino: one file', () => expect(users('pino')).toEqual(['src/report/log.ts']));
+  test('pino: one file', () => expect(users('pino')).toEqual(['src/report/log/log.ts']));
   test('pg: one file', () => expect(users('pg')).toEqual(['src/postgres/connection/client.ts']));
 });
 

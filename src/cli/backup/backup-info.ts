@@ -4,7 +4,7 @@ import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { defaultWalSegmentBytes } from '../../domain/server.ts';
 import { systemClock } from '../../ports.ts';
 import { missingInArchive } from '../../postgres/wal/archive-file.ts';
-import { timelineOfFile } from '../../postgres/copy/copy-wal.ts';
+import { timelineOfFile } from '../../postgres/wal/copy-wal.ts';
 import { walFileName } from '../../postgres/files/data-directory.ts';
 import { withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { measuringPauseMs, progressFrom, withMeasurement, type Measurements } from '../../domain/progress.ts';
-import { copyMeter } from '../../postgres/managed/copy-progress.ts';
-import type { ManagedContext } from '../../postgres/managed/managed-context.ts';
+import { copyMeter } from '../../postgres/data/copy-progress.ts';
+import type { ManagedContext } from '../../postgres/control/managed-context.ts';
 import { stagesDisplay } from '../terminal/progress-display.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 

@@ -10,7 +10,7 @@ import { rotating } from '../../credentials/rotating.ts';
 import { watchCredentials } from '../../credentials/watch.ts';
 import { peerTls } from '../../peer/tls.ts';
 import { systemClock } from '../../ports.ts';
-import { createLogger, logSettings } from '../../report/log.ts';
+import { createLogger, logSettings } from '../../report/log/log.ts';
 import { accessFor } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { UsageError } from '../failure.ts';

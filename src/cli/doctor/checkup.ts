@@ -13,7 +13,7 @@ import { versionText } from '../../domain/version.ts';
 import { modeOf } from '../../plan/advice.ts';
 import type { Turn } from '../../plan/plan.ts';
 import { accessOf, isOpenToAll } from '../../report/rest/access.ts';
-import { describeGate } from '../../report/explain.ts';
+import { describeGate } from '../../report/summaries/explain.ts';
 import { freshLook } from '../../view/select.ts';
 import { mayRestartFor } from '../../view/slots/method.ts';
 import type { View } from '../../view/view.ts';

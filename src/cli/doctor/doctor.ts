@@ -10,7 +10,7 @@ import { healthWord } from '../../plan/assessment-words.ts';
 import { assessmentOfView } from '../../plan/outlook.ts';
 import type { Turn } from '../../plan/plan.ts';
 import { setprivFile } from '../../postgres/control/server-program.ts';
-import { entryOf, runbookAt } from '../../report/runbook.ts';
+import { entryOf, runbookAt } from '../../report/manual/runbook.ts';
 import { adviceLines } from '../terminal/advice-lines.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
 import { patroniKeys } from './beside-patroni.ts';

@@ -1,6 +1,6 @@
 import type { HostPort } from '../../config/address.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
-import type { Account } from '../../postgres/control/server-user.ts';
+import type { Account } from '../../postgres/files/server-user.ts';
 import type { Introduction } from '../../postgres/sql/introduction.ts';
 
 /** The server on this host, as it was found. */

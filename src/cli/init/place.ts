@@ -5,7 +5,7 @@ import { hasCode } from '../../base/errors.ts';
 import { decodeAgentConfig } from '../../config/agent.ts';
 import { isMap } from '../../config/field.ts';
 import { readYaml } from '../../config/yaml-document.ts';
-import type { Account } from '../../postgres/control/server-user.ts';
+import type { Account } from '../../postgres/files/server-user.ts';
 import { UsageError } from '../failure.ts';
 import { fileHeader } from './config-file.ts';
 

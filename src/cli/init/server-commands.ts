@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { shell } from '../../base/command.ts';
 import { shellWord } from '../../base/quote.ts';
 import { unitIn } from '../../postgres/control/server-unit.ts';
-import type { Account } from '../../postgres/control/server-user.ts';
+import type { Account } from '../../postgres/files/server-user.ts';
 
 /** How the agent starts and stops a server that another program manages, so that this program knows what happens to it. */
 export interface ServerCommands {

@@ -3,7 +3,7 @@ import { connect, NoPasswordError, type Connection } from '../../postgres/connec
 import { localSockets, socketFile, type LocalSocket } from '../../postgres/connection/local-sockets.ts';
 import { sslFromEnvironment } from '../../postgres/connection/ssl-options.ts';
 import { ServerError } from '../../postgres/port.ts';
-import { ownerOf, type Account } from '../../postgres/control/server-user.ts';
+import { ownerOf, type Account } from '../../postgres/files/server-user.ts';
 import type { Address, Credentials } from '../../postgres/settings.ts';
 import { introduction, programFolder } from '../../postgres/sql/introduction.ts';
 import { sqlstate } from '../../postgres/connection/sqlstate.ts';

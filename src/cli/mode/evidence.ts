@@ -4,7 +4,7 @@ import { decodeKeys } from '../../consul/codec.ts';
 import { scopeKeys, type KeyLayout } from '../../consul/keys.ts';
 import { hasPatroni, type ClusterKeys } from '../../domain/cluster.ts';
 import { restAddressOf } from '../../domain/url.ts';
-import { findServer } from '../../postgres/control/server-processes.ts';
+import { findServer } from '../../postgres/files/server-processes.ts';
 import { confAuthor } from '../../postgres/files/patroni-conf.ts';
 import type { Evidence, ScopeEvidence } from './mode.ts';
 

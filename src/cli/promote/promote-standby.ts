@@ -6,7 +6,7 @@ import { openPorts, systemClock as clock } from '../../ports.ts';
 import { connect, type Connection } from '../../postgres/connection/client.ts';
 import { localAddress } from '../../postgres/connection/local-address.ts';
 import { type DataDirectory, dataDirectory } from '../../postgres/files/data-directory.ts';
-import { pause } from '../../postgres/managed/pause.ts';
+import { pause } from '../../postgres/control/pause.ts';
 import { postmasterOf } from '../../postgres/promotion/barrier.ts';
 import { promoteBeyond } from '../../postgres/promotion/promote-beyond.ts';
 import { promoteFile, signalPromotion } from '../../postgres/promotion/promote-signal.ts';

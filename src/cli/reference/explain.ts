@@ -1,7 +1,7 @@
 import { printable } from '../../base/printable.ts';
 import { nearest } from '../../base/nearest.ts';
-import { leadingDocument, leadingTables } from '../../report/leading-tables.ts';
-import { entryOf, runbookCodes, runbookDocument } from '../../report/runbook.ts';
+import { leadingDocument, leadingTables } from '../../report/manual/leading-tables.ts';
+import { entryOf, runbookCodes, runbookDocument } from '../../report/manual/runbook.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { left, noteLines, tableLines } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';

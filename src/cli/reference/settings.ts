@@ -1,4 +1,4 @@
-import { markdownTable } from '../../report/markdown-table.ts';
+import { markdownTable } from '../../report/manual/markdown-table.ts';
 import { settingsOfCluster, settingsOfFile, type Setting } from '../../config/settings.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { left, tableLines } from '../terminal/table.ts';

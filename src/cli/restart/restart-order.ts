@@ -1,5 +1,5 @@
 import { type ClusterKeys, leaderName, type Member } from '../../domain/cluster.ts';
-import { hasStandbyMinimum } from '../../postgres/managed/standby-minimums.ts';
+import { hasStandbyMinimum } from '../../postgres/conf/standby-minimums.ts';
 import type { ChosenMember } from '../members/members.ts';
 
 export interface RestartStep {

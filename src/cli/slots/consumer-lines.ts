@@ -1,6 +1,6 @@
 import { sizeText } from '../../base/size.ts';
 import { isNearInvalidation, type Consumer } from '../../cluster/consumers.ts';
-import { clientText, invalidationText } from '../../report/consumers.ts';
+import { clientText, invalidationText } from '../../report/summaries/consumers.ts';
 import { type Cell, type Fitting, left, right, tableLines } from '../terminal/table.ts';
 
 /** The table of consumers. It has the column for `max_slot_wal_keep_size` only where that limit is set. */

@@ -7,10 +7,10 @@ import { leaderName, type ClusterKeys, type Key, type Member } from '../../domai
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
-import { progressSummary, type ProgressSummary } from '../../report/progress.ts';
+import { progressSummary, type ProgressSummary } from '../../report/words/progress.ts';
 import { concernText } from '../../plan/assessment-words.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
-import { type MissingMemberJson, missingToJson } from '../../report/missing-json.ts';
+import { type MissingMemberJson, missingToJson } from '../../report/summaries/missing-json.ts';
 import { scheduledSwitchover } from '../../report/rest/cluster.ts';
 import { parseUrl } from '../../domain/url.ts';
 

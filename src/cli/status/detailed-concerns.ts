@@ -2,7 +2,7 @@ import type { Concern } from '../../cluster/concern.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import type { ClusterKeys, Member } from '../../domain/cluster.ts';
 import { askMember } from '../../peer/member-rest.ts';
-import { isAwaited } from '../../report/waits.ts';
+import { isAwaited } from '../../report/changes/waits.ts';
 import { findingOfConcern, type Finding } from '../doctor/checkup.ts';
 import { noCertificates, reportedFindings } from '../doctor/member-checkup.ts';
 

@@ -1,9 +1,9 @@
 import { printable } from '../../base/printable.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import type { ClusterKeys, HistoryEntry } from '../../domain/cluster.ts';
-import { groupedEffects, headlineOf } from '../../report/failover-words.ts';
-import { failoversOf } from '../../report/failovers.ts';
-import { describeDrop, dropsOf } from '../../report/slot-drops.ts';
+import { groupedEffects, headlineOf } from '../../report/summaries/failover-words.ts';
+import { failoversOf } from '../../report/summaries/failovers.ts';
+import { describeDrop, dropsOf } from '../../report/summaries/slot-drops.ts';
 import { withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';

@@ -1,4 +1,4 @@
-import { metrics } from '../../report/metrics.ts';
+import { metrics } from '../../report/metrics/metrics.ts';
 import { alertsDocument } from '../../report/monitoring/alerts.ts';
 import { dashboardDocument } from '../../report/monitoring/dashboard.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';

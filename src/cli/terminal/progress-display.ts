@@ -1,7 +1,7 @@
 import { printable } from '../../base/printable.ts';
 import type { MemberProgress } from '../../cluster/progress.ts';
 import { isLineDue, type Operation, percentOf } from '../../domain/progress.ts';
-import { amountText, operationText, progressText } from '../../report/progress.ts';
+import { amountText, operationText, progressText } from '../../report/words/progress.ts';
 import type { Terminal } from './terminal.ts';
 
 const overLastLine = '\u001b[A\r\u001b[K';

@@ -1,6 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import { leaderName } from '../../domain/cluster.ts';
-import type { ManagedContext } from '../../postgres/managed/managed-context.ts';
+import type { ManagedContext } from '../../postgres/control/managed-context.ts';
 import { openServer } from '../../postgres/upgrade/open-server.ts';
 import * as steps from '../../postgres/upgrade/upgrade.ts';
 import { forgetUpgrade, type UpgradeNote, writeUpgradeNote } from '../../postgres/upgrade/upgrade-note.ts';

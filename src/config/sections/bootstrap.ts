@@ -4,7 +4,7 @@ import {
   type BootstrapMethod,
   type BootstrapSettings,
   type BootstrapUser,
-} from '../../postgres/managed/settings.ts';
+} from '../../postgres/managed-settings.ts';
 import { commandLine } from '../command-line.ts';
 import { bootstrapConfig } from '../dynamic.ts';
 import {

@@ -1,6 +1,6 @@
 import type { LocalServerRules } from '../../domain/managed.ts';
 import type { CallbackCommands, GivenCommands } from '../../domain/server-commands.ts';
-import type { Program, ReplicaMethod } from '../../postgres/managed/settings.ts';
+import type { Program, ReplicaMethod } from '../../postgres/managed-settings.ts';
 import type { CommandLine, Credentials } from '../../postgres/settings.ts';
 import {
   bool,

@@ -1,4 +1,4 @@
-import { reservedOptions, type ReplicaMethod } from '../../postgres/managed/settings.ts';
+import { reservedOptions, type ReplicaMethod } from '../../postgres/managed-settings.ts';
 import {
   child,
   isAbsent,

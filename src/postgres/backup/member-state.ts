@@ -3,14 +3,14 @@ import { realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { replaceFile } from '../files/durable-file.ts';
-import { alteredByAgent } from '../managed/altered-settings.ts';
-import { settingIn, settingsOfUpstream, withoutSettings } from '../managed/conf-text.ts';
-import type { ManagedContext } from '../managed/managed-context.ts';
-import { isGeneratedConf, memberConfName } from '../managed/member-conf.ts';
-import { ownFiles } from '../managed/place.ts';
-import { textOf } from '../managed/server-conf.ts';
-import { unpinSettings } from '../restart/pinned-settings.ts';
-import { settingOf } from './recover.ts';
+import { alteredByAgent } from '../conf/altered-settings.ts';
+import { settingIn, settingsOfUpstream, withoutSettings } from '../conf/conf-text.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { isGeneratedConf, memberConfName } from '../conf/member-conf.ts';
+import { ownFiles } from '../files/place.ts';
+import { textOf } from '../conf/server-conf.ts';
+import { unpinSettings } from '../conf/pinned-settings.ts';
+import { settingOf } from '../conf/setting-at-start.ts';
 
 const ruleFiles = { hba_file: 'pg_hba.conf', ident_file: 'pg_ident.conf' } as const;
 

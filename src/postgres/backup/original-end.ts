@@ -3,7 +3,7 @@ import type { BackupStart } from '../files/backup-label.ts';
 import { historyFileName, walFileName } from '../files/data-directory.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
 import { parseFileHeader } from '../wal/wal-record.ts';
-import type { Archive } from './archive.ts';
+import type { Archive } from '../wal/archive.ts';
 
 /**
  * How much WAL the original may have written, and consumers may have read, since the last archived file: under load,

@@ -4,32 +4,15 @@ import { join } from 'node:path';
 import { withNames } from '../wal/archive-timeline.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { renameDurably, replaceFile } from '../files/durable-file.ts';
-import type { ManagedContext } from '../managed/managed-context.ts';
-import { pause } from '../managed/pause.ts';
-import type { Postmaster } from '../managed/postmaster.ts';
-import { privately } from '../managed/private-server.ts';
-import { runProgram } from '../managed/program.ts';
-import {
-  hasBeenStandby,
-  recoverySignalText,
-  removeRecoverySignals,
-  signalRecovery,
-} from '../managed/recovery-signal.ts';
-import { configOptions } from '../managed/server-conf.ts';
-import { stopFast } from '../managed/stop-server.ts';
-import { configuredValues } from '../restart/configured-values.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { pause } from '../control/pause.ts';
+import type { Postmaster } from '../server/postmaster.ts';
+import { privately } from '../server/private-server.ts';
+import { runProgram } from '../control/program.ts';
+import { hasBeenStandby, recoverySignalText, removeRecoverySignals, signalRecovery } from '../files/recovery-signal.ts';
+import { stopFast } from '../server/stop-server.ts';
 import { keepingWal } from './kept-wal.ts';
-
-/** A configuration outside the data directory may belong to another server, and name that server's data. */
-function dataOf({ place }: ManagedContext): readonly string[] {
-  return ['-c', `data_directory=${place.directory.root}`];
-}
-
-/** The value that a setting of the server will have after its start. */
-export async function settingOf(work: ManagedContext, name: string, signal: AbortSignal): Promise<string> {
-  const values = await configuredValues(work, [...configOptions(work), ...dataOf(work)], [name], signal);
-  return values.get(name) ?? '';
-}
+import { settingOf } from '../conf/setting-at-start.ts';
 
 /**
  * With these settings only slotkeeper works in the server: no vacuum, no job of an extension, and no subscription,

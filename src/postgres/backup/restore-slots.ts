@@ -6,21 +6,21 @@ import { clearStaging, placeSlot, placeSnapshots, removeSlot, stage } from '../c
 import { type DataDirectory, ownershipOf, postmasterPid } from '../files/data-directory.ts';
 import { freeBytesAt } from '../files/free-space.ts';
 import { refuseNewerFiles } from '../files/newer-files.ts';
-import { allowStart, forbidStart } from '../managed/start-permission.ts';
-import { endMeasuring } from '../managed/copy-progress.ts';
-import { systemIdentifierIn } from '../managed/control-data.ts';
-import { controlData } from '../managed/inspect.ts';
-import type { ManagedContext } from '../managed/managed-context.ts';
-import { majorOf } from '../managed/own-server.ts';
-import { type PrivateServer, withPrivateServer } from '../managed/private-server.ts';
-import { hasBeenStandby, isStandbyOnDisk } from '../managed/recovery-signal.ts';
-import { forgetScope } from '../managed/term-file.ts';
+import { allowStart, forbidStart } from '../conf/start-permission.ts';
+import { endMeasuring } from '../data/copy-progress.ts';
+import { systemIdentifierIn } from '../files/control-data.ts';
+import { controlData } from '../data/inspect.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { majorOf } from '../conf/own-server.ts';
+import { type PrivateServer, withPrivateServer } from '../server/private-server.ts';
+import { hasBeenStandby, isStandbyOnDisk } from '../files/recovery-signal.ts';
+import { forgetScope } from '../files/term-file.ts';
 import { noteRestore } from '../promotion/skip-window.ts';
 import { currentTimeline } from '../sql/skip-segment.ts';
 import { passPositions } from '../wal/pass-positions.ts';
 import { onwardObstacle } from '../wal/wal-room.ts';
-import { archiveOf, steady } from './archive.ts';
-import { removeFuturePrepared } from './future-prepared.ts';
+import { archiveOf, steady } from '../wal/archive.ts';
+import { removeFuturePrepared } from '../data/future-prepared.ts';
 import { lastNote } from './last-note.ts';
 import { forgetMemberSettings, inheritedSettings } from './member-state.ts';
 import { endOfOriginal } from './original-end.ts';
@@ -33,16 +33,16 @@ import {
   markRecovered,
   markRestored,
   recover,
-  settingOf,
   undisturbed,
 } from './recover.ts';
 import { rememberSlots } from './remember-slots.ts';
-import { measureReplay } from './replay-progress.ts';
+import { measureReplay } from '../data/replay-progress.ts';
 import { type RestoredWal, restoredWal } from './restored-wal.ts';
 import { type SavedSlot, readSlotBackup } from './slot-backup.ts';
 import { slotBackupsSince } from './note-pace.ts';
 import { slotsToPlace } from './slots-to-place.ts';
 import { type SlotOutcome, trySlots } from './try-slots.ts';
+import { settingOf } from '../conf/setting-at-start.ts';
 
 export interface RestoredSlots {
   /** The end of the restored data. */

@@ -2,13 +2,13 @@ import { readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { WalLine } from '../../domain/lead.ts';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
-import { timelineOfFile } from '../copy/copy-wal.ts';
+import { timelineOfFile } from '../wal/copy-wal.ts';
 import { type DataDirectory, ownershipOf, walFileName, walFilesIn } from '../files/data-directory.ts';
 import { syncDirectory, writeSynced } from '../files/durable-file.ts';
-import { historyOf } from '../managed/inspect.ts';
 import { rebuildMappings } from '../mappings/write-mappings.ts';
 import { isFileOf } from '../wal/wal-record.ts';
-import type { Archive } from './archive.ts';
+import type { Archive } from '../wal/archive.ts';
+import { historyOf } from '../wal/timeline-history.ts';
 
 /** The WAL of a server that has recovered and is stopped: the files on its disk, and those in the archive. */
 export interface RestoredWal {

@@ -1,5 +1,5 @@
 import type { UrlAddress } from '../../domain/url.ts';
-import { isReadOnly } from '../sql/read-only.ts';
+import { isReadOnly } from './read-only.ts';
 import type { Connection } from './client.ts';
 
 /**

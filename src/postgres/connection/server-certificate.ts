@@ -9,7 +9,7 @@ import { sendSignal } from '../../process/signals.ts';
 import { connect } from './client.ts';
 import { dataDirectory, postmasterPid } from '../files/data-directory.ts';
 import type { Address, Credentials } from '../settings.ts';
-import { sslSettings } from '../sql/ssl-settings.ts';
+import { sslSettings } from './ssl-settings.ts';
 
 export interface ServerCertificateOptions {
   readonly address: Address;

@@ -5,7 +5,7 @@ import { type Command, runCommand } from './command.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { isMissing } from '../files/durable-file.ts';
 import { untilUnitHasEnded } from './server-unit.ts';
-import { serverUserOf } from './server-user.ts';
+import { serverUserOf } from '../files/server-user.ts';
 import type { CommandLine, ControlSettings, ServerTimeouts } from '../settings.ts';
 import type { StartEnvironment } from './start-environment.ts';
 

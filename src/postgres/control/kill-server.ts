@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import { canRun, childrenOf, isAlive, type ProcessIdentity, signal } from '../../process/process-table.ts';
-import { findServer } from './server-processes.ts';
+import { findServer } from '../files/server-processes.ts';
 
 export interface Killed {
   /** The postmaster that was stopped, or a process that had outlived it; null = nothing ran. */

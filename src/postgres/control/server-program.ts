@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { realpathSync, statSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { basename, delimiter, dirname, join } from 'node:path';
-import type { Account, ServerUser } from './server-user.ts';
+import type { Account, ServerUser } from '../files/server-user.ts';
 import { isOfOneStart, type StartEnvironment } from './start-environment.ts';
 
 /** PostgreSQL's server or one of its tools, or a command of the operator that works on the server's data. */

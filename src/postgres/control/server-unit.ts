@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
-import { pause } from '../managed/pause.ts';
+import { pause } from './pause.ts';
 
 /** The distribution's systemd unit among the control groups of a process; null = it runs in none. */
 export function unitIn(controlGroups: string): string | null {

@@ -6,7 +6,7 @@ import { type DataDirectory, ownershipOf, walFileSuffixes } from '../files/data-
 import { syncDirectory, writeSynced } from '../files/durable-file.ts';
 import { freeBytesAt, sparedBytes } from '../files/free-space.ts';
 import { putBack } from './copy-kept-wal.ts';
-import { fetchWal, missingWal, mostBytes, type WalOrigin } from './copy-wal.ts';
+import { fetchWal, missingWal, mostBytes, type WalOrigin } from '../wal/copy-wal.ts';
 
 /** The WAL that slots need from before what a standby has. */
 export interface Backlog {

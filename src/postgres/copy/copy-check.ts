@@ -1,6 +1,6 @@
 import { formatLsn } from '../../domain/lsn.ts';
 import type { FetchedSlot, SkippedSlot, WantedSlot } from './copy-source.ts';
-import { type WalOnDisk, hasWal } from './copy-wal.ts';
+import { type WalOnDisk, hasWal } from '../wal/copy-wal.ts';
 
 /** What must be known of the receiving server to decide whether it can take the slots. */
 export interface CopyTarget extends WalOnDisk {

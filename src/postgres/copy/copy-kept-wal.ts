@@ -1,8 +1,9 @@
-import { link, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { link, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
 import { type DataDirectory, isWalFile, walFileStart, walFileSuffix } from '../files/data-directory.ts';
 import { type Ownership, syncDirectory, writeSynced } from '../files/durable-file.ts';
+import { startIn } from '../wal/wal-pages.ts';
 
 /** PostgreSQL deletes files with this prefix when it starts after a crash. */
 const keptPrefix = 'xlogtemp.slotkeeper.kept.';
@@ -54,18 +55,4 @@ export async function putBack({ wal }: DataDirectory, name: string, path: string
 export async function forgetKeptWal(directory: DataDirectory): Promise<void> {
   for (const name of await readdir(directory.wal))
     if (name.startsWith(keptPrefix)) await rm(join(directory.wal, name), { force: true });
-}
-
-/**
- * The position in the header of the file's first page (`xlp_pageaddr`). It does not match the name once the file has
- * been recycled and written over.
- */
-export async function startIn(path: string): Promise<Lsn> {
-  const file = await open(path, 'r');
-  try {
-    const { buffer } = await file.read(Buffer.alloc(16), 0, 16, 0);
-    return buffer.readBigUInt64LE(8);
-  } finally {
-    await file.close();
-  }
 }

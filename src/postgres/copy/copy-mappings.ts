@@ -2,11 +2,11 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { makeDirectory, renameOwned, syncDirectory } from '../files/durable-file.ts';
-import { redoPositionIn } from '../managed/control-data.ts';
+import { redoPositionIn } from '../files/control-data.ts';
 import type { MappingPart } from '../mappings/read-mappings.ts';
 import { rebuildMappings, writeMappings } from '../mappings/write-mappings.ts';
 import { stagingOf } from './copy-staging.ts';
-import type { WalOnDisk } from './copy-wal.ts';
+import type { WalOnDisk } from '../wal/copy-wal.ts';
 
 /** The dot keeps the name apart from those of staged slots. */
 const folderName = 'mappings.d';

@@ -16,12 +16,12 @@ import {
   lineOf,
   verifyPrimary,
 } from './copy-source.ts';
-import { type FetchedWal, fetchWal, hasWal, missingWal } from './copy-wal.ts';
+import { type FetchedWal, fetchWal, hasWal, missingWal } from '../wal/copy-wal.ts';
 import { type DataDirectory, walFileSuffix, walFileSuffixes } from '../files/data-directory.ts';
 import { readMappings } from '../mappings/read-mappings.ts';
 import { ServerError } from '../port.ts';
-import { checkUnattendedRestart } from '../restart/unattended-restart.ts';
-import { serverUserOf } from '../control/server-user.ts';
+import { checkUnattendedRestart } from '../conf/unattended-restart.ts';
+import { serverUserOf } from '../files/server-user.ts';
 import type { LocalServerSettings } from '../settings.ts';
 import { copyTarget } from '../sql/copy-target.ts';
 import type { LookRow } from '../sql/look.ts';

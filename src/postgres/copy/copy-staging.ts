@@ -2,13 +2,13 @@ import { readFile, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { hasCode } from '../../base/errors.ts';
-import { type Lsn, formatLsn, parseLsn, snapshotFileName } from '../../domain/lsn.ts';
+import { formatLsn, parseLsn, snapshotFileName } from '../../domain/lsn.ts';
 import { slotNamePattern } from '../../domain/slot.ts';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
 import { refuseNewerFile } from '../files/stored-file.ts';
 import { forgetKeptWal } from './copy-kept-wal.ts';
 import type { FetchedSlot } from './copy-source.ts';
-import type { FetchedWal } from './copy-wal.ts';
+import type { FetchedWal } from '../wal/copy-wal.ts';
 import { type DataDirectory, slotDirectory } from '../files/data-directory.ts';
 import { encodeStartEnvironment, parseStartEnvironment, type StartEnvironment } from '../control/start-environment.ts';
 import {
@@ -20,6 +20,7 @@ import {
   syncDirectory,
   writeSynced,
 } from '../files/durable-file.ts';
+import type { PlacedSlot } from '../files/ledger.ts';
 
 /**
  * A folder in the data directory. Everything is written and synced there before the server is stopped. So a full disk
@@ -51,15 +52,6 @@ export function copyIntent(member: string, slots: readonly FetchedSlot[], remove
     slots: [...slots.map(({ name }) => name), ...remove],
     copies: slots.map(({ name, state }) => ({ name, restartLsn: formatLsn(state.restartLsn) })),
   };
-}
-
-/** A slot that a copy put in place, with its snapshot, for the ledger. */
-export interface PlacedSlot {
-  readonly name: string;
-  readonly restartLsn: Lsn;
-  /** As in the ledger; absent where they are not known. */
-  readonly made?: boolean;
-  readonly incarnation?: Lsn | null;
 }
 
 export function stagingOf(directory: DataDirectory): string {

@@ -5,7 +5,7 @@ import { sendSignal } from '../../process/signals.ts';
 import type { ServerControl } from '../control/control.ts';
 import { keepWal, restoreKeptWal } from './copy-kept-wal.ts';
 import { placeMappings, stageMappings } from './copy-mappings.ts';
-import { type FetchedWal, type WalOnDisk, hasWal } from './copy-wal.ts';
+import { type FetchedWal, type WalOnDisk, hasWal } from '../wal/copy-wal.ts';
 import type { FetchedSlot, SkippedSlot } from './copy-source.ts';
 import {
   clearStaging,
@@ -21,9 +21,9 @@ import {
   writeStartEnvironment,
 } from './copy-staging.ts';
 import { type DataDirectory, ownershipOf, postmasterPid, walFileSuffixes } from '../files/data-directory.ts';
-import { isStandbyOnDisk, majorOnDisk } from '../managed/recovery-signal.ts';
+import { isStandbyOnDisk, majorOnDisk } from '../files/recovery-signal.ts';
 import type { MappingPart } from '../mappings/read-mappings.ts';
-import { pinSettings, unpinSettings } from '../restart/pinned-settings.ts';
+import { pinSettings, unpinSettings } from '../conf/pinned-settings.ts';
 import { startEnvironmentOf } from '../control/start-environment.ts';
 
 /** What the steps of a copy need to know about this server. */

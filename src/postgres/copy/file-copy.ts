@@ -2,7 +2,7 @@ import type { Connection } from '../connection/client.ts';
 import { serverControl } from '../control/control.ts';
 import { type CopyPlace, finishInterrupted, releasePins, runCopy } from './copy.ts';
 import { type CopyPreparation, prepareCopy } from './copy-preparation.ts';
-import { type PlacedSlot, clearStaging, placedSlots, readIntent } from './copy-staging.ts';
+import { clearStaging, placedSlots, readIntent } from './copy-staging.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { createLooker } from '../look/looker.ts';
 import { type LocalServer, ServerError } from '../port.ts';
@@ -10,6 +10,7 @@ import type { LocalServerSettings } from '../settings.ts';
 import type { LookRow } from '../sql/look.ts';
 import { serverError } from '../connection/trouble.ts';
 import { untilReady } from '../control/until-ready.ts';
+import type { PlacedSlot } from '../files/ledger.ts';
 
 /** The file copy of one server, with what is remembered between its calls. */
 export interface FileCopy extends Pick<LocalServer, 'copySlots' | 'copyWasInterrupted' | 'startAfterCopy'> {

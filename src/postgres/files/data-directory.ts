@@ -5,7 +5,7 @@ import { type Lsn, snapshotFileName } from '../../domain/lsn.ts';
 import { bounded } from '../../process/bounded.ts';
 import { commandLineOf, hasProc, isAlive, type ProcessIdentity } from '../../process/process-table.ts';
 import { isMissing, type Ownership } from './durable-file.ts';
-import { findServer } from '../control/server-processes.ts';
+import { findServer } from './server-processes.ts';
 
 /** The paths in a data directory. */
 export interface DataDirectory {
@@ -111,4 +111,14 @@ async function hasJustExited(root: string, postmaster: ProcessIdentity): Promise
 /** Whether a server has left its lock file there, running or crashed; a clean stop removes it. */
 export async function hasLockFile(directory: DataDirectory): Promise<boolean> {
   return (await stat(join(directory.root, 'postmaster.pid')).catch(() => null)) !== null;
+}
+
+/** Names in a directory; none where there is no directory. */
+export async function namesIn(path: string): Promise<readonly string[]> {
+  try {
+    return (await readdir(path)).sort();
+  } catch (error) {
+    if (isMissing(error)) return [];
+    throw error;
+  }
 }

@@ -7,7 +7,6 @@ import { remainsOf } from '../../domain/local.ts';
 import type { AlterableSetting } from '../../domain/server.ts';
 import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
 import { NewerFormatError, parseStored, stamped } from '../../domain/stored-format.ts';
-import type { PlacedSlot } from '../copy/copy-staging.ts';
 import { type DataDirectory, ownershipOf } from './data-directory.ts';
 import { isMissing } from './durable-file.ts';
 import { LedgerError } from '../port.ts';
@@ -150,4 +149,13 @@ export function decodeLedger(text: string, place: string = ledgerFileName): Ledg
 
 function textOf(position: Lsn | null): string | null {
   return position === null ? null : formatLsn(position);
+}
+
+/** A slot that a copy put in place, with its snapshot, for the ledger. */
+export interface PlacedSlot {
+  readonly name: string;
+  readonly restartLsn: Lsn;
+  /** As in the ledger; absent where they are not known. */
+  readonly made?: boolean;
+  readonly incarnation?: Lsn | null;
 }

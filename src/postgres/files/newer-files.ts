@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { type NewerFormat, NewerFormatError, type StoredFormat } from '../../domain/stored-format.ts';
-import { serverUserOf } from '../control/server-user.ts';
+import { serverUserOf } from './server-user.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { existingSidePaths } from './side-files.ts';
 import { newerFile } from './stored-file.ts';

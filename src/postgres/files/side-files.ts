@@ -6,7 +6,7 @@ import { tmpdir, userInfo } from 'node:os';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { promisify } from 'node:util';
 import { isMissing, isRootsPath, replaceFile, syncDirectory } from './durable-file.ts';
-import { privateOwnership, type ServerUser } from '../control/server-user.ts';
+import { privateOwnership, type ServerUser } from './server-user.ts';
 
 /**
  * The path of a file that must outlive the data: `<data_dir>.slotkeeper-<name>`, or a file in a private directory of

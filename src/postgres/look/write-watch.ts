@@ -1,12 +1,6 @@
 import { type FSWatcher, watch } from 'node:fs';
 import path from 'node:path';
-
-export interface WriteListener {
-  /** Called once, as soon as the server writes WAL; null = the caller does not need that. */
-  readonly onWal: (() => void) | null;
-  /** Called once, as soon as the server makes or drops a slot. */
-  readonly onSlots: () => void;
-}
+import type { WriteListener } from '../port.ts';
 
 /**
  * Watches the files of the server in that data directory. Returns a function that ends this. Null = not possible here:

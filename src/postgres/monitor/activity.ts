@@ -5,7 +5,7 @@ import {
   type ProcessUsage,
   usageOf,
 } from '../../process/process-table.ts';
-import { harmlessChild } from '../control/server-processes.ts';
+import { harmlessChild } from '../files/server-processes.ts';
 
 /** The processes of a server at one moment, by process id. */
 export type ActivitySample = ReadonlyMap<number, ProcessSample>;

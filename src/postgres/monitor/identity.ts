@@ -5,8 +5,8 @@ import type { ServerIdentity } from '../../domain/health.ts';
 import type { Role } from '../../domain/server.ts';
 import { oldestMajor } from '../../domain/version.ts';
 import { dataDirectory } from '../files/data-directory.ts';
-import { clusterStateIn } from '../managed/control-data.ts';
-import { isStandbyOnDisk, majorOnDisk } from '../managed/recovery-signal.ts';
+import { clusterStateIn } from '../files/control-data.ts';
+import { isStandbyOnDisk, majorOnDisk } from '../files/recovery-signal.ts';
 
 /** In `ControlFileData` (`pg_control.h`) of PostgreSQL 11 and later. */
 const offsets = { systemIdentifier: 0, timeline: 48 } as const;

@@ -3,7 +3,7 @@ import type { Fault } from '../../domain/health.ts';
 import { bounded } from '../../process/bounded.ts';
 import { type LockFile, readLockFile } from '../files/lock-file.ts';
 import type { ServerMonitor } from '../monitor-port.ts';
-import { findServer } from '../control/server-processes.ts';
+import { findServer } from '../files/server-processes.ts';
 import { isHeldByBarrier } from '../promotion/suspension.ts';
 import type { LocalServerSettings } from '../settings.ts';
 import { type ActivitySample, hasWorked, hasWritten, sampleActivity } from './activity.ts';

@@ -6,7 +6,7 @@ import { connect } from '../connection/client.ts';
 import { familyOf } from '../control/kill-server.ts';
 import { type LockFile, readLockFile } from '../files/lock-file.ts';
 import type { LookFailure, ServerMonitor } from '../monitor-port.ts';
-import { findServer, isPrivate, type ServerProcesses } from '../control/server-processes.ts';
+import { findServer, isPrivate, type ServerProcesses } from '../files/server-processes.ts';
 import type { LocalServerSettings } from '../settings.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
 import { serverError } from '../connection/trouble.ts';

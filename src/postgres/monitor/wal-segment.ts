@@ -1,8 +1,8 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { WalSegment } from '../../domain/health.ts';
-import { startIn } from '../copy/copy-kept-wal.ts';
 import { dataDirectory, walFilesIn, walFileStart } from '../files/data-directory.ts';
+import { startIn } from '../wal/wal-pages.ts';
 
 /**
  * The last segment that the server has written to; null = there is none. Files for later segments are zeroed or recycled, so

@@ -1,6 +1,6 @@
 import { childrenOf, commandLineOf, type ProcessIdentity, signal as send } from '../../process/process-table.ts';
 import type { Connection } from '../connection/client.ts';
-import { findServer, harmlessChild } from '../control/server-processes.ts';
+import { findServer, harmlessChild } from '../files/server-processes.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { backendPid, sparedProcesses } from '../sql/promotion.ts';
 import { isSuspended, suspend } from './suspension.ts';

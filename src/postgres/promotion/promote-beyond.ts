@@ -5,7 +5,7 @@ import type { Lsn } from '../../domain/lsn.ts';
 import type { SkipWarning } from '../../domain/wal-skip.ts';
 import type { Connection } from '../connection/client.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
-import { pause } from '../managed/pause.ts';
+import { pause } from '../control/pause.ts';
 import { permanentLogicalSlots, recoveryProgress } from '../sql/promotion.ts';
 import { passPositions } from '../wal/pass-positions.ts';
 import { reserveForSkip } from '../wal/wal-reserve.ts';

@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
-import { isOfRecovery, settingLine } from '../managed/conf-text.ts';
-import { ownFiles } from '../managed/place.ts';
+import { isOfRecovery, settingLine } from '../conf/conf-text.ts';
+import { ownFiles } from '../files/place.ts';
 import type { FileSetting } from '../sql/upgrade-facts.ts';
 
 /** Settings for the files of the new cluster. Those of ALTER SYSTEM are separate, because they override the others. */

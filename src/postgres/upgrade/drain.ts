@@ -1,10 +1,10 @@
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import type { Connection } from '../connection/client.ts';
-import type { ManagedContext } from '../managed/managed-context.ts';
-import { pause } from '../managed/pause.ts';
-import type { PrivateServer } from '../managed/private-server.ts';
-import { closeForWrites } from '../managed/writers.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { pause } from '../control/pause.ts';
+import type { PrivateServer } from '../server/private-server.ts';
+import { closeForWrites } from '../server/writers.ts';
 import { endClients, hasChangesWaiting, moveToEnd } from '../sql/drain.ts';
 import { dropSlot } from '../sql/drop-slot.ts';
 import { endOfWal } from '../sql/skip-segment.ts';

@@ -1,5 +1,5 @@
 import { type Connection, connect } from '../connection/client.ts';
-import type { ManagedContext } from '../managed/managed-context.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
 import type { Address } from '../settings.ts';
 
 /** Runs `ask` on a connection to one database of the server at `address`, without a time limit. Temporary slots end with the connection. */

@@ -4,17 +4,17 @@ import { isAbsolute, join } from 'node:path';
 import { majorOf } from '../../domain/version.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { isMissing, replaceFile } from '../files/durable-file.ts';
-import type { ManagedContext } from '../managed/managed-context.ts';
-import { type PrivateServer, privately, withPrivateServer } from '../managed/private-server.ts';
-import { programFile, runProgram } from '../managed/program.ts';
-import { startObstacle } from '../managed/start-check.ts';
-import { stopFast } from '../managed/stop-server.ts';
-import { untilStarted } from '../managed/until-started.ts';
-import { acceptedSettings } from '../restart/accepted-settings.ts';
-import { acceptsFile } from '../restart/configured-values.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { type PrivateServer, privately, withPrivateServer } from '../server/private-server.ts';
+import { programFile, runProgram } from '../control/program.ts';
+import { startObstacle } from '../conf/start-check.ts';
+import { stopFast } from '../server/stop-server.ts';
+import { untilStarted } from '../server/until-started.ts';
+import { acceptedSettings } from '../conf/accepted-settings.ts';
+import { acceptsFile } from '../conf/configured-values.ts';
 import { missingPlugins } from '../sql/missing-plugins.ts';
 import type { FileSetting, OldServer } from '../sql/upgrade-facts.ts';
-import { copyAuthenticationFile } from './authentication-file.ts';
+import { copyAuthenticationFile } from '../conf/authentication-file.ts';
 import { carriedSettings, settingsText } from './carried-settings.ts';
 
 /** The old server, and the contents of its configuration files. */

@@ -1,18 +1,18 @@
 import { rm } from 'node:fs/promises';
 import { postmasterPid } from '../files/data-directory.ts';
 import { replaceFile } from '../files/durable-file.ts';
-import { writeClosedFile } from '../managed/closed-file.ts';
-import { allowStart } from '../managed/start-permission.ts';
-import { clearLeftLock } from '../managed/left-lock.ts';
-import type { ManagedContext } from '../managed/managed-context.ts';
-import { connectLocally } from '../managed/own-server.ts';
-import { launch } from '../managed/postmaster.ts';
-import { removeRecoverySignals } from '../managed/recovery-signal.ts';
-import { configOptions, textOf } from '../managed/server-conf.ts';
-import { stopFast } from '../managed/stop-server.ts';
-import { untilStarted } from '../managed/until-started.ts';
-import { openForWrites } from '../managed/writers.ts';
-import { privateOwnership } from '../control/server-user.ts';
+import { writeClosedFile } from '../conf/closed-file.ts';
+import { allowStart } from '../conf/start-permission.ts';
+import { clearLeftLock } from '../server/left-lock.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { connectLocally } from '../conf/own-server.ts';
+import { launch } from '../server/postmaster.ts';
+import { removeRecoverySignals } from '../files/recovery-signal.ts';
+import { configOptions, textOf } from '../conf/server-conf.ts';
+import { stopFast } from '../server/stop-server.ts';
+import { untilStarted } from '../server/until-started.ts';
+import { openForWrites } from '../server/writers.ts';
+import { privateOwnership } from '../files/server-user.ts';
 import { encodeStartEnvironment, type StartEnvironment } from '../control/start-environment.ts';
 
 /**

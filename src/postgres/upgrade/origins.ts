@@ -1,6 +1,6 @@
 import type { Connection } from '../connection/client.ts';
-import type { ManagedContext } from '../managed/managed-context.ts';
-import { type PrivateServer, withPrivateServer } from '../managed/private-server.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { type PrivateServer, withPrivateServer } from '../server/private-server.ts';
 import { advanceOrigin, createOrigin, type ReplicationOrigin, replicationOrigins } from '../sql/replication-origins.ts';
 import { inDatabase } from './in-database.ts';
 import { quietAndNew } from './new-cluster.ts';

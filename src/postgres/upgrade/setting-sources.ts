@@ -1,9 +1,9 @@
 import { realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { alteredByAgent } from '../managed/altered-settings.ts';
-import { isGeneratedConf, memberConfName } from '../managed/member-conf.ts';
-import type { Place } from '../managed/place.ts';
-import { textOf } from '../managed/server-conf.ts';
+import { alteredByAgent } from '../conf/altered-settings.ts';
+import { isGeneratedConf, memberConfName } from '../conf/member-conf.ts';
+import type { Place } from '../files/place.ts';
+import { textOf } from '../conf/server-conf.ts';
 import type { FileSetting } from '../sql/upgrade-facts.ts';
 
 /**

@@ -1,6 +1,6 @@
 import type { Lsn } from '../../domain/lsn.ts';
-import type { ManagedContext } from '../managed/managed-context.ts';
-import { withPrivateServer } from '../managed/private-server.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { withPrivateServer } from '../server/private-server.ts';
 import { passPositions } from '../wal/pass-positions.ts';
 import { createSuccessor } from '../sql/drain.ts';
 import { type ConsumerSlot, consumerSlots } from '../sql/upgrade-facts.ts';

@@ -3,11 +3,11 @@ import { z } from 'zod';
 import { stamped } from '../../domain/stored-format.ts';
 import { dataDirectory } from '../files/data-directory.ts';
 import { refuseNewerFile, removeStored, replaceStored } from '../files/stored-file.ts';
-import { systemIdentifierIn } from '../managed/control-data.ts';
-import { ownFiles } from '../managed/place.ts';
-import { majorOnDisk } from '../managed/recovery-signal.ts';
-import { textOf } from '../managed/server-conf.ts';
-import { privateOwnership, type ServerUser, serverUserOf } from '../control/server-user.ts';
+import { systemIdentifierIn } from '../files/control-data.ts';
+import { ownFiles } from '../files/place.ts';
+import { majorOnDisk } from '../files/recovery-signal.ts';
+import { textOf } from '../conf/server-conf.ts';
+import { privateOwnership, type ServerUser, serverUserOf } from '../files/server-user.ts';
 import { existingSidePaths, sidePath } from '../files/side-files.ts';
 
 const place = z.object({ dataDir: z.string(), binDir: z.string(), identifier: z.string() });

@@ -1,7 +1,7 @@
 import { lstat, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { isMissing, removeTree } from '../files/durable-file.ts';
-import { namesIn } from '../managed/inspect.ts';
+import { namesIn } from '../files/data-directory.ts';
 
 /**
  * Runs a trial that makes a cluster and empties it again. Afterwards deletes the empty folders that it has made, and

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { withNames } from './archive-timeline.ts';
-import { inEnglish, runProgram } from '../managed/program.ts';
+import { inEnglish, runProgram } from '../control/program.ts';
 
 /** An ordinary archive returns a file within seconds. One on tape may take minutes, and then counts as not answering. */
 const withinMs = 60_000;

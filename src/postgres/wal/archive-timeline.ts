@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
 import { formatLsn, parseLsn } from '../../domain/lsn.ts';
 import { historyFileName } from '../files/data-directory.ts';
-import { inEnglish, runProgram } from '../managed/program.ts';
-import type { ServerUser } from '../control/server-user.ts';
+import { inEnglish, runProgram } from '../control/program.ts';
+import type { ServerUser } from '../files/server-user.ts';
 import type { RecoveryTarget } from '../sql/recovery-target.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
 

@@ -27,3 +27,17 @@ export async function readWal(
     await file.close();
   }
 }
+
+/**
+ * The position in the header of the file's first page (`xlp_pageaddr`). It does not match the name once the file has
+ * been recycled and written over.
+ */
+export async function startIn(path: string): Promise<Lsn> {
+  const file = await open(path, 'r');
+  try {
+    const { buffer } = await file.read(Buffer.alloc(16), 0, 16, 0);
+    return buffer.readBigUInt64LE(8);
+  } finally {
+    await file.close();
+  }
+}

@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import { type FetchedWal, timelineOfFile } from '../copy/copy-wal.ts';
+import { type FetchedWal, timelineOfFile } from './copy-wal.ts';
 import { type DataDirectory, walFileSuffix, walFilesIn } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
-import { historyOf } from '../managed/inspect.ts';
 import { readWal } from './wal-pages.ts';
+import { historyOf } from './timeline-history.ts';
 
 /** The WAL of one server, by position. */
 export interface WalSource {

@@ -1,7 +1,7 @@
 import type { CertificateValidity } from '../../credentials/credential.ts';
 import type { Plan } from '../../plan/plan.ts';
 import type { View } from '../../view/view.ts';
-import type { AnswerContext } from '../rest/answer.ts';
+import type { AnswerContext } from '../http/answer.ts';
 
 /** What the values on the page are made from. */
 export interface MetricSource {

@@ -5,7 +5,7 @@ import { ongoingFailures } from '../../plan/may-start.ts';
 import { freshLook } from '../../view/select.ts';
 import type { Contact, View, ConsulView } from '../../view/view.ts';
 import { ageMs } from '../rest/member-status.ts';
-import { runbookAt } from '../runbook.ts';
+import { runbookAt } from '../manual/runbook.ts';
 import { consumerMetrics } from './consumer-metrics.ts';
 import { gateMetrics } from './gate-metrics.ts';
 import { outlookMetrics } from './outlook-metrics.ts';

@@ -3,7 +3,7 @@ import { type ClusterHealth, healthCodes } from '../../cluster/assessment.ts';
 import { invalidationAlarmSeconds } from '../../domain/consumer.ts';
 import type { ProblemCode } from '../../domain/problem.ts';
 import { problemEntries } from '../../domain/runbook/problems.ts';
-import { entryOf, type RunbookCode } from '../runbook.ts';
+import { entryOf, type RunbookCode } from '../manual/runbook.ts';
 
 /** A condition on which a person has to act; the runbook's entry says how. */
 export interface Alert {

@@ -1,4 +1,4 @@
-import { metrics } from '../metrics.ts';
+import { metrics } from '../metrics/metrics.ts';
 
 /** One panel. A metric determines what it draws, its description and its unit. */
 interface Panel {

@@ -1,6 +1,6 @@
 import { sizeText } from '../../base/size.ts';
 import { isNearInvalidation, type Consumer } from '../../cluster/consumers.ts';
-import { clientText, invalidationText } from '../consumers.ts';
+import { clientText, invalidationText } from '../summaries/consumers.ts';
 import { time } from './figures.ts';
 import { html, type Html } from './html.ts';
 

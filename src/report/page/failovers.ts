@@ -1,9 +1,9 @@
 import type { ClusterKeys, SlotHistoryEntry } from '../../domain/cluster.ts';
-import { causeText, changeText, groupedEffects } from '../failover-words.ts';
-import { unknownSlots, unverifiedText } from '../unverified.ts';
+import { causeText, changeText, groupedEffects } from '../summaries/failover-words.ts';
+import { unknownSlots, unverifiedText } from '../summaries/unverified.ts';
 import { timeOf } from './figures.ts';
-import { failoversOf, type Failover } from '../failovers.ts';
-import { type DatedDrop, describeDrop, dropsOf, mayHaveDiscarded } from '../slot-drops.ts';
+import { failoversOf, type Failover } from '../summaries/failovers.ts';
+import { type DatedDrop, describeDrop, dropsOf, mayHaveDiscarded } from '../summaries/slot-drops.ts';
 import { formerSiteText } from '../words/slots.ts';
 import { html, type Html } from './html.ts';
 

@@ -8,7 +8,7 @@ import { actionsSection } from './actions.ts';
 import { chartsSection } from './charts.ts';
 import { configurationSection } from './configuration.ts';
 import { eventsSection } from './events.ts';
-import { failoversOf } from '../failovers.ts';
+import { failoversOf } from '../summaries/failovers.ts';
 import { failoversSection } from './failovers.ts';
 import { time, timeOf } from './figures.ts';
 import { html, prose, type Html } from './html.ts';

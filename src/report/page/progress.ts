@@ -1,6 +1,6 @@
 import { progressInCluster } from '../../cluster/progress.ts';
 import { percentOf } from '../../domain/progress.ts';
-import { amountText, operationText } from '../progress.ts';
+import { amountText, operationText } from '../words/progress.ts';
 import { time } from './figures.ts';
 import { html, idOf, type Html } from './html.ts';
 import { currentKeys, type Seen } from './seen.ts';

@@ -1,4 +1,4 @@
-import { runbookCodes } from '../runbook.ts';
+import { runbookCodes } from '../manual/runbook.ts';
 import { html } from './html.ts';
 import { entryOn } from './runbook.ts';
 import { symptomIndex } from './symptom-index.ts';

@@ -1,5 +1,5 @@
 import { isCommand, piecesOf } from '../../base/advice.ts';
-import { entryOf } from '../runbook.ts';
+import { entryOf } from '../manual/runbook.ts';
 import { html, idOf, prose, type Html } from './html.ts';
 
 /** A button that shows the runbook's entry of a code; null = there is none. */

@@ -8,8 +8,8 @@ import type { SlotVerdict } from '../../domain/slot.ts';
 import { writingWithoutConsul } from '../../plan/writing.ts';
 import { freshLook } from '../../view/select.ts';
 import type { Contact, Self, View } from '../../view/view.ts';
-import type { AnswerContext } from '../rest/answer.ts';
-import type { Loudness } from '../loudness.ts';
+import type { AnswerContext } from '../http/answer.ts';
+import type { Loudness } from '../event/loudness.ts';
 
 /** What the agent knows, as it is passed to the thread that makes the page. */
 export interface Seen {

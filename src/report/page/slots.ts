@@ -6,7 +6,13 @@ import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { codeOf, sentenceOf, type Reason } from '../../domain/reason.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
 import { consumersIn, isNearInvalidation } from '../../cluster/consumers.ts';
-import { describeGate, slotsUnknownBecause, slotSummaries, type SlotRow, type SlotSummary } from '../explain.ts';
+import {
+  describeGate,
+  slotsUnknownBecause,
+  slotSummaries,
+  type SlotRow,
+  type SlotSummary,
+} from '../summaries/explain.ts';
 import { consumerColumns } from './consumers.ts';
 import { html, idOf, type Html } from './html.ts';
 import { awayBecause } from './members.ts';

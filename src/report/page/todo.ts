@@ -3,7 +3,7 @@ import { grouped } from '../../base/grouped.ts';
 import { listed } from '../../base/listed.ts';
 import type { Assessment } from '../../cluster/assessment.ts';
 import type { Concern } from '../../cluster/concern.ts';
-import { entryOf } from '../runbook.ts';
+import { entryOf } from '../manual/runbook.ts';
 import { html, prose, type Html } from './html.ts';
 import { codeButton, remedy } from './runbook.ts';
 import type { Seen } from './seen.ts';

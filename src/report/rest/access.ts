@@ -2,8 +2,8 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import type { RestConfig } from '../../config/sections/restapi.ts';
-import { hostIn, isAllowed, type Allowlist } from './allowlist.ts';
-import { refusal, type Answer } from './answer.ts';
+import { hostIn, isAllowed, type Allowlist } from '../http/allowlist.ts';
+import { refusal, type Answer } from '../http/answer.ts';
 import type { Question } from './question.ts';
 
 /** Who may change something: HTTP basic authentication. */

@@ -6,8 +6,8 @@ import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
 import { leaderName, type ClusterKeys, type Member } from '../../domain/cluster.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { configOf, isPaused } from '../../view/select.ts';
-import { missingToJson } from '../missing-json.ts';
-import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
+import { missingToJson } from '../summaries/missing-json.ts';
+import { json, refusal, type Answer, type AnswerContext } from '../http/answer.ts';
 import { contactStatus } from './member-status.ts';
 import { parseUrl } from '../../domain/url.ts';
 

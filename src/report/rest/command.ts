@@ -2,7 +2,7 @@ import type { ConsulPort } from '../../consul/port.ts';
 import { readConfigDocument } from '../../domain/config-document.ts';
 import type { Upstream } from '../../domain/lead.ts';
 import type { AgentRequest } from '../../domain/request.ts';
-import { refusal, type Answer } from './answer.ts';
+import { refusal, type Answer } from '../http/answer.ts';
 import type { Following } from './following.ts';
 
 /** Requests to Consul are given up after this time, so that no client waits for a Consul that does not answer. */

@@ -14,7 +14,7 @@ import { removalsKeyBeside } from '../../consul/keys.ts';
 import type { ConsulPort, TxnOperation } from '../../consul/port.ts';
 import { removalOperations } from '../../consul/removals.ts';
 import { redact } from '../../base/redact.ts';
-import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
+import { json, refusal, type Answer, type AnswerContext } from '../http/answer.ts';
 import { nothingRead } from './cluster.ts';
 import {
   parseConfigDocument,

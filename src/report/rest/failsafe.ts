@@ -2,7 +2,7 @@ import { readWith } from '../../consul/codec/reading.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { decodeFailsafeCall } from '../../peer/failsafe-call.ts';
 import { configOf, freshLook } from '../../view/select.ts';
-import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
+import { json, refusal, type Answer, type AnswerContext } from '../http/answer.ts';
 import { sentence, type CommandTools } from './command.ts';
 import { outcomeOf } from './restart.ts';
 

@@ -1,4 +1,4 @@
-import type { AnswerContext } from './answer.ts';
+import type { AnswerContext } from '../http/answer.ts';
 
 /** Waits for something that a later turn of the agent shows, such as the result of a command. */
 export interface Following {

@@ -4,7 +4,7 @@ import { createServer as createHttpsServer, Server as HttpsServer } from 'node:h
 import type { AddressInfo, Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { MessagePort } from 'node:worker_threads';
-import { hasBody, readBody, type Body } from './body.ts';
+import { hasBody, readBody, type Body } from '../http/body.ts';
 import { ClientConnection, limitConnections } from './connection.ts';
 import { isForPage } from './page-request.ts';
 import {

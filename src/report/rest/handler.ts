@@ -1,10 +1,10 @@
 import { describeError } from '../../base/errors.ts';
 import { memberHeader } from '../../peer/member-rest.ts';
-import type { AgentEvent } from '../event.ts';
+import type { AgentEvent } from '../event/event.ts';
 import { redact } from '../../base/redact.ts';
 import { accessOfAgents, refuseAccess, type Access } from './access.ts';
-import { refusal, type Answer, type AnswerContext } from './answer.ts';
-import type { Body } from './body.ts';
+import { refusal, type Answer, type AnswerContext } from '../http/answer.ts';
+import type { Body } from '../http/body.ts';
 import { readingMethods, type Question, type Reply } from './question.ts';
 import { commandPaths, type Change, type Resource, type WritingMethod } from './routes.ts';
 

@@ -10,7 +10,7 @@ import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { configOf, freshLook, holdsLeader, isPaused, timesOf } from '../../view/select.ts';
 import { closedBecause } from '../../view/slots/positions.ts';
 import type { View, LocalView, Self, ConsulView } from '../../view/view.ts';
-import type { AnswerContext } from './answer.ts';
+import type { AnswerContext } from '../http/answer.ts';
 import { parseConfigDocument } from '../../domain/config-document.ts';
 
 /** The result of a health check: `yes`, or the reason for a person who sees it fail. */

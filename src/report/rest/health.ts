@@ -1,4 +1,4 @@
-import { json, type Answer, type AnswerContext } from './answer.ts';
+import { json, type Answer, type AnswerContext } from '../http/answer.ts';
 import { memberStatus } from './member-status.ts';
 import {
   hasTags,

@@ -9,9 +9,9 @@ import { checkStateOf } from '../../domain/check.ts';
 import { isFailsafeActive } from '../../view/lead/failsafe.ts';
 import { freshLook, isPaused } from '../../view/select.ts';
 import type { Contact, LocalView, SessionState } from '../../view/view.ts';
-import { plain } from '../plain.ts';
+import { plain } from '../words/plain.ts';
 import { redact } from '../../base/redact.ts';
-import type { AnswerContext } from './answer.ts';
+import type { AnswerContext } from '../http/answer.ts';
 import { isInQuorum, isSynchronous, replicationState } from './health-answers.ts';
 
 /**

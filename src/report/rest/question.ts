@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { TlsOptions } from 'node:tls';
-import type { Body } from './body.ts';
+import type { Body } from '../http/body.ts';
 import type { ForPage } from './page-request.ts';
 
 /** Requests with these methods are open to everybody, and their answer depends on the target alone. */

@@ -1,4 +1,4 @@
-import type { AgentEvent } from '../event.ts';
+import type { AgentEvent } from '../event/event.ts';
 
 /** So many refusals a minute show who tries what; more of them would only fill the disk. */
 export const mostEachMinute = 10;

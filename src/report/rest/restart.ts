@@ -5,7 +5,7 @@ import type { RequestOutcome } from '../../domain/request.ts';
 import { versionNumberOf } from '../../domain/version.ts';
 import { isPaused, timesOf } from '../../view/select.ts';
 import { redact } from '../../base/redact.ts';
-import type { Answer, AnswerContext } from './answer.ts';
+import type { Answer, AnswerContext } from '../http/answer.ts';
 import { readCommand, sentence, type CommandTools } from './command.ts';
 import { readSchedule } from './schedule.ts';
 

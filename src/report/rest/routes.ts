@@ -1,7 +1,7 @@
 import { answerCluster, answerHistory } from './cluster.ts';
 import type { CommandTools } from './command.ts';
 import { answerConfig, patchConfig, putConfig, type ConfigStore } from './config.ts';
-import type { Answer, AnswerContext } from './answer.ts';
+import type { Answer, AnswerContext } from '../http/answer.ts';
 import { answerFailsafe, postFailsafe } from './failsafe.ts';
 import { answerHealth, answerProbe, healthChecks, probes, type HealthCheck } from './health.ts';
 import { memberStatus } from './member-status.ts';

@@ -1,4 +1,4 @@
-import type { Answer } from './answer.ts';
+import type { Answer } from '../http/answer.ts';
 import { isTrue, readCommand, sentence, type CommandTools } from './command.ts';
 import { outcomeOf } from './restart.ts';
 import { cloneSource, leaderSource } from '../../plan/lead/source.ts';

@@ -1,10 +1,10 @@
 import { leaderName } from '../../domain/cluster.ts';
 import { describeNewer } from '../../domain/stored-format.ts';
 import { consumersIn } from '../../cluster/consumers.ts';
-import { consumerToJson } from '../consumers.ts';
-import { slotsUnknownBecause, slotSummaries, templateRows } from '../explain.ts';
-import { gateToJson, historyToJson, lostToJson, summaryToJson, templateToJson } from '../slots-json.ts';
-import { json, refusal, type Answer, type AnswerContext } from './answer.ts';
+import { consumerToJson } from '../summaries/consumers.ts';
+import { slotsUnknownBecause, slotSummaries, templateRows } from '../summaries/explain.ts';
+import { gateToJson, historyToJson, lostToJson, summaryToJson, templateToJson } from '../summaries/slots-json.ts';
+import { json, refusal, type Answer, type AnswerContext } from '../http/answer.ts';
 import { nothingRead } from './cluster.ts';
 import { contactStatus } from './member-status.ts';
 

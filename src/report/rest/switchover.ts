@@ -12,7 +12,7 @@ import type { TxnOperation } from '../../consul/port.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { configOf, isPaused, timesOf } from '../../view/select.ts';
 import { redact } from '../../base/redact.ts';
-import { refusal, type Answer, type AnswerContext } from './answer.ts';
+import { refusal, type Answer, type AnswerContext } from '../http/answer.ts';
 import { nothingRead } from './cluster.ts';
 import { isTrue, readCommand, sentence, writeTimeoutMs, type CommandTools } from './command.ts';
 import { readSchedule, type Schedule } from './schedule.ts';

@@ -1,5 +1,5 @@
 import { transitions } from '../../plan/lead/transitions.ts';
-import type { LeadershipChange, ServerWork } from '../event.ts';
+import type { LeadershipChange, ServerWork } from '../event/event.ts';
 import { duration, listed } from './said.ts';
 import { debug, info, warn, type Words } from './words.ts';
 

@@ -4,8 +4,8 @@ import type { ReasonCode } from '../../domain/reason.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { FormerSite } from '../../domain/remote-slots.ts';
 import type { Gap, Undone } from '../../domain/slot.ts';
-import type { EventOf } from '../event.ts';
-import { slotLoudnessOf, settledMs } from '../loudness.ts';
+import type { EventOf } from '../event/event.ts';
+import { slotLoudnessOf, settledMs } from '../event/loudness.ts';
 import { duration, listed, theSlots } from './said.ts';
 import { debug, info, warn, type Words } from './words.ts';
 

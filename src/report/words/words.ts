@@ -1,4 +1,4 @@
-import { loudnessOf, type Loudness } from '../loudness.ts';
+import { loudnessOf, type Loudness } from '../event/loudness.ts';
 
 export interface Words {
   /** What a person has to do: `error` = act now, `warn` = look at it today, `info` = know about it. */

@@ -15,7 +15,7 @@ const textOf = (dir: string): Promise<string> => readFile(join(sandbox.folder, d
 
 /** Runs `script` with the built logger, whose transport needs a thread. Resolves to standard output. */
 async function logging(dir: string, script: string): Promise<string> {
-  const program = `import { openLog } from '${new URL('../../../dist/report/log.js', import.meta.url).href}';
+  const program = `import { openLog } from '${new URL('../../../dist/report/log/log.js', import.meta.url).href}';
     const to = (dir) => ({ level: 'info', format: 'plain', files: { dir, count: 4, sizeBytes: 1e6, mode: null } });
     let waiting;
     const write = (line) => { process.stdout.write(line); if (line.includes('last')) clearTimeout(waiting); };

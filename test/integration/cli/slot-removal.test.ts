@@ -3,7 +3,7 @@ import { withCluster } from '../../../src/cli/cluster.ts';
 import { editConfig, type EditOptions } from '../../../src/cli/config/edit-config.ts';
 import { encodeStatus } from '../../../src/consul/codec/status.ts';
 import { removalsIn } from '../../../src/domain/cluster.ts';
-import type { AnswerContext } from '../../../src/report/rest/answer.ts';
+import type { AnswerContext } from '../../../src/report/http/answer.ts';
 import { patchConfig, putConfig } from '../../../src/report/rest/config.ts';
 import { aStatusWith, reports } from '../../support/situations.ts';
 import { aLogicalReport, aTurn } from '../../support/turns.ts';

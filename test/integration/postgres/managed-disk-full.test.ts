@@ -3,7 +3,7 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
+import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { makeOwned } from '../../sandbox/base-backup.ts';

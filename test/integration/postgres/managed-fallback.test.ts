@@ -4,10 +4,10 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vit
 import type { ServerPlan } from '../../../src/domain/managed.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { createLocalServer } from '../../../src/postgres/local-server.ts';
-import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
+import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { probeServer } from '../../../src/postgres/monitor/probe.ts';
 import type { ServerError } from '../../../src/postgres/port.ts';
-import { pinSettings, unpinSettings } from '../../../src/postgres/restart/pinned-settings.ts';
+import { pinSettings, unpinSettings } from '../../../src/postgres/conf/pinned-settings.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';

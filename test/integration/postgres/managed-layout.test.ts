@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { ServerPlan } from '../../../src/domain/managed.ts';
 import type { ManagedServer } from '../../../src/postgres/managed-port.ts';
-import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
+import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { startEnvironmentOf } from '../../../src/postgres/control/start-environment.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';

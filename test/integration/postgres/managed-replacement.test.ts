@@ -3,7 +3,7 @@ import { readFile, readdir, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { ServerPlan } from '../../../src/domain/managed.ts';
-import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
+import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { runAsServer } from '../../sandbox/server-user.ts';

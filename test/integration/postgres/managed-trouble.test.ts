@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { describeError } from '../../../src/base/errors.ts';
 import { dataDirectory, postmasterPid } from '../../../src/postgres/files/data-directory.ts';
-import { createManagedServer } from '../../../src/postgres/managed/managed-server.ts';
+import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { asServerUser } from '../../sandbox/server-user.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -7,7 +7,7 @@ import { connect } from '../../../src/postgres/connection/client.ts';
 import type { ServerMonitor } from '../../../src/postgres/monitor-port.ts';
 import { sampleActivity } from '../../../src/postgres/monitor/activity.ts';
 import { createMonitor } from '../../../src/postgres/monitor/monitor.ts';
-import { findServer } from '../../../src/postgres/control/server-processes.ts';
+import { findServer } from '../../../src/postgres/files/server-processes.ts';
 import type { Address, Credentials } from '../../../src/postgres/settings.ts';
 import { serverError } from '../../../src/postgres/connection/trouble.ts';
 import { childrenOf, commandLineOf, signal } from '../../../src/process/process-table.ts';

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allowStart, forbidStart } from '../../../src/postgres/managed/start-permission.ts';
-import type { ManagedContext } from '../../../src/postgres/managed/managed-context.ts';
-import { withPrivateServer } from '../../../src/postgres/managed/private-server.ts';
-import { workOn } from '../../../src/postgres/managed/work-on.ts';
+import { allowStart, forbidStart } from '../../../src/postgres/conf/start-permission.ts';
+import type { ManagedContext } from '../../../src/postgres/control/managed-context.ts';
+import { withPrivateServer } from '../../../src/postgres/server/private-server.ts';
+import { workOn } from '../../../src/postgres/conf/work-on.ts';
 import { startPrimary, type PostgresServer } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { managedMember } from './managed-members.ts';

@@ -3,8 +3,8 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseLsn } from '../../../src/domain/lsn.ts';
-import type { ManagedContext } from '../../../src/postgres/managed/managed-context.ts';
-import { workOn } from '../../../src/postgres/managed/work-on.ts';
+import type { ManagedContext } from '../../../src/postgres/control/managed-context.ts';
+import { workOn } from '../../../src/postgres/conf/work-on.ts';
 import { makeNewCluster } from '../../../src/postgres/upgrade/new-cluster.ts';
 import {
   claim,

@@ -4,9 +4,9 @@ import { encodeLeaderHistory, encodeRoster } from '../../../src/consul/codec/rec
 import { missingMembersIn } from '../../../src/cluster/roster.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import type { ChangeCause } from '../../../src/domain/records.ts';
-import { failoversOf } from '../../../src/report/failovers.ts';
-import { tellTurns } from '../../../src/report/telling.ts';
-import { wordsOf } from '../../../src/report/wording.ts';
+import { failoversOf } from '../../../src/report/summaries/failovers.ts';
+import { tellTurns } from '../../../src/report/changes/telling.ts';
+import { wordsOf } from '../../../src/report/words/wording.ts';
 import { leaderHistoryDue, rosterDue } from '../../../src/view/records/wanted.ts';
 import { noWitness, type Witness, witnessAfter } from '../../../src/view/records/witness.ts';
 import { type AgentRun, simKeys } from '../sim-agent.ts';

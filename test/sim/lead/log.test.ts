@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, test } from 'vitest';
 import { encodeFailover } from '../../../src/consul/codec/lead.ts';
-import { tellTurns } from '../../../src/report/telling.ts';
-import { wordsOf } from '../../../src/report/wording.ts';
+import { tellTurns } from '../../../src/report/changes/telling.ts';
+import { wordsOf } from '../../../src/report/words/wording.ts';
 import { type AgentRun, simKeys } from '../sim-agent.ts';
 import { LeadChecks } from './lead-checks.ts';
 import { LeadWorld } from './lead-world.ts';

@@ -11,8 +11,8 @@ export interface ServedPage {
 
 /** The REST server of the built program, with its thread, that shows a made-up cluster after an hour of its life. */
 export async function servePage(state: State): Promise<ServedPage> {
-  const built = new URL('../../../dist/report/rest.js', import.meta.url).href;
-  const { openRest } = (await import(built)) as typeof import('../../../src/report/rest.ts');
+  const built = new URL('../../../dist/report/rest/rest.js', import.meta.url).href;
+  const { openRest } = (await import(built)) as typeof import('../../../src/report/rest/rest.ts');
   let secondsAgo = 3_600;
   const access = { ...openAccess, credentials: { username: 'ops', password: 'at night' } };
   const nothing = { transact: () => Promise.reject(new Error('this cluster is made up')) };

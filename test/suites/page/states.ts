@@ -8,7 +8,7 @@ import { sentenceOf, type Reason } from '../../../src/domain/reason.ts';
 import type { Tenure } from '../../../src/domain/records.ts';
 import type { SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
 import type { Turn } from '../../../src/plan/plan.ts';
-import type { AgentEvent } from '../../../src/report/event.ts';
+import type { AgentEvent } from '../../../src/report/event/event.ts';
 import type { View } from '../../../src/view/view.ts';
 import { withLead } from '../../support/lead.ts';
 import {

@@ -9,7 +9,7 @@ import type { DynamicConfig } from '../../../src/domain/config.ts';
 import { clusterPostgresOf } from '../../../src/plan/lead/cluster-postgres.ts';
 import { wantedServerPlan } from '../../../src/plan/lead/server-plan.ts';
 import { agentSettings } from '../../../src/ports.ts';
-import { settingsOfMajor } from '../../../src/postgres/managed/conf-text.ts';
+import { settingsOfMajor } from '../../../src/postgres/conf/conf-text.ts';
 import { initialView } from '../../../src/view/fold.ts';
 import { run } from '../../sandbox/run.ts';
 import { fetchPatroni } from './fetch.ts';

@@ -22,7 +22,7 @@ const subjectsOf = (kind: string): readonly string[] => [
 async function constantsOfRelease(): Promise<readonly string[]> {
   const load = (path: string): Promise<unknown> => import(join(dirname(program), path));
   const { exitCodes } = (await load('cli/exit-code.js')) as { exitCodes: Readonly<Record<string, number>> };
-  const { eventKinds } = (await load('report/wording.js')) as { eventKinds: readonly string[] };
+  const { eventKinds } = (await load('report/words/wording.js')) as { eventKinds: readonly string[] };
   return [
     ...Object.entries(exitCodes).map(([name, status]) => `exit ${name} ${status}`),
     ...eventKinds.map((kind) => `event ${kind}`),

@@ -4,7 +4,7 @@ import { slotHistoryLines } from '../../../src/cli/slots/slot-history.ts';
 import { slotRows } from '../../../src/cli/slots/slot-rows.ts';
 import { gateLines, lostLines, slotLines, slotsDocument, templateLines } from '../../../src/cli/slots/slots.ts';
 import { noKeys, type ClusterKeys, type GateReport, type SlotHistoryEntry } from '../../../src/domain/cluster.ts';
-import { templateRows } from '../../../src/report/explain.ts';
+import { templateRows } from '../../../src/report/summaries/explain.ts';
 import { aMember, because } from '../../support/turns.ts';
 import { key, keys, megabyte, plain, verdicts } from './some-cluster.ts';
 

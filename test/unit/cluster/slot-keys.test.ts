@@ -12,7 +12,7 @@ import { planSavedConfig } from '../../../src/plan/lead/saved-config.ts';
 import { retiringSlots } from '../../../src/plan/slots/retiring-slots.ts';
 import { wantedStatus } from '../../../src/plan/slots/status.ts';
 import { decodeLedger, encodeLedger } from '../../../src/postgres/files/ledger.ts';
-import { configChanges } from '../../../src/report/config-changes.ts';
+import { configChanges } from '../../../src/report/changes/config-changes.ts';
 import { fold } from '../../../src/view/fold.ts';
 import { isLostKey } from '../../../src/view/lost-slot-keys.ts';
 import { configStatusDue, isRemovalRevoked } from '../../../src/view/records/config-status.ts';

@@ -9,7 +9,7 @@ import {
   markPrimary,
   signalStandby,
   unmarkPrimary,
-} from '../../../src/postgres/managed/recovery-signal.ts';
+} from '../../../src/postgres/files/recovery-signal.ts';
 
 /** Of `DBState` in PostgreSQL. */
 const states = { shutDown: 1, inCrashRecovery: 4, inArchiveRecovery: 5, inProduction: 6 } as const;

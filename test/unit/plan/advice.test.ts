@@ -14,7 +14,7 @@ import { slotReasonEntries, standbyReasonEntries } from '../../../src/domain/run
 import type { ServerSettings, ServerTrouble } from '../../../src/domain/server.ts';
 import { restartCommand, setParameter } from '../../../src/plan/advice.ts';
 import { problemsOf } from '../../../src/plan/problems.ts';
-import { entryOf, runbookCodes } from '../../../src/report/runbook.ts';
+import { entryOf, runbookCodes } from '../../../src/report/manual/runbook.ts';
 import type { View } from '../../../src/view/view.ts';
 import { anyManagedView } from '../../support/arbitrary-lead.ts';
 import { anyView } from '../../support/arbitrary-view.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Problem, ProblemCode } from '../../../src/domain/problem.ts';
 import { problemsOf } from '../../../src/plan/problems.ts';
-import { waitEvents } from '../../../src/report/waits.ts';
+import { waitEvents } from '../../../src/report/changes/waits.ts';
 import type { View } from '../../../src/view/view.ts';
 import { managed } from '../../support/lead.ts';
 import { aFailure, after, inTrouble } from '../../support/situations.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { acceptedSettings } from '../../../src/postgres/restart/accepted-settings.ts';
+import { acceptedSettings } from '../../../src/postgres/conf/accepted-settings.ts';
 
 type Settings = Readonly<Record<string, string>>;
 const known = ['synchronous_commit', 'work_mem', 'port'];

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { clearUnwritten, hasWal, missingWal, timelineOfFile } from '../../../src/postgres/copy/copy-wal.ts';
+import { clearUnwritten, hasWal, missingWal, timelineOfFile } from '../../../src/postgres/wal/copy-wal.ts';
 import { walFileSuffix } from '../../../src/postgres/files/data-directory.ts';
 import { isFileOf } from '../../../src/postgres/wal/wal-record.ts';
 import { aPage, major, pageBytes, segmentBytes } from './wal-bytes.ts';

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { rivalConfigOf } from '../../../src/postgres/managed/layout.ts';
+import { rivalConfigOf } from '../../../src/postgres/conf/layout.ts';
 
 let top: string;
 let data: string;

@@ -5,11 +5,11 @@ import {
   settingLine,
   settingsOfMajor,
   withoutSettings,
-} from '../../../src/postgres/managed/conf-text.ts';
-import { parseControlData } from '../../../src/postgres/managed/control-data.ts';
-import { longOptions } from '../../../src/postgres/managed/program.ts';
+} from '../../../src/postgres/conf/conf-text.ts';
+import { parseControlData } from '../../../src/postgres/files/control-data.ts';
+import { longOptions } from '../../../src/postgres/control/program.ts';
 import { environmentForOthers } from '../../../src/postgres/control/server-program.ts';
-import { startableAsStandby } from '../../../src/postgres/managed/standby-minimums.ts';
+import { startableAsStandby } from '../../../src/postgres/conf/standby-minimums.ts';
 import { createOrAlterRole } from '../../../src/postgres/sql/roles.ts';
 
 describe('a value in a configuration file', () => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
-import { giveTimelinesBack, takeTimelines } from '../../../src/postgres/managed/taken-timelines.ts';
+import { giveTimelinesBack, takeTimelines } from '../../../src/postgres/files/taken-timelines.ts';
 
 const uid = process.geteuid!() || 12_345;
 

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { createUrgentStop } from '../../../src/postgres/managed/urgent-stop.ts';
+import { createUrgentStop } from '../../../src/postgres/server/urgent-stop.ts';
 
 test('work that is stuck on the disk does not block an urgent stop, and blocks later work until it ends', async () => {
   const urgent = createUrgentStop(1);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Action, Outcome } from '../../../src/domain/action.ts';
 import type { Problem } from '../../../src/domain/problem.ts';
-import { eventsOf, failureEvents } from '../../../src/report/action-events.ts';
+import { eventsOf, failureEvents } from '../../../src/report/changes/action-events.ts';
 import { fold } from '../../../src/view/fold.ts';
 import type { View } from '../../../src/view/view.ts';
 import { aFailure } from '../../support/situations.ts';

@@ -1,8 +1,8 @@
 import { because } from '../../support/turns.ts';
 import { describe, expect, test } from 'vitest';
 import type { Plan, Turn } from '../../../src/plan/plan.ts';
-import type { AgentEvent } from '../../../src/report/event.ts';
-import { eventsBetween } from '../../../src/report/events.ts';
+import type { AgentEvent } from '../../../src/report/event/event.ts';
+import { eventsBetween } from '../../../src/report/changes/events.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
 import type { Contact, SessionState, View } from '../../../src/view/view.ts';
 import { aFailure } from '../../support/situations.ts';

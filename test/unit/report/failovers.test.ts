@@ -7,8 +7,8 @@ import { decodeLeaderHistory, encodeLeaderHistory } from '../../../src/consul/co
 import type { HistoryEntry, SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import type { Tenure } from '../../../src/domain/records.ts';
 import type { Gap } from '../../../src/domain/slot.ts';
-import { failoverText, failoverToJson } from '../../../src/report/failover-words.ts';
-import { failoversOf } from '../../../src/report/failovers.ts';
+import { failoverText, failoverToJson } from '../../../src/report/summaries/failover-words.ts';
+import { failoversOf } from '../../../src/report/summaries/failovers.ts';
 import { aKey, someKeys } from '../../support/turns.ts';
 
 const day = (number: number): number => Date.UTC(2026, 0, number);

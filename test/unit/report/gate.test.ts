@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { plan } from '../../../src/plan/plan.ts';
-import type { AgentEvent } from '../../../src/report/event.ts';
-import { eventsBetween } from '../../../src/report/events.ts';
-import { metricsPage, outcomeTally } from '../../../src/report/metrics.ts';
-import { fieldsOf, wordsOf } from '../../../src/report/wording.ts';
+import type { AgentEvent } from '../../../src/report/event/event.ts';
+import { eventsBetween } from '../../../src/report/changes/events.ts';
+import { metricsPage, outcomeTally } from '../../../src/report/metrics/metrics.ts';
+import { fieldsOf, wordsOf } from '../../../src/report/words/wording.ts';
 import type { View } from '../../../src/view/view.ts';
 import {
   aGateLook,

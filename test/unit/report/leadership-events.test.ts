@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
-import { leaderEvents } from '../../../src/report/leadership-events.ts';
+import { leaderEvents } from '../../../src/report/changes/leadership-events.ts';
 import { aRequest, aTerm, managed, vacantKeys } from '../../support/lead.ts';
 import { after } from '../../support/situations.ts';
 import { aKey, nowWallMs, sessionOf } from '../../support/turns.ts';

@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { leadershipStates, serverStates } from '../../../src/plan/lead/states.ts';
-import { leadingDocument, leadingTables } from '../../../src/report/leading-tables.ts';
-import { eventsBetween } from '../../../src/report/events.ts';
-import { wordsOf } from '../../../src/report/wording.ts';
+import { leadingDocument, leadingTables } from '../../../src/report/manual/leading-tables.ts';
+import { eventsBetween } from '../../../src/report/changes/events.ts';
+import { wordsOf } from '../../../src/report/words/wording.ts';
 import { plan } from '../../../src/plan/plan.ts';
 import { managed, vacantKeys } from '../../support/lead.ts';
 import { after } from '../../support/situations.ts';

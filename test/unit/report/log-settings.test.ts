@@ -5,8 +5,8 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import type { Environment } from '../../../src/config/environment.ts';
 import type { LogConfig } from '../../../src/config/sections/log.ts';
-import { openLogFile } from '../../../src/report/log-file.ts';
-import { createLogger, openLog, type Log } from '../../../src/report/log.ts';
+import { openLogFile } from '../../../src/report/log/log-file.ts';
+import { createLogger, openLog, type Log } from '../../../src/report/log/log.ts';
 
 let dir: string;
 let output: string[];

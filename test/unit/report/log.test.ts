@@ -1,8 +1,8 @@
 import { lastValueFrom, of } from 'rxjs';
 import { describe, expect, test } from 'vitest';
-import type { AgentEvent } from '../../../src/report/event.ts';
+import type { AgentEvent } from '../../../src/report/event/event.ts';
 import { redact } from '../../../src/base/redact.ts';
-import { createLogger, logEvents, logSettings, type LogSettings } from '../../../src/report/log.ts';
+import { createLogger, logEvents, logSettings, type LogSettings } from '../../../src/report/log/log.ts';
 
 /** The lines that a logger writes for some events, or for whatever else is done with it. */
 async function linesOf(settings: LogSettings, ...events: AgentEvent[]): Promise<readonly string[]> {

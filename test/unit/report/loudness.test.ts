@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isSaidAgain, loudnessOf } from '../../../src/report/loudness.ts';
+import { isSaidAgain, loudnessOf } from '../../../src/report/event/loudness.ts';
 
 test.each([
   [0, 'info'],

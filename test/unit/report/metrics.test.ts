@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Outcome } from '../../../src/domain/action.ts';
 import type { Turn } from '../../../src/plan/plan.ts';
-import { metricsPage, outcomeTally } from '../../../src/report/metrics.ts';
+import { metricsPage, outcomeTally } from '../../../src/report/metrics/metrics.ts';
 import { startRest } from '../../support/rest.ts';
 import { anActionFailure } from '../../support/situations.ts';
 import {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { problemEntries } from '../../../src/domain/runbook/problems.ts';
-import { metrics } from '../../../src/report/metrics.ts';
+import { metrics } from '../../../src/report/metrics/metrics.ts';
 import { alertRules, alertsDocument } from '../../../src/report/monitoring/alerts.ts';
 import { dashboardDocument } from '../../../src/report/monitoring/dashboard.ts';
 

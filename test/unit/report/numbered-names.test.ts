@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Problem } from '../../../src/domain/problem.ts';
 import { isSameReason, type Reason } from '../../../src/domain/reason.ts';
-import { failureEvents } from '../../../src/report/action-events.ts';
-import { problemEvents } from '../../../src/report/problem-events.ts';
+import { failureEvents } from '../../../src/report/changes/action-events.ts';
+import { problemEvents } from '../../../src/report/changes/problem-events.ts';
 import type { View } from '../../../src/view/view.ts';
 import { aFailure } from '../../support/situations.ts';
 import { aTurn, aView } from '../../support/turns.ts';

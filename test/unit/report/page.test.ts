@@ -6,7 +6,7 @@ import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { actionsIn, actionsSection } from '../../../src/report/page/actions.ts';
 import { settingsOf, waitingIn } from '../../../src/report/page/configuration.ts';
 import { eventsSection } from '../../../src/report/page/events.ts';
-import { failoversOf } from '../../../src/report/failovers.ts';
+import { failoversOf } from '../../../src/report/summaries/failovers.ts';
 import { failoversSection } from '../../../src/report/page/failovers.ts';
 import { html, idOf } from '../../../src/report/page/html.ts';
 import { lineChart } from '../../../src/report/page/line-chart.ts';

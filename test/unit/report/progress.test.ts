@@ -13,8 +13,8 @@ import { progressFrom, withMeasurement, type Measurements } from '../../../src/d
 import { wantedMember } from '../../../src/plan/publish.ts';
 import { restartAdvice } from '../../../src/plan/restart-advice.ts';
 import { dataBytes } from '../../../src/postgres/files/data-size.ts';
-import { copyMeter, measuredIn, withoutProgress } from '../../../src/postgres/managed/copy-progress.ts';
-import { amountText, progressEvents, progressText } from '../../../src/report/progress.ts';
+import { copyMeter, measuredIn, withoutProgress } from '../../../src/postgres/data/copy-progress.ts';
+import { amountText, progressEvents, progressText } from '../../../src/report/words/progress.ts';
 import { ownProgress } from '../../../src/view/progress.ts';
 import type { View } from '../../../src/view/view.ts';
 import { after, anActionFailure } from '../../support/situations.ts';

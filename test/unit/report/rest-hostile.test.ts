@@ -2,8 +2,8 @@ import { connect, type Socket } from 'node:net';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
-import { ListenError } from '../../../src/report/rest.ts';
-import { mostBodyBytes } from '../../../src/report/rest/body.ts';
+import { ListenError } from '../../../src/report/rest/rest.ts';
+import { mostBodyBytes } from '../../../src/report/http/body.ts';
 import { startRest, type RestUnderTest } from '../../support/rest.ts';
 import { aTurn } from '../../support/turns.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { runbookCodes } from '../../../src/report/runbook.ts';
+import { runbookCodes } from '../../../src/report/manual/runbook.ts';
 import { startRest } from '../../support/rest.ts';
 import { aKey, aTurn, nowMs, nowWallMs, someKeys } from '../../support/turns.ts';
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { AgentEvent } from '../../../src/report/event.ts';
+import type { AgentEvent } from '../../../src/report/event/event.ts';
 import { mostEachMinute, withFewRefusals } from '../../../src/report/rest/refusals.ts';
 
 beforeEach(() => void vi.useFakeTimers());

@@ -6,7 +6,7 @@ import { processTerminal } from '../../../src/cli/terminal/terminal.ts';
 import { problemEntries } from '../../../src/domain/runbook/problems.ts';
 import { symptoms } from '../../../src/domain/runbook/symptoms.ts';
 import { runbookPage } from '../../../src/report/page/runbook-page.ts';
-import { entryOf, runbookCodes, runbookDocument } from '../../../src/report/runbook.ts';
+import { entryOf, runbookCodes, runbookDocument } from '../../../src/report/manual/runbook.ts';
 
 const root = new URL('../../../', import.meta.url);
 

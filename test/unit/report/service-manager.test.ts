@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { serviceManager } from '../../../src/report/service-manager.ts';
+import { serviceManager } from '../../../src/report/service/service-manager.ts';
 import { eventually } from '../../support/eventually.ts';
 
 let folder: string;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { notifyLines, statusOf } from '../../../src/report/service-status.ts';
+import { notifyLines, statusOf } from '../../../src/report/service/service-status.ts';
 import type { Problem } from '../../../src/domain/problem.ts';
 import { aTurn, nowMs, someKeys } from '../../support/turns.ts';
 

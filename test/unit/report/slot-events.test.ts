@@ -1,8 +1,8 @@
 import { saidSlot } from '../../../src/domain/check.ts';
 import { describe, expect, test } from 'vitest';
 import type { SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
-import { slotEventsBetween, type ToldSlots, verdictEvents } from '../../../src/report/slot-events.ts';
-import { wordsOf } from '../../../src/report/wording.ts';
+import { slotEventsBetween, type ToldSlots, verdictEvents } from '../../../src/report/changes/slot-events.ts';
+import { wordsOf } from '../../../src/report/words/wording.ts';
 import type { View } from '../../../src/view/view.ts';
 import { aKey, aStatus, aView, nowMs, nowWallMs, someKeys, because } from '../../support/turns.ts';
 

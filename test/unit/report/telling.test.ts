@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
-import { tellTurns } from '../../../src/report/telling.ts';
-import { wordsOf } from '../../../src/report/wording.ts';
+import { tellTurns } from '../../../src/report/changes/telling.ts';
+import { wordsOf } from '../../../src/report/words/wording.ts';
 import { aKey, aStatus, aTurn, nowMs, nowWallMs, someKeys } from '../../support/turns.ts';
 
 test('the loss of a slot wakes people once, also when a new leader writes it down anew; then they are told where it ends', () => {

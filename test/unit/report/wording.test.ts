@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { SaidSlot } from '../../../src/domain/check.ts';
-import type { EventKind, EventKinds, EventOf, LeadershipChange } from '../../../src/report/event.ts';
-import { wordsOf } from '../../../src/report/wording.ts';
+import type { EventKind, EventKinds, EventOf, LeadershipChange } from '../../../src/report/event/event.ts';
+import { wordsOf } from '../../../src/report/words/wording.ts';
 
 type Example<K extends EventKind> = readonly [data: EventKinds[K], level: string, sentence: string];
 

@@ -3,7 +3,7 @@ import type { AgentConfig } from '../../../config/agent.ts';
 import type { ServerLook } from '../../../domain/server.ts';
 import { majorOf } from '../../../domain/version.ts';
 import { modeOf } from '../../../plan/advice.ts';
-import { ownerOf } from '../../../postgres/control/server-user.ts';
+import { ownerOf } from '../../../postgres/files/server-user.ts';
 import { freshLook } from '../../../view/select.ts';
 import type { View } from '../../../view/view.ts';
 import type { Finding } from '../checkup.ts';

@@ -3,8 +3,8 @@ import { delimiter, join } from 'node:path';
 import { inProse } from '../../../base/command.ts';
 import { listed } from '../../../base/listed.ts';
 import type { AgentConfig } from '../../../config/agent.ts';
-import { findServer } from '../../../postgres/control/server-processes.ts';
-import type { Account } from '../../../postgres/control/server-user.ts';
+import { findServer } from '../../../postgres/files/server-processes.ts';
+import type { Account } from '../../../postgres/files/server-user.ts';
 import type { Finding } from '../checkup.ts';
 import { warning } from './members.ts';
 

@@ -3,7 +3,7 @@ import { inProse, shell, typed } from '../../../base/command.ts';
 import { describeError } from '../../../base/errors.ts';
 import { isSameHost } from '../../../domain/url.ts';
 import { NoPasswordError } from '../../../postgres/connection/client.ts';
-import type { Account } from '../../../postgres/control/server-user.ts';
+import type { Account } from '../../../postgres/files/server-user.ts';
 import type { ServerError } from '../../../postgres/port.ts';
 import type { Finding } from '../checkup.ts';
 import { type ExaminedMember, warning } from './members.ts';

@@ -6,7 +6,7 @@ import { settingsOf } from '../../../postgres/connection/conninfo.ts';
 import { passwordFromFile } from '../../../postgres/connection/passfile.ts';
 import { readSsl } from '../../../postgres/connection/ssl-options.ts';
 import { serverError } from '../../../postgres/connection/trouble.ts';
-import type { Account } from '../../../postgres/control/server-user.ts';
+import type { Account } from '../../../postgres/files/server-user.ts';
 import type { ServerError } from '../../../postgres/port.ts';
 import type { Address, SslSettings } from '../../../postgres/settings.ts';
 import { timeouts } from './members.ts';

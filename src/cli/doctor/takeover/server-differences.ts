@@ -1,6 +1,6 @@
 import { diffArrays } from 'diff';
 import { settingsOf } from '../../../postgres/connection/conninfo.ts';
-import type { ConfPreview } from '../../../postgres/managed/conf-preview.ts';
+import type { ConfPreview } from '../../../postgres/data/conf-preview.ts';
 import { redact } from '../../../base/redact.ts';
 import { difference, type Difference } from './difference.ts';
 

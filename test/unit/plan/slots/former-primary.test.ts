@@ -8,7 +8,7 @@ import { plan } from '../../../../src/plan/plan.ts';
 import { arrivalGaps, withArrivals } from '../../../../src/plan/slots/arrival-gaps.ts';
 import { wantedSlotHistory } from '../../../../src/plan/slots/slot-history.ts';
 import { formerPrimaryReport, withReports } from '../../../../src/plan/slots/unverified.ts';
-import { slotEventsBetween } from '../../../../src/report/slot-events.ts';
+import { slotEventsBetween } from '../../../../src/report/changes/slot-events.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { aDisk, leadConfig, managed, managedKeys } from '../../../support/lead.ts';
 import { after, aStatusWith, statusKey, type Undated, withKeys } from '../../../support/situations.ts';

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { Archive } from '../../../../src/postgres/backup/archive.ts';
+import type { Archive } from '../../../../src/postgres/wal/archive.ts';
 import { stopInManifest } from '../../../../src/postgres/files/backup-label.ts';
 import { endOfOriginal } from '../../../../src/postgres/backup/original-end.ts';
 import { dataDirectory, historyFileName, walFileName } from '../../../../src/postgres/files/data-directory.ts';

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { recoveryEnd, replayedIn } from '../../../../src/postgres/backup/replay-progress.ts';
+import { recoveryEnd, replayedIn } from '../../../../src/postgres/data/replay-progress.ts';
 import { backupBytes } from '../../../../src/postgres/files/backup-size.ts';
 import { dataDirectory } from '../../../../src/postgres/files/data-directory.ts';
 

@@ -2,8 +2,8 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'n
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { privateOwnership } from '../../../../src/postgres/control/server-user.ts';
-import { copyAuthenticationFile, namedIn } from '../../../../src/postgres/upgrade/authentication-file.ts';
+import { privateOwnership } from '../../../../src/postgres/files/server-user.ts';
+import { copyAuthenticationFile, namedIn } from '../../../../src/postgres/conf/authentication-file.ts';
 
 test.each([
   ['local all @admins trust', ['admins']],

@@ -1,0 +1,20 @@
+import { join } from 'node:path';
+import { ownershipOf } from '../files/data-directory.ts';
+import { replaceFile } from '../files/durable-file.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { ownFiles } from '../files/place.ts';
+
+/** The first line tells a look that slotkeeper has closed the server. */
+const closed = `slotkeeper.closed = on
+default_transaction_read_only = on
+# Written by slotkeeper during a promotion or an upgrade, and emptied afterwards.
+`;
+
+/**
+ * Makes transactions read-only by default, or ends that, from the next reload on. The file is emptied, not removed,
+ * because PostgreSQL logs a missing include file at every reload.
+ */
+export async function writeClosedFile({ place }: ManagedContext, state: 'closed' | 'open'): Promise<void> {
+  const text = state === 'closed' ? closed : '';
+  await replaceFile(join(place.configDir, ownFiles.closed), text, await ownershipOf(place.directory));
+}

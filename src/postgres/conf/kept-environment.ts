@@ -1,0 +1,41 @@
+import { privateOwnership } from '../files/server-user.ts';
+import {
+  encodeStartEnvironment,
+  parseStartEnvironment,
+  startEnvironmentOf,
+  type StartEnvironment,
+} from '../control/start-environment.ts';
+import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { textOf } from './server-conf.ts';
+
+/** Marks a server that the agent has started. slotkeeper's own programs must not take the name for a setting. */
+export const startedByAgent = { STARTED_BY: 'slotkeeper' } as const;
+
+/**
+ * Saves the environment and limits of a server that somebody else started. A unit file may set variables that
+ * `archive_command` needs. They are kept beside the data, because every later start by the agent must use them, too.
+ */
+export async function saveStartEnvironment({ place, user }: ManagedContext, pid: number): Promise<void> {
+  const found = await startEnvironmentOf(pid);
+  if (found === null || found.environment['STARTED_BY'] === startedByAgent.STARTED_BY) return;
+  const text = encodeStartEnvironment(found);
+  if ((await textOf(place.environment)) !== text)
+    await replaceStored('startEnvironment', place.environment, text, privateOwnership(user)).catch(nullWhenNewer);
+}
+
+/** Null = only the agent has started the server. */
+export async function savedStartEnvironment({
+  place,
+}: Pick<ManagedContext, 'place'>): Promise<StartEnvironment | null> {
+  return parseStartEnvironment((await textOf(place.environment)) ?? '');
+}
+
+/** For a server that replaces another one: it gets the same environment and limits at each start. */
+export async function copyStartEnvironment(
+  from: Pick<ManagedContext, 'place'>,
+  { place, user }: ManagedContext,
+): Promise<void> {
+  const text = await textOf(from.place.environment);
+  if (text !== null) await replaceStored('startEnvironment', place.environment, text, privateOwnership(user));
+}

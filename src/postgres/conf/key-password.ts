@@ -1,0 +1,20 @@
+import { privateOwnership } from '../files/server-user.ts';
+import { replaceFile } from '../files/durable-file.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { textOf } from './server-conf.ts';
+
+/**
+ * The environment in which a program that uses libpq finds a role's `sslpassword`. libpq has no variable for it, and a command
+ * line is public, so this writes a private service file beside the password file.
+ */
+export async function keyPasswordEnvironment(
+  { settings, place, user }: ManagedContext,
+  role: 'replication' | 'rewind',
+): Promise<Readonly<Record<string, string>>> {
+  const { keyPassword } = (settings[role] ?? settings.credentials).ssl;
+  if (keyPassword === undefined) return {};
+  const path = `${place.pgpass}.${role}`;
+  const text = `[slotkeeper]\nsslpassword=${keyPassword}\n`;
+  if (text !== (await textOf(path))) await replaceFile(path, text, privateOwnership(user));
+  return { PGSERVICEFILE: path, PGSERVICE: 'slotkeeper' };
+}

@@ -1,0 +1,52 @@
+import { join } from 'node:path';
+import type { DataDirectory } from '../files/data-directory.ts';
+import { isStandbyOnDisk } from '../files/recovery-signal.ts';
+import { textOf } from './server-conf.ts';
+import { ServerError } from '../port.ts';
+import { type FileEntry, fileEntries, hbaObstacle, mayCheckFiles, runningSettings } from '../sql/running-settings.ts';
+import type { Statement } from '../connection/statement.ts';
+import { missingLibraries } from './libraries.ts';
+import { tlsObstacle } from './tls-check.ts';
+
+/** A session checks these against the catalog or an extension. An invalid value does not prevent a start. */
+const checkedInSessions = /\.|^(default_(text_search_config|tablespace|table_access_method)|temp_tablespaces)$/;
+
+/**
+ * Checks a standby before a restart that no operator has requested. Such a restart must not apply pending changes, so
+ * this resolves to the settings that have to be pinned to their present values. Throws if the server would not come
+ * back as a standby, or if a check fails.
+ */
+export async function checkUnattendedRestart(
+  directory: DataDirectory,
+  major: number,
+  ask: <Result>(statement: Statement<Result>) => Promise<Result>,
+): Promise<ReadonlyMap<string, string>> {
+  if (!(await isStandbyOnDisk(directory, major))) refuse('standby.signal is missing');
+  const running = await ask(runningSettings());
+  // Without the privilege, only the changes that the server has reloaded are known.
+  const entries = (await ask(mayCheckFiles())) ? await ask(fileEntries()) : null;
+  const inFiles = new Map((entries ?? []).map((entry) => [entry.name, entry]));
+  const pinned = new Map<string, string>();
+  const next = new Map<string, string>();
+  for (const { name, value, needsRestart, isPending, isFromFile } of running) {
+    const entry = inFiles.get(name);
+    const isChanged = isPending || (entry?.hasError ?? (entries !== null && isFromFile));
+    if (needsRestart && isChanged) pinned.set(name, value);
+    next.set(name, needsRestart ? value : (entry?.value ?? value));
+  }
+  const isFatal = ({ name, hasError }: FileEntry): boolean =>
+    hasError && (name === null || !(pinned.has(name) || checkedInSessions.test(name)));
+  const invalid = entries?.find(isFatal);
+  if (invalid !== undefined)
+    refuse(`line ${invalid.line} of ${invalid.file} is invalid (see the view pg_file_settings)`);
+  const obstacle = (entries === null ? null : await ask(hbaObstacle())) ?? (await tlsObstacle(directory.root, next));
+  if (obstacle !== null) refuse(obstacle);
+  const postgres = (await textOf(join(directory.root, 'postmaster.opts')))?.split(' "')[0]?.trim() ?? null;
+  const [missing] = await missingLibraries(postgres, next);
+  if (missing !== undefined) refuse(`shared_preload_libraries names ${missing}, which is not installed`);
+  return pinned;
+}
+
+function refuse(why: string): never {
+  throw new ServerError(`the standby was not stopped, because it would fail to start: ${why}`, 'other', null);
+}

@@ -1,0 +1,13 @@
+import { serverUserOf } from '../files/server-user.ts';
+import { layoutOf } from './layout.ts';
+import { type ManagedContext, oneAtATime } from '../control/managed-context.ts';
+import { placeOf } from '../files/place.ts';
+import type { ManagedServerSettings } from '../managed-settings.ts';
+
+/** For a command that works on a server itself while no agent runs. */
+export async function workOn(settings: ManagedServerSettings): Promise<ManagedContext> {
+  const place = placeOf(settings);
+  const user = await serverUserOf(place.directory.root, settings.user);
+  const layout = await layoutOf(place, settings.configDir, user);
+  return { settings, place: { ...place, ...layout }, user, alone: oneAtATime() };
+}

@@ -1,0 +1,28 @@
+import type { Measured } from '../../domain/progress.ts';
+import type { Place } from '../files/place.ts';
+import type { ServerUser } from '../files/server-user.ts';
+import type { ManagedServerSettings } from '../managed-settings.ts';
+
+/** Finds out how far a copy is; null = it cannot tell now. */
+export type Measure = () => Promise<Measured | null>;
+
+/** What every task on a managed server needs to know. `user` is determined anew for each task. */
+export interface ManagedContext {
+  readonly settings: ManagedServerSettings;
+  readonly place: Place;
+  readonly user: ServerUser;
+  /** Configuration files are written by one work at a time. */
+  readonly alone: <T>(write: () => Promise<T>) => Promise<T>;
+  /** Sets how the running copy is measured from now on. Absent = nobody asks. */
+  readonly measureBy?: (measure: Measure) => void;
+}
+
+/** Runs the tasks one after the other, even if one fails. */
+export function oneAtATime(): ManagedContext['alone'] {
+  let last: Promise<unknown> = Promise.resolve();
+  return (write) => {
+    const next = last.then(write);
+    last = next.catch(() => undefined);
+    return next;
+  };
+}

@@ -1,0 +1,64 @@
+import { join } from 'node:path';
+import type { Clock } from '../../base/clock.ts';
+import { membersOf } from '../../process/process-table.ts';
+import { sendSignal } from '../../process/signals.ts';
+import { runToEnd, type Command } from './command.ts';
+import { pause } from './pause.ts';
+import type { ManagedServerSettings, Program, ProgramOption } from '../managed-settings.ts';
+
+/** A program that is run to its end. */
+export interface ProgramRun extends Omit<Command, 'name' | 'like'> {
+  /** A file of the server's user in which the program's process id is put before it begins. */
+  readonly pidFile?: string;
+}
+
+/** For programs whose output is parsed. Not for initdb, which takes the cluster's locale from this variable. */
+export const inEnglish = { LC_ALL: 'C' } as const;
+
+/** Time for a program that was told to end. */
+const endingMs = 3_000;
+
+/**
+ * Runs a program in a process group of its own; resolves to the end of its output. If it fails, throws with that
+ * output. When the signal is aborted, the whole group is ended before this rejects.
+ */
+export async function runProgram(run: ProgramRun, clock: Clock, signal: AbortSignal): Promise<string> {
+  signal.throwIfAborted();
+  return runToEnd({ ...run, ...withPidFile(run), name: run.file }, async ({ pid }, exited) => {
+    if (pid === undefined) return exited;
+    const onAbort = (): void => void endGroup(pid, clock);
+    // The signal may have been aborted while the output file was being opened.
+    if (signal.aborted) onAbort();
+    else signal.addEventListener('abort', onAbort, { once: true });
+    const ending = await exited;
+    signal.removeEventListener('abort', onAbort);
+    if (!signal.aborted) return ending;
+    await untilGroupIsGone(pid, clock);
+    return 'was canceled';
+  });
+}
+
+export function programFile(settings: ManagedServerSettings, program: Program): string {
+  const name = settings.binNames[program] ?? program;
+  return settings.binDir === null ? name : join(settings.binDir, name);
+}
+
+export function longOptions(options: readonly ProgramOption[]): readonly string[] {
+  return options.map(({ name, value }) => (value === null ? `--${name}` : `--${name}=${value}`));
+}
+
+/** The shell writes its process id and then becomes the program. So the id is on disk before the program begins. */
+function withPidFile({ file, args, pidFile }: ProgramRun): { readonly file: string; readonly args: readonly string[] } {
+  if (pidFile === undefined) return { file, args };
+  return { file: '/bin/sh', args: ['-c', 'echo $$ > "$0" && exec "$@"', pidFile, file, ...args] };
+}
+
+async function endGroup(group: number, clock: Clock): Promise<void> {
+  sendSignal(-group, 'SIGTERM');
+  await pause(clock, endingMs);
+  if (membersOf(group).length > 0) sendSignal(-group, 'SIGKILL');
+}
+
+async function untilGroupIsGone(group: number, clock: Clock): Promise<void> {
+  while (membersOf(group).length > 0) await pause(clock, 20);
+}

@@ -1,0 +1,56 @@
+import { shorten } from '../../base/printable.ts';
+import type { ControlData, DiskState } from '../../domain/disk.ts';
+import { namesIn } from '../files/data-directory.ts';
+import { consumersOnDisk } from './consumers-on-disk.ts';
+import { parseControlData } from '../files/control-data.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { inEnglish, programFile, runProgram } from '../control/program.ts';
+import { isStandbyOnDisk, majorOnDisk } from '../files/recovery-signal.ts';
+import { readLastTerm } from '../files/term-file.ts';
+import { unfinishedWork } from './unfinished.ts';
+import { contentsOf } from '../files/data-entries.ts';
+import { historyOf } from '../wal/timeline-history.ts';
+
+/** What the data directory contains. Throws when this cannot be determined, which must never be taken for an empty directory. */
+export async function inspect(work: ManagedContext, signal: AbortSignal): Promise<DiskState> {
+  const { settings, place } = work;
+  const { directory } = place;
+  const names = await namesIn(directory.root);
+  if (names.length === 0) return { kind: 'empty' };
+  const unfinished = await unfinishedWork(place);
+  if (unfinished !== null) return { kind: 'unfinished', what: unfinished };
+  const contents = await contentsOf(directory.root);
+  if (contents.length === 0) return { kind: 'empty' };
+  const major = await majorOnDisk(directory);
+  if (major === null) return { kind: 'foreign', what: contents.slice(0, 3).map(shorten).join(', ') };
+  const control = await controlData(work, signal);
+  const consumers = await consumersOnDisk(directory, major, control, timelineOf(control));
+  return {
+    kind: 'cluster',
+    control,
+    isStandby: await isStandbyOnDisk(directory, major),
+    isCopy: names.includes('backup_label'),
+    ...(consumers === null ? {} : { consumers }),
+    ...(await readLastTerm(directory, settings.member)),
+    switches: (await historyOf(directory, timelineOf(control))).map(({ timeline, lsn }) => ({ timeline, lsn })),
+  };
+}
+
+export async function controlData(work: ManagedContext, signal: AbortSignal): Promise<ControlData> {
+  return parseControlData(await controlText(work, signal));
+}
+
+/** What pg_controldata prints, in English. */
+export function controlText({ settings, place, user }: ManagedContext, signal: AbortSignal): Promise<string> {
+  const file = programFile(settings, 'pg_controldata');
+  const program = { file, args: [place.directory.root], user, environment: inEnglish };
+  return runProgram(program, settings.clock, signal);
+}
+
+/**
+ * The timeline that the server was on. After a promotion, the latest checkpoint has the old timeline until the next
+ * checkpoint. The minimum recovery point already has the new one.
+ */
+function timelineOf(control: ControlData): number {
+  return Math.max(control.timeline, control.minRecoveryEndTimeline ?? 0);
+}

@@ -1,0 +1,30 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ownershipOf, postmasterPid, type DataDirectory } from './data-directory.ts';
+import { isMissing, replaceFile } from './durable-file.ts';
+import { ServerError } from '../port.ts';
+
+/**
+ * The last known cluster configuration, in case Consul loses it. The file and its format are Patroni's, so that a
+ * cluster that comes from Patroni keeps its configuration. A rewind or a fresh copy keeps this member's own file,
+ * because the source may belong to another cluster.
+ */
+export const savedConfigName = 'patroni.dynamic.json';
+
+/** Null = there is none. */
+export async function readSavedConfig({ root }: DataDirectory): Promise<string | null> {
+  try {
+    return await readFile(join(root, savedConfigName), 'utf8');
+  } catch (error) {
+    if (isMissing(error)) return null;
+    throw error;
+  }
+}
+
+/** Only while a server runs on the data: a directory that waits for a copy must stay empty. */
+export async function writeSavedConfig(directory: DataDirectory, text: string): Promise<void> {
+  if ((await postmasterPid(directory)) === null)
+    throw new ServerError('save the cluster configuration: no server is running there', 'not_running', null);
+  if ((await readSavedConfig(directory)) === text) return;
+  await replaceFile(join(directory.root, savedConfigName), text, await ownershipOf(directory));
+}

@@ -1,0 +1,92 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { z } from 'zod';
+import type { NotesOnDisk } from '../../domain/disk.ts';
+import { parseStored, stamped } from '../../domain/stored-format.ts';
+import { type DataDirectory, ownershipOf, postmasterPid } from './data-directory.ts';
+import { isMissing } from './durable-file.ts';
+import { refuseNewerFile, removeStored, replaceStored } from './stored-file.ts';
+import { ServerError } from '../port.ts';
+import { systemIdentifierIn } from './control-data.ts';
+import { ownFiles } from './place.ts';
+
+const termFile = z.object({
+  member: z.string(),
+  systemIdentifier: z.string(),
+  /** Null = the data was made here, and nobody has led with it yet. */
+  term: z.number().int().nonnegative().nullable(),
+});
+
+type TermFile = z.infer<typeof termFile>;
+
+/**
+ * The last term in which the server may have accepted writes (L7), and whether it is a new cluster that never has. A
+ * file of another member or another cluster came with a copy, and says nothing about this server. Throws when the file
+ * cannot be read: without it, diverged data could rejoin.
+ */
+export async function readLastTerm(
+  directory: DataDirectory,
+  member: string,
+): Promise<Pick<NotesOnDisk, 'term' | 'isUnled'>> {
+  const path = join(directory.root, ownFiles.term);
+  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+    if (isMissing(error)) return null;
+    throw error;
+  });
+  if (text === null) return { term: null, isUnled: false };
+  await refuseNewerFile('term', path);
+  const file = parse(text);
+  if (file === null) throw new Error(`${path} has an invalid format`);
+  const { term, ...place } = file;
+  const isOurs = file.member === member && file.systemIdentifier === (await systemIdentifierIn(directory));
+  return { term: isOurs && term !== null ? { ...place, term } : null, isUnled: isOurs && term === null };
+}
+
+/** On disk when this resolves. `term`: null = made here by initdb, and led by nobody yet. */
+export async function writeTerm(directory: DataDirectory, member: string, term: number | null): Promise<void> {
+  const contents: TermFile = { member, systemIdentifier: await systemIdentifierIn(directory), term };
+  const path = join(directory.root, ownFiles.term);
+  await replaceStored('term', path, `${JSON.stringify(stamped('term', contents))}\n`, await ownershipOf(directory));
+}
+
+/** Unlike a term, the scope is also valid for copies of the data. */
+const scopeFile = z.object({ systemIdentifier: z.string(), scope: z.string() });
+
+/** The scope under which the data was last led; null = none is known. */
+export async function readScope(directory: DataDirectory): Promise<string | null> {
+  try {
+    const path = join(directory.root, ownFiles.scope);
+    const file = scopeFile.parse(parseStored('scope', await readFile(path, 'utf8'), path));
+    return file.systemIdentifier === (await systemIdentifierIn(directory)) ? file.scope : null;
+  } catch (error) {
+    if (isMissing(error)) return null;
+    throw error;
+  }
+}
+
+/** Only while a server runs on the data: a directory that waits for a copy must stay empty. */
+export async function writeScope(directory: DataDirectory, scope: string): Promise<void> {
+  if ((await postmasterPid(directory)) === null)
+    throw new ServerError('record the scope: no server is running there', 'not_running', null);
+  if ((await readScope(directory).catch(() => null)) === scope) return;
+  const contents = { systemIdentifier: await systemIdentifierIn(directory), scope };
+  await replaceStored(
+    'scope',
+    join(directory.root, ownFiles.scope),
+    `${JSON.stringify(stamped('scope', contents))}\n`,
+    await ownershipOf(directory),
+  );
+}
+
+/** A cluster that is made from another one's backup belongs to no scope yet. */
+export async function forgetScope({ root }: DataDirectory): Promise<void> {
+  await removeStored('scope', join(root, ownFiles.scope));
+}
+
+function parse(text: string): TermFile | null {
+  try {
+    return termFile.safeParse(JSON.parse(text)).data ?? null;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,50 @@
+import type { SlotHistoryEntry } from '../../domain/cluster.ts';
+import { minLsn } from '../../domain/lsn.ts';
+import type { Gap } from '../../domain/slot.ts';
+
+/** A gap, and the entry that first recorded it. */
+interface Loss {
+  gap: Gap;
+  readonly entry: SlotHistoryEntry;
+}
+
+/**
+ * The history as people read it, with each loss once. The key only grows: it gets a further record of a loss when its start is
+ * known better, and when the slot is recreated, which ends it. Such records are merged into the first.
+ */
+export function withEachLossOnce(entries: readonly SlotHistoryEntry[]): readonly SlotHistoryEntry[] {
+  const latest = new Map<string, Loss>();
+  const isFirstRecord = (loss: Loss): boolean => {
+    const known = latest.get(loss.gap.slot);
+    const isKnown = known !== undefined && isSameLoss(known, loss);
+    if (isKnown) known.gap = merged(known.gap, loss.gap);
+    else latest.set(loss.gap.slot, loss);
+    return !isKnown;
+  };
+  return entries
+    .map((entry) => ({ entry, losses: entry.gaps.map((gap): Loss => ({ gap, entry })).filter(isFirstRecord) }))
+    .filter(({ entry, losses }) => losses.length > 0 || !hasOnlyGaps(entry))
+    .map(({ entry, losses }) => ({ ...entry, gaps: losses.map(({ gap }) => gap) }));
+}
+
+function isSameLoss({ gap: first, entry }: Loss, { gap: next, entry: later }: Loss): boolean {
+  if (first.to !== null) return false;
+  const isSameStart = next.from === first.from;
+  if (next.to === null)
+    return isSameStart || later === entry || (later.timeline === entry.timeline && next.from < first.from);
+  // An unverified slot still exists, so a bounded gap does not show that it was recreated.
+  const exists = entry.slots.some(
+    ({ slot, verdict, position }) => slot === first.slot && verdict.kind === 'not_ready' && position !== null,
+  );
+  return isSameStart && later !== entry && !exists;
+}
+
+function merged(first: Gap, next: Gap): Gap {
+  const why = first.why.includes(next.why) ? first.why : `${first.why}; ${next.why}`;
+  return { slot: first.slot, from: minLsn(first.from, next.from), to: next.to, why };
+}
+
+function hasOnlyGaps({ slots, gaps, drops, undone, unverified, writableFrom, formerSite }: SlotHistoryEntry): boolean {
+  const others = drops ?? undone ?? unverified ?? writableFrom ?? formerSite;
+  return gaps.length > 0 && slots.length === 0 && others === undefined;
+}

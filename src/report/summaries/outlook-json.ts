@@ -1,0 +1,45 @@
+import type { Outlook, SlotOutlook } from '../../cluster/outlook.ts';
+import { codeOf, sentenceOf, type Reason } from '../../domain/reason.ts';
+import { sayOutlook } from '../../plan/outlook-words.ts';
+import { redact } from '../../base/redact.ts';
+
+/** The outlook for `GET /failover-outlook` and `slotkeeper status --json`. */
+export function outlookToJson(outlook: Outlook): Readonly<Record<string, unknown>> {
+  const { leader, split, promotes, successor, orElse, reason, takesOverMs, afterHostLossMs } = outlook;
+  const { lacks, writing, slotsUnknown, standbys } = outlook;
+  return {
+    sentence: redact(sayOutlook(outlook)),
+    leader,
+    ...(split === null ? {} : { primaries: split.primaries, fix: split.fix }),
+    ...(writing === null ? {} : { writing }),
+    ...(outlook.failsafeLeader === undefined ? {} : { failsafe_leader: outlook.failsafeLeader }),
+    ...(outlook.replay === undefined ? {} : { replay: outlook.replay }),
+    ...(outlook.promotion === undefined
+      ? {}
+      : { promote_command: outlook.promotion.command, still_streaming: outlook.promotion.stillStreaming }),
+    promotes,
+    successor,
+    or_else: orElse,
+    ...reasonToJson(reason),
+    takes_over_ms: takesOverMs,
+    after_host_loss_ms: afterHostLossMs,
+    lost_bytes: lacks === null ? 0 : Number(lacks),
+    ...(outlook.silent.length === 0 ? {} : { silent_standbys: outlook.silent }),
+    slots: outlook.slots.map(slotToJson),
+    slots_unknown: slotsUnknown === null ? null : sentenceOf(slotsUnknown),
+    standbys: standbys.map(({ member, unfit, slots }) => ({
+      member,
+      can_take_over: unfit === null,
+      ...reasonToJson(unfit),
+      slots: slots.map(slotToJson),
+    })),
+  };
+}
+
+function slotToJson({ slot, outcome, on, reason, fix }: SlotOutlook): Readonly<Record<string, unknown>> {
+  return { slot, outcome, on, ...reasonToJson(reason), ...(fix === null ? {} : { fix }) };
+}
+
+function reasonToJson(reason: Reason | null): Readonly<Record<string, unknown>> {
+  return reason === null ? {} : { code: codeOf(reason), reason: redact(sentenceOf(reason)) };
+}
