@@ -12,7 +12,8 @@ export default class Tally {
     const tests = [...module.children.allTests('failed')].map((test) => [test.name, test.result().errors]);
     for (const [name, [error]] of [...suites, ...tests]) {
       if (error === undefined) continue;
-      const message = error.message.replace(/\s+/g, ' ').slice(0, 400);
+      // The cause is often at the end, in the last lines of a quoted log.
+      const message = error.message.replace(/\s+/g, ' ').replace(/^(.{300}).{3,}(.{500})$/, '$1 … $2');
       this.#failures.push(`FAILED ${module.relativeModuleId}${name === undefined ? '' : ` > ${name}`}: ${message}`);
       console.log(this.#failures.at(-1));
     }

@@ -7,24 +7,41 @@ import process from 'node:process';
 const firstPort = 10_240;
 const lastPort = 31_999;
 
-// Several test processes look for ports at the same time, and there is a moment between the probe and the server's own
-// bind. Processes that run together have near pids, so each begins in a block of its own.
-const blockSize = 64;
+// A port stays with its server while that is stopped, so a probe cannot tell whether another test process owns it.
+// Each process therefore reserves whole blocks, by listening on the first port of the block until it exits.
+const blockSize = 32;
 const blocks = Math.floor((lastPort - firstPort + 1) / blockSize);
 
-const handedOut = new Set<number>();
+const reserved: number[] = [];
 
-/** A loopback port that is free for TCP and UDP and that this process has not handed out before. */
+/** A loopback port that is free for TCP and UDP, and that no running test process has handed out. */
 export async function freePort(): Promise<number> {
-  const start = (process.pid % blocks) * blockSize;
-  const size = blocks * blockSize;
-  for (let step = 0; step < size; step += 1) {
-    const port = firstPort + ((start + step) % size);
-    if (handedOut.has(port)) continue;
-    handedOut.add(port);
-    if ((await isFreeForTcp(port)) && (await isFreeForUdp(port))) return port;
+  for (;;) {
+    const port = reserved.shift();
+    if (port === undefined) await reserveBlock();
+    else if ((await isFreeForTcp(port)) && (await isFreeForUdp(port))) return port;
+  }
+}
+
+async function reserveBlock(): Promise<void> {
+  for (let step = 0; step < blocks; step += 1) {
+    const first = firstPort + ((process.pid + step) % blocks) * blockSize;
+    if (!(await holdUntilExit(first))) continue;
+    for (let port = first + 1; port < first + blockSize; port += 1) reserved.push(port);
+    return;
   }
   throw new Error(`no free port between ${firstPort} and ${lastPort}`);
+}
+
+function holdUntilExit(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const holder = createServer((socket) => socket.destroy());
+    holder.once('error', () => resolve(false));
+    holder.listen({ host: '127.0.0.1', port, exclusive: true }, () => {
+      holder.unref();
+      resolve(true);
+    });
+  });
 }
 
 function isFreeForTcp(port: number): Promise<boolean> {
