@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // The way into everything: runs straight after a clone, before anything is installed, so it needs Node.js alone.
 //
-//   node scripts/bootstrap.js setup|demo|test|bench|compare|build|check [...]
+//   node scripts/bootstrap.js setup|demo|test|bench|compare|build|watch|check [...]
 //
 // This file only looks at the version of Node.js, in words that an old one understands too; the rest is in tasks.js.
 

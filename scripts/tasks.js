@@ -60,8 +60,7 @@ const tasks = {
     if (!isInstalledElsewhere(root, process.env)) return;
     undoGlobalLink(root, process.env);
     await installDependencies();
-    // Type checking takes most of the compiler's time and memory, and does not change its output.
-    await build(['--noCheck']);
+    await build();
   },
 
   /** What people install. Arguments: see scripts/package.ts. */
@@ -71,10 +70,31 @@ const tasks = {
     await runTypeScript('scripts/package.ts', args);
   },
 
-  async check() {
+  /** Arguments: the names of checks; by default all. */
+  async check(names) {
+    const unknown = names.find((name) => !Object.hasOwn(checks, name));
+    if (unknown !== undefined) {
+      console.error(`slotkeeper: there is no check "${unknown}"; the checks are ${Object.keys(checks).join(', ')}`);
+      process.exitCode = 64;
+      return;
+    }
     await installDependencies();
-    const { failed } = await check();
+    const { failed } = await check(names.length > 0 ? names : undefined);
     if (failed > 0) process.exitCode = 1;
+  },
+
+  /** Builds and checks types after every change, until it is interrupted. */
+  async watch() {
+    await installDependencies();
+    const { afterEachChange } = await import('./watch.js');
+    await afterEachChange(['src', 'test', 'scripts'], async () => {
+      await build().catch((error) => {
+        if (!(error instanceof ChildFailed)) throw error;
+      });
+      if (interruptedBy === undefined) await check(['types', 'page']);
+      if (interruptedBy !== undefined) throw new ChildFailed('watch', 128 + constants.signals[interruptedBy], false);
+      say('waiting for changes');
+    });
   },
 
   /** Without arguments the tour, or where CI is set, CI's selection and all checks. Arguments: see test-selection.ts. */
@@ -91,8 +111,7 @@ const tasks = {
     const packages = new Set(suites.flatMap((suite) => suite.packages ?? []));
     if (packages.size > 0) await tasks.package(['--fast', ...packages]);
     const isWholeRun = args.every((arg) => arg === '--ci' || arg === '--long');
-    // The check `types` covers the source, so the build that the tests wait for need not repeat it.
-    if (isWholeRun) await build(['--noCheck']);
+    if (isWholeRun) await build();
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
     const [checks, tests] = await Promise.all([
       isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined) : { passed: 0, failed: 0 },
@@ -206,7 +225,11 @@ function whyInstall() {
 
 // --- build ---
 
-async function build(compilerOptions = []) {
+/** TypeScript 7, a native program. The package `typescript` is version 6, whose API the linter and some tests need. */
+const compiler = 'typescript-native/bin/tsc';
+
+/** Does not check types: that is the check `types`. */
+async function build() {
   const sources = filesBelow('src');
   const fingerprint = createHash('sha256');
   for (const file of [...sources, 'tsconfig.json', 'tsconfig.build.json', 'package-lock.json']) {
@@ -219,9 +242,7 @@ async function build(compilerOptions = []) {
   say('building');
   // What runs in browsers has types of its own.
   for (const project of ['tsconfig.build.json', join('src', 'page')]) {
-    await run(process.execPath, [join('node_modules', 'typescript', 'bin', 'tsc'), '-p', project, ...compilerOptions], {
-      explain: true,
-    });
+    await run(process.execPath, [join('node_modules', compiler), '-p', project, '--noCheck'], { explain: true });
   }
   const outputs = new Set(['.built-from']);
   for (const source of sources) {
@@ -248,8 +269,8 @@ function filesBelow(folder) {
 // --- checks and tests ---
 
 const checks = {
-  types: ['typescript/bin/tsc', '-p', '.'],
-  page: ['typescript/bin/tsc', '-p', 'src/page', '--noEmit'],
+  types: [compiler, '-p', '.', '--incremental'],
+  page: [compiler, '-p', 'src/page', '--noEmit'],
   lint: ['eslint/bin/eslint.js', '.'],
   format: ['prettier/bin/prettier.cjs', '--check', '--log-level', 'warn', '.'],
 };
