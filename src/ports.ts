@@ -272,7 +272,6 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
       site: config.site,
       tags: config.tags,
       agentVersion,
-      canRestart: true,
       registerService: consul.registerService,
       ha: config.ha === 'manage' ? 'manage' : 'observe',
       managed: managedSelf(config),

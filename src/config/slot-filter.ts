@@ -29,11 +29,6 @@ export function parseSlotFilter(raw: string): ParsedSlotFilter {
   return { terms, mistakes };
 }
 
-/** The text form of a filter, as `parseSlotFilter` reads it. */
-export function formatSlotFilter(terms: readonly SlotFilterTerm[]): string {
-  return terms.map((term) => `${term.key}:${term.value}`).join(',');
-}
-
 function readTerm(part: string): SlotFilterTerm | string {
   if (part === '') return 'an empty term (a doubled, leading or trailing comma)';
   const colon = part.indexOf(':');

@@ -40,8 +40,6 @@ export interface Self {
   readonly site: string | null;
   readonly tags: Tags;
   readonly agentVersion: string;
-  /** Whether the agent can stop and start its server. Copying slots by file needs this. */
-  readonly canRestart: boolean;
   readonly registerService: boolean;
   /** `manage`: slotkeeper promotes and demotes; `observe`: somebody else does. */
   readonly ha: 'manage' | 'observe';

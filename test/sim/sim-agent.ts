@@ -31,7 +31,6 @@ export function agentSettings(name: string, tags: Partial<Tags>): AgentSettings 
       site: null,
       tags: tagsFrom(tags),
       agentVersion: '0.0.0',
-      canRestart: true,
       registerService: true,
       ha: 'observe',
       managed: null,

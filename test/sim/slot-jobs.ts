@@ -1,5 +1,6 @@
 import { formatLsn, type Lsn, minLsn } from '../../src/domain/lsn.ts';
-import { advanceCanBeStopped, majorOf } from '../../src/domain/version.ts';
+import { majorOf } from '../../src/domain/version.ts';
+import { advanceCanBeStopped } from '../support/advance-timeout.ts';
 import { ServerError } from '../../src/postgres/port.ts';
 import { sqlstate } from '../../src/postgres/connection/sqlstate.ts';
 import { decode } from './decoding.ts';

@@ -37,7 +37,6 @@ export function aSelf(name: string, over: Partial<Self> = {}): Self {
     site: null,
     tags: noTags,
     agentVersion: '0.1.0',
-    canRestart: true,
     registerService: true,
     ha: 'observe',
     managed: null,

@@ -87,7 +87,6 @@ export const heldReasons = {
   copied_lately: () => 'it was copied recently',
   could_not_be_copied: ({ message }: { readonly message: string }) => `it could not be copied: ${message}`,
   restart_forbidden: () => 'failover_slots.restart does not allow the restart that a file copy needs',
-  no_way_to_restart: () => 'the agent cannot restart the server without postgresql.bin_dir or restart commands',
   replay_paused: () => 'replay is paused on this standby',
   other_major: ({ here, primary }: { readonly here: string; readonly primary: string }) =>
     `slot files differ between PostgreSQL ${here} (this server) and ${primary} (the primary)`,

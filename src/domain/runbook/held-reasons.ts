@@ -148,10 +148,6 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
     means: 'Copying the slot requires a restart of this standby, which the configuration forbids.',
     toDo: 'Run `slotkeeper edit-config --set failover_slots.restart=allow`.',
   },
-  no_way_to_restart: {
-    means: 'A file copy requires a restart, and the agent has no way to restart this server.',
-    toDo: "Set `postgresql.bin_dir` in the agent's file.",
-  },
   replay_paused: { means: 'WAL replay is paused on this standby.', toDo: 'Run `SELECT pg_wal_replay_resume()`.' },
   other_major: {
     means: 'Slot files can be copied only between servers of the same major version.',

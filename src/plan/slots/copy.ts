@@ -121,7 +121,6 @@ function obstacleOf(view: View, look: ServerLook): Reason | null {
   if (config.pause) return { code: 'paused' };
   // The leader and the turn may have changed since Consul last answered.
   if (view.consul.contact.kind !== 'good') return { code: 'consul_silent' };
-  if (!view.self.canRestart) return { code: 'no_way_to_restart' };
   if (look.settings.primarySlotName === '') return { code: 'no_primary_slot_name' };
   if (!look.settings.hotStandbyFeedback) return { code: 'feedback_not_on' };
   if (look.replayPaused) return { code: 'replay_paused' };

@@ -53,12 +53,17 @@ const entries: ReadonlyMap<string, Entry> = new Map(
   ),
 );
 
+/** Codes that a release documented and no agent reports. `slotkeeper explain` still accepts them. */
+const retired: ReadonlyMap<string, Entry> = new Map([
+  ['no_way_to_restart', { means: 'No agent reports this code: every agent can restart its server for a file copy.' }],
+]);
+
 /** All codes, in the order of the runbook. */
 export const runbookCodes: readonly string[] = [...entries.keys()];
 
 /** The entry of a code; null = there is no such code. */
 export function entryOf(code: string): Entry | null {
-  return entries.get(code) ?? null;
+  return entries.get(code) ?? retired.get(code) ?? null;
 }
 
 /** The address of the runbook on an agent, by its `api_url`. Each code is the name of its entry there. */

@@ -41,14 +41,6 @@ export interface KnownOfSlots {
   readonly firstPositions: ReadonlyMap<string, Lsn>;
 }
 
-/** For a look without a view. */
-export const nothingKnown: KnownOfSlots = {
-  isTouched: () => false,
-  isUntold: () => false,
-  reports: null,
-  firstPositions: new Map(),
-};
-
 /**
  * The ledger after a look, which may prove that decoding from a slot loses nothing (FACTS 2). On a primary every slot was created
  * or used there. On a standby the proof is a serialized snapshot on disk, a start where no transaction ran, or a restart position

@@ -6,7 +6,8 @@ import type { LogicalSlot } from '../../../src/domain/slot.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
-import { emptyLedger, ledgerAfterLook, nothingKnown } from '../../../src/view/slots/ledger.ts';
+import { emptyLedger, ledgerAfterLook } from '../../../src/view/slots/ledger.ts';
+import { nothingKnown } from '../../support/nothing-known.ts';
 import { eachPostgres, localServer, logicalSlot, never } from './servers.ts';
 
 /**

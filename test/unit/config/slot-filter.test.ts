@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { formatSlotFilter, parseSlotFilter } from '../../../src/config/slot-filter.ts';
+import { parseSlotFilter } from '../../../src/config/slot-filter.ts';
 import { matchesFilter, matchesLike } from '../../../src/domain/slot-filter.ts';
 
 describe('a filter in the grammar of pg_failover_slots', () => {
@@ -43,7 +43,8 @@ describe('a filter in the grammar of pg_failover_slots', () => {
     const term = fc.record({ key, value: fc.stringMatching(/^[a-z0-9_]{1,20}$/) });
     fc.assert(
       fc.property(fc.array(term), (terms) => {
-        expect(parseSlotFilter(formatSlotFilter(terms))).toEqual({ terms, mistakes: [] });
+        const text = terms.map((each) => `${each.key}:${each.value}`).join(',');
+        expect(parseSlotFilter(text)).toEqual({ terms, mistakes: [] });
       }),
     );
   });

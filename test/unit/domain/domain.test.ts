@@ -10,7 +10,7 @@ import { matchesFilter, matchesLike } from '../../../src/domain/slot-filter.ts';
 import type { SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
 import { slotNameFromMemberName, slotNamePattern, tableSyncSlotPattern } from '../../../src/domain/slot.ts';
 import { tagsFrom } from '../../../src/domain/tags.ts';
-import { advanceCanBeStopped, majorOf, versionText } from '../../../src/domain/version.ts';
+import { majorOf, versionText } from '../../../src/domain/version.ts';
 import { xidPrecedes, xidPrecedesOrEquals } from '../../../src/domain/xid.ts';
 
 describe('lsn', () => {
@@ -131,19 +131,6 @@ describe('the filter of slots', () => {
 describe('versions', () => {
   test('in words', () => {
     expect([majorOf(150_018), versionText(150_018), versionText(110_000)]).toEqual([15, '15.18', '11.0']);
-  });
-
-  test.each([
-    [110_022, false],
-    [120_019, false],
-    [130_021, false],
-    [130_022, true],
-    [150_013, false],
-    [150_014, true],
-    [170_006, true],
-    [180_000, true],
-  ])('an advance on %i can be stopped: %s', (version, expected) => {
-    expect(advanceCanBeStopped(version)).toBe(expected);
   });
 });
 

@@ -7,7 +7,8 @@ import { decodeLedger, encodeLedger, withPlacedSlots } from '../../../src/postgr
 import { createMappingCheck } from '../../../src/postgres/mappings/mapping-check.ts';
 import { logicalSlots } from '../../../src/view/select.ts';
 import { undecodableBecause } from '../../../src/view/slots/decodable.ts';
-import { ledgerAfterLook, nothingKnown } from '../../../src/view/slots/ledger.ts';
+import { ledgerAfterLook } from '../../../src/view/slots/ledger.ts';
+import { nothingKnown } from '../../support/nothing-known.ts';
 import { systemClock } from '../../support/system-clock.ts';
 import { aLedger, aLogicalSlot, aPrimaryLook, aStandbyLook } from '../../support/turns.ts';
 

@@ -76,3 +76,8 @@ test('explain names the code that a slip was meant to be', () => {
   });
   expect(said('nonsense').text).toContain('slotkeeper explain all lists the codes');
 });
+
+test('a code that only a release documented is explained, but not listed', () => {
+  expect(entryOf('no_way_to_restart')?.means).toMatch(/^No agent reports this code/);
+  expect(runbookCodes).not.toContain('no_way_to_restart');
+});

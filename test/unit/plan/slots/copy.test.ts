@@ -23,7 +23,6 @@ import {
   aLogicalSlot,
   aMember,
   aPhysicalSlot,
-  aSelf,
   aStandbyLook,
   aStatus,
   aView,
@@ -78,7 +77,6 @@ describe('what keeps a slot from being copied', () => {
       /restart does not allow/,
     ],
     ['pause', ready(none, { config: aConfig({ pause: true }) }), 'copy of orders', /paused/],
-    ['no means to restart', ready(none, { self: aSelf('beta', { canRestart: false }) }), 'copy of orders', /bin_dir/],
     [
       'no physical slot',
       ready({ ...none, settings: { ...standby, primarySlotName: '' } }),

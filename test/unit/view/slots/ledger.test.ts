@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { LedgerSlot } from '../../../../src/domain/local.ts';
 import type { ServerLook, SettingChange } from '../../../../src/domain/server.ts';
-import { ledgerAfterLook, nothingKnown } from '../../../../src/view/slots/ledger.ts';
+import { ledgerAfterLook } from '../../../../src/view/slots/ledger.ts';
+import { nothingKnown } from '../../../support/nothing-known.ts';
 import { after, done } from '../../../support/situations.ts';
 import { aLedger, aLogicalReport, aLogicalSlot, aPrimaryLook, aStandbyLook, aView } from '../../../support/turns.ts';
 
