@@ -1,10 +1,10 @@
 import { afterAll, describe, expect, test } from 'vitest';
-import { Writer } from '../../demo/writer.ts';
-import { leaderName } from '../../../src/domain/cluster.ts';
-import { askAgent, timeoutMs } from '../../support/cluster-state.ts';
-import { twoStandbys, useCluster } from '../../support/cluster.ts';
-import { eventually } from '../../support/eventually.ts';
-import { refereeOf } from '../../support/verdict/referee.ts';
+import { Writer } from '../demo/writer.ts';
+import { leaderName } from '../../src/domain/cluster.ts';
+import { askAgent, timeoutMs } from '../support/cluster-state.ts';
+import { twoStandbys, useCluster } from '../support/cluster.ts';
+import { eventually } from '../support/eventually.ts';
+import { refereeOf } from '../support/verdict/referee.ts';
 
 /** The longest lease that a leader can have here, in which it stops when it is not agreed with any more. */
 const leaseMs = 10_000;
