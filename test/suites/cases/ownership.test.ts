@@ -31,7 +31,10 @@ describe.each([15, 17])('whose slot it is, PostgreSQL %i', (major) => {
     await untilSlots(serverOf('beta'), { lacks: ['busy'] });
   });
 
-  test.runIf(major >= 16)('a slot that a consumer made on a standby is left alone, and told', async () => {
+  // Earlier versions cannot decode on a standby.
+  if (major < 16) return;
+
+  test('a slot that a consumer made on a standby is left alone, and told', async () => {
     const making = serverOf('beta').query(`select pg_create_logical_replication_slot('warehouse', 'test_decoding')`);
     await eventually(
       async () => {
