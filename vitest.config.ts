@@ -21,7 +21,7 @@ export default defineConfig({
       test: {
         name,
         include: filesOf(suite),
-        exclude: extent === 'long' ? [] : [`test/${suite.folder}/long/**`],
+        exclude: extent === 'long' || extent === 'release' ? [] : [`test/${suite.folder}/long/**`],
         // The integration suite tests single adapters, not clusters.
         setupFiles: suite.serverless || name === 'integration' ? [] : ['test/support/verdict/setup.ts'],
         testTimeout: suite.timeoutMinutes * 60_000,

@@ -3,13 +3,13 @@
 import process from 'node:process';
 import { BinaryNotFound } from '../test/sandbox/binaries.ts';
 import { findConsul, findPostgres } from '../test/sandbox/locate.ts';
-import { isCiSelection } from '../test/support/extent.ts';
+import { isStrict } from '../test/support/extent.ts';
 import { managedMajors, postgresMajors } from '../test/support/majors.ts';
 
 const say = (line: string): void => console.log(`slotkeeper: ${line}`);
 
 const given = process.argv.slice(2).map(Number);
-const majors = given.length > 0 ? given : new Set([...postgresMajors(), ...(isCiSelection ? managedMajors() : [])]);
+const majors = given.length > 0 ? given : new Set([...postgresMajors(), ...(isStrict ? managedMajors() : [])]);
 try {
   const consul = await findConsul(say);
   say(`Consul ${consul.version}: ${consul.file} (${consul.source})`);
@@ -20,7 +20,7 @@ try {
     say(
       'this is a third-party build without pg_basebackup and pg_rewind; install PostgreSQL or micromamba for a complete one',
     );
-    if (isCiSelection) process.exitCode = 1;
+    if (isStrict) process.exitCode = 1;
   }
 } catch (error) {
   if (!(error instanceof BinaryNotFound)) throw error;

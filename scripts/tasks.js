@@ -103,14 +103,13 @@ const tasks = {
     const { tsImport } = await import('tsx/esm/api');
     const { selectionOf, usage } = await tsImport('./test-selection.ts', import.meta.url);
     if (args.includes('--help')) return console.log(usage());
-    const { extent, suites, vitest } = selectionOf(args, Boolean(process.env.CI));
+    const { extent, suites, needs, vitest } = selectionOf(args, Boolean(process.env.CI));
     if (extent !== 'suite') process.env.SLOTKEEPER_TEST_EXTENT = extent;
-    const needs = new Set(suites.flatMap((suite) => suite.needs ?? []));
-    if (extent === 'ci') await runTypeScript('scripts/prerequisites.ts', [...needs]);
+    if (needs.length > 0) await runTypeScript('scripts/prerequisites.ts', needs);
     if (suites.some((suite) => !suite.serverless)) await runTypeScript('scripts/setup.ts', []);
     const packages = new Set(suites.flatMap((suite) => suite.packages ?? []));
     if (packages.size > 0) await tasks.package(['--fast', ...packages]);
-    const isWholeRun = args.every((arg) => arg === '--ci' || arg === '--long');
+    const isWholeRun = args.every((arg) => ['--ci', '--long', '--release'].includes(arg));
     if (isWholeRun) await build();
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
     const [checks, tests] = await Promise.all([
@@ -119,9 +118,10 @@ const tasks = {
     ]);
     const passed = checks.passed + tests.passed;
     // A test that skips itself lacks a prerequisite.
-    const failed = checks.failed + tests.failed + (extent === 'ci' ? tests.skipped : 0);
+    const isStrict = extent === 'ci' || extent === 'release';
+    const failed = checks.failed + tests.failed + (isStrict ? tests.skipped : 0);
     if (extent === 'tour') say('this was the tour; `npm test -- --help` lists all suites');
-    if (tests.skipped > 0) say(`${tests.skipped} skipped${extent === 'ci' ? ', which fails CI' : ''}`);
+    if (tests.skipped > 0) say(`${tests.skipped} skipped${isStrict ? ', which fails this run' : ''}`);
     console.log(`\n${passed} passed, ${failed} failed`);
     if (failed > 0 || tests.exitCode !== 0) process.exitCode = tests.exitCode || 1;
   },

@@ -6,13 +6,15 @@ import type { Extent } from '../test/support/extent.ts';
 export interface Selection {
   readonly extent: Extent;
   readonly suites: readonly Suite[];
+  /** The Debian packages to install first. */
+  readonly needs: readonly string[];
   readonly vitest: readonly string[];
 }
 
 /** What a file filter without a suite searches. */
 const basic = ['unit', 'sim', 'integration', 'cluster'];
 
-/** The arguments are `[suite...] [--ci|--long] [arguments of vitest...]`. */
+/** The arguments are `[suite...] [--ci|--long|--release] [arguments of vitest...]`. */
 export function selectionOf(args: readonly string[], isCi: boolean): Selection {
   const words = args.flatMap((arg) => (arg.startsWith('--project=') ? arg.split('=') : [arg]));
   const named: string[] = [];
@@ -21,6 +23,7 @@ export function selectionOf(args: readonly string[], isCi: boolean): Selection {
   for (const [at, word] of words.entries()) {
     if (word === '--ci') extent = 'ci';
     else if (word === '--long') extent = 'long';
+    else if (word === '--release') extent = 'release';
     else if (words[at - 1] === '--project' || (rest.length === 0 && Object.hasOwn(suites, word))) named.push(word);
     else if (word !== '--project') rest.push(word);
   }
@@ -30,18 +33,31 @@ export function selectionOf(args: readonly string[], isCi: boolean): Selection {
   return {
     extent,
     suites: chosen,
+    needs: [...new Set(needsOf(extent, chosen))],
     vitest: [...names.map((name) => `--project=${name}`), ...reporters.map((file) => `--reporter=${file}`), ...rest],
   };
 }
 
 function suitesIn(extent: Extent): readonly string[] {
   if (extent === 'suite' || extent === 'long') return basic;
+  if (extent === 'release') return Object.keys(suites);
   return Object.keys(suites).filter((name) => (suites[name]?.[extent] ?? []).length > 0);
 }
 
+function needsOf(extent: Extent, chosen: readonly Suite[]): readonly string[] {
+  // Long tests use the tools of other suites, such as Patroni and Debezium in the network lab.
+  if (extent === 'release') return Object.values(suites).flatMap(allNeedsOf);
+  return extent === 'ci' ? chosen.flatMap(({ needs }) => needs ?? []) : [];
+}
+
+function allNeedsOf({ needs = [], alsoNeeds = [] }: Suite): readonly string[] {
+  return [...needs, ...alsoNeeds];
+}
+
 export function usage(): string {
-  const rows = Object.entries(suites).map(
-    ([name, { about, needs }]) => `  ${name.padEnd(14)}${about}${needs ? `; needs ${needs.join(', ')}` : ''}`,
-  );
-  return ['usage: npm test -- [suite...] [--ci|--long] [arguments of vitest...]', '', ...rows].join('\n');
+  const rows = Object.entries(suites).map(([name, suite]) => {
+    const needs = allNeedsOf(suite);
+    return `  ${name.padEnd(14)}${suite.about}${needs.length > 0 ? `; needs ${needs.join(', ')}` : ''}`;
+  });
+  return ['usage: npm test -- [suite...] [--ci|--long|--release] [arguments of vitest...]', '', ...rows].join('\n');
 }

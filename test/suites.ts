@@ -14,6 +14,8 @@ export interface Suite {
   readonly timeoutMinutes: number;
   /** Debian packages that it needs. CI installs them. */
   readonly needs?: readonly string[];
+  /** Further packages for the files that CI does not run. The release check installs them. */
+  readonly alsoNeeds?: readonly string[];
   /** Our own packages, which are built first. */
   readonly packages?: readonly ('deb' | 'rpm')[];
   /** A vitest reporter that summarizes a run of the whole suite. */
@@ -88,6 +90,7 @@ export const suites: Readonly<Record<string, Suite>> = {
     about: 'from Patroni and back under load; beside repmgr and pg_auto_failover',
     folder: 'suites/adoption',
     ci: ['patroni'],
+    alsoNeeds: ['postgresql-15-repmgr', 'pg-auto-failover-cli', 'postgresql-15-auto-failover'],
     timeoutMinutes: 5,
     needs: ['python3-pip'],
   },
@@ -95,6 +98,7 @@ export const suites: Readonly<Record<string, Suite>> = {
     about: 'the consumer recipes through failovers',
     folder: 'suites/consumers',
     needs: ['maven', 'default-jdk-headless'],
+    alsoNeeds: ['debootstrap'],
     ci: all,
     timeoutMinutes: 5,
   },

@@ -1,9 +1,12 @@
 import process from 'node:process';
 
-/** `tour` and `ci` are the selections in test/suites.ts, `suite` is a whole suite, and `long` adds its long/ folder. */
-export type Extent = 'tour' | 'ci' | 'suite' | 'long';
+/**
+ * `tour` and `ci` are the selections in test/suites.ts, `suite` is a whole suite, and `long` adds its long/ folder. `release`
+ * selects the same files as `long`, and requires every prerequisite.
+ */
+export type Extent = 'tour' | 'ci' | 'suite' | 'long' | 'release';
 
-const extents: readonly Extent[] = ['tour', 'ci', 'suite', 'long'];
+const extents: readonly Extent[] = ['tour', 'ci', 'suite', 'long', 'release'];
 
 function extentOfRun(): Extent {
   const named = process.env['SLOTKEEPER_TEST_EXTENT'] ?? (process.env['SLOTKEEPER_TEST_LONG'] ? 'long' : 'suite');
@@ -19,3 +22,6 @@ export const isQuick: boolean = extent === 'tour';
 
 /** CI runs one variant of a scenario that its suite repeats for several versions or seeds. */
 export const isCiSelection: boolean = extent === 'ci';
+
+/** A missing prerequisite fails the run, instead of leaving tests out. */
+export const isStrict: boolean = extent === 'ci' || extent === 'release';

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { findPostgres } from '../sandbox/locate.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { run } from '../sandbox/run.ts';
+import { isStrict } from './extent.ts';
 import { editFile } from './member-file.ts';
 
 /** The version to which clusters are upgraded. */
@@ -15,6 +16,7 @@ export async function upgradableMajors(majors: readonly number[]): Promise<reado
     const { binDir } = await findPostgres(major);
     const missing = ['pg_upgrade', 'pg_basebackup'].filter((name) => !existsSync(join(binDir, name)));
     if (missing.length === 0) complete.push(major);
+    else if (isStrict) throw new Error(`${binDir} has no ${missing.join(', no ')}: set PG_BIN_DIR_${major}`);
     else console.info(`not tested: PostgreSQL ${major} in ${binDir} has no ${missing.join(', no ')}`);
   }
   return complete;

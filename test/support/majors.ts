@@ -3,7 +3,7 @@ import type { Method } from '../../src/domain/slot.ts';
 import { missingToManage, type PostgresBinaries } from '../sandbox/binaries.ts';
 import { findPostgres, oldestMajor } from '../sandbox/locate.ts';
 import { nativeSince, templatesSince } from '../../src/view/slots/method.ts';
-import { isCiSelection, isQuick } from './extent.ts';
+import { isQuick, isStrict } from './extent.ts';
 
 // One for each way of following a slot: 15 has file copies only, 17 has templates and native failover slots.
 const usual = isQuick ? [17] : [15, 17];
@@ -37,7 +37,7 @@ export function managedMajors(): readonly number[] {
 
 /**
  * The complete installations of `managedMajors`. The build from npm is not complete. Such a major is reported and left out;
- * in CI, or if none remains, that is an error.
+ * in a strict run, or if none remains, that is an error.
  */
 export async function completePostgres(): Promise<readonly PostgresBinaries[]> {
   const complete: PostgresBinaries[] = [];
@@ -48,7 +48,7 @@ export async function completePostgres(): Promise<readonly PostgresBinaries[]> {
     if (missing.length === 0) complete.push(found);
     else lacking.push(`PostgreSQL ${major} in ${found.binDir} has no ${missing.join(', no ')}`);
   }
-  if (complete.length === 0 || (isCiSelection && lacking.length > 0))
+  if (complete.length === 0 || (isStrict && lacking.length > 0))
     throw new Error(`${lacking.join('; ')}: install it, or set PG_BIN_DIR_<major>`);
   for (const each of lacking) console.info(`not tested with ha: manage: ${each}`);
   return complete;
