@@ -1,0 +1,40 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import process from 'node:process';
+import { fileURLToPath } from 'node:url';
+import { expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { selectionOf } from '../../scripts/test-selection.ts';
+import { run } from '../sandbox/run.ts';
+import { suites } from '../suites.ts';
+
+const root = fileURLToPath(new URL('../../', import.meta.url));
+
+test('the release check selects every test file, once', async () => {
+  const { extent, vitest } = selectionOf(['--release'], true);
+  const list = [join(root, 'node_modules/vitest/vitest.mjs'), 'list', '--filesOnly', ...vitest, '--json'];
+  const listed = await run(process.execPath, list, { cwd: root, env: { SLOTKEEPER_TEST_EXTENT: extent } });
+  const selected = (JSON.parse(listed) as { file: string }[]).map(({ file }) => relative(join(root, 'test'), file));
+  const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' });
+  expect(selected.sort()).toEqual(files.filter((file) => file.endsWith('.test.ts')).sort());
+});
+
+test('a part of the release check runs the named suites, with all prerequisites', () => {
+  const part = selectionOf(['--release', 'network', 'model'], true);
+  expect(part).toMatchObject({ extent: 'release', vitest: ['--project=network', '--project=model'] });
+  expect(part.needs).toEqual(expect.arrayContaining(['nftables', 'maven', 'postgresql-15-repmgr']));
+});
+
+test('CI does not install what only the release check needs', () => {
+  const { needs } = selectionOf([], true);
+  expect(needs).toContain('nftables');
+  expect(needs).not.toContain('postgresql-15-repmgr');
+});
+
+test('the scheduled workflow runs every suite, once', () => {
+  const workflow = parse(readFileSync(join(root, '.github/workflows/tests.yml'), 'utf8')) as {
+    jobs: { long: { strategy: { matrix: { suites: string[] } } } };
+  };
+  const scheduled = workflow.jobs.long.strategy.matrix.suites.flatMap((part) => part.split(' '));
+  expect(scheduled.sort()).toEqual(Object.keys(suites).sort());
+});
