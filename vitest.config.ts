@@ -27,8 +27,9 @@ export default defineConfig({
         testTimeout: suite.timeoutMinutes * 60_000,
         hookTimeout: 2 * suite.timeoutMinutes * 60_000,
         // Serverless suites use whole cores, and would make leases of a few seconds expire. They run first.
+        // Their files share processes, because loading the source for each file took as long as the tests.
         ...(suite.serverless
-          ? { maxWorkers: cores, sequence: { groupOrder: 1 } }
+          ? { maxWorkers: cores, sequence: { groupOrder: 1 }, isolate: false, restoreMocks: true }
           : { maxWorkers: serverWorkers, sequence: { groupOrder: 2 }, globalSetup: ['test/support/built.ts'] }),
       },
     })),

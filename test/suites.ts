@@ -29,7 +29,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   sim: {
     about: 'simulated clusters, and mutants that the simulator must catch',
     folder: 'sim',
-    tour: ['**/!(mutants|lead-seeds|liveness|no-harm|scenes)'],
+    tour: ['!(mutants|slot-harm)', 'lead/{lease,log,models}'],
     ci: ['**/!(scenes)'],
     serverless: true,
     timeoutMinutes: 2,

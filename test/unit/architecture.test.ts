@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import ts from 'typescript';
 import { describe, expect, test } from 'vitest';
+import { suites } from '../suites.ts';
 import { citationsIn, isNamedIn, type NamedTest, rulesIn, titlesIn } from '../support/spec.ts';
 
 /** The rules of `src/README.md` on who may import whom, held against the files themselves. */
@@ -289,6 +290,12 @@ describe('files', () => {
     const raw = /\bsync[?!]?\.(?:value|problem)\b|\bkeys[?!]?\.sync\b(?![?!]?\.modifyIndex|, encodeSync)/;
     const users = source.filter(({ text }) => raw.test(withoutComments(text))).map(({ name }) => name);
     expect(users.filter((name) => !['config', 'consul'].includes(folderOf(name)))).toEqual(['src/cluster/sync.ts']);
+  });
+
+  test('no test replaces a module in a suite whose files share processes', () => {
+    const shared = Object.values(suites).flatMap(({ serverless, folder }) => (serverless ? [`test/${folder}`] : []));
+    const wrong = shared.flatMap(filesBelow).filter(({ text }) => /\bvi\.(mock|doMock|resetModules)\(/.test(text));
+    expect(wrong.map(({ name }) => name)).toEqual([]);
   });
 
   test('every folder, and every file beside them, is named in src/README.md', () => {

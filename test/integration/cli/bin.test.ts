@@ -25,7 +25,7 @@ interface Ended {
 /** Runs the program with nothing in its environment but what is given. */
 function slotkeeper(words: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Ended> {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, ['--import', 'tsx', 'src/bin.ts', ...words], {
+    const child = spawn(process.execPath, ['dist/bin.js', ...words], {
       cwd: root,
       env: { PATH: process.env['PATH'], HOME: folder, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -69,7 +69,7 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
   });
 
   it('ends in order when nobody reads on, as with | head', async () => {
-    const script = 'node --import tsx src/bin.ts settings | head -n 1; echo "${PIPESTATUS[0]}"';
+    const script = 'node dist/bin.js settings | head -n 1; echo "${PIPESTATUS[0]}"';
     const { stdout, stderr } = await promisify(execFile)('bash', ['-c', script], { cwd: root });
     expect(stdout).toMatch(/^.*The agent's file.*\n0\n$/);
     expect(stderr).toBe('');
@@ -137,7 +137,7 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
     await new Promise<void>((resolve) => consul.listen(0, '127.0.0.1', resolve));
     const { port } = consul.address() as AddressInfo;
     const words = ['list', 'upgrade', '--consul', `127.0.0.1:${port}`];
-    const child = spawn(process.execPath, ['--import', 'tsx', 'src/bin.ts', ...words], { cwd: root, stdio: 'ignore' });
+    const child = spawn(process.execPath, ['dist/bin.js', ...words], { cwd: root, stdio: 'ignore' });
     await new Promise((resolve) => child.on('exit', resolve));
     consul.close();
     expect(child.signalCode).toBe('SIGHUP');
@@ -175,7 +175,7 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
   });
 
   it('says nothing when its reader leaves early', async () => {
-    const program = `${process.execPath} --import tsx src/bin.ts settings`;
+    const program = `${process.execPath} dist/bin.js settings`;
     const child = spawn('/bin/sh', ['-c', `{ ${program}; echo "ended with $?" >&2; } | head -1`], {
       cwd: root,
       stdio: ['ignore', 'ignore', 'pipe'],
@@ -196,7 +196,7 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
       'manage.yml',
       `scope: a\nname: b\nha: manage\nconsul: {url: "http://127.0.0.1:${port}"}\npostgresql: {data_dir: ${folder}/data}\n`,
     );
-    const child = spawn(process.execPath, ['--import', 'tsx', 'src/bin.ts', 'upgrade', path, '--to=18'], {
+    const child = spawn(process.execPath, ['dist/bin.js', 'upgrade', path, '--to=18'], {
       cwd: root,
       stdio: ['ignore', 'ignore', 'pipe'],
     });
