@@ -92,11 +92,18 @@ export function fold(view: View, observation: Observation, decodeConfig: ConfigD
   // Both clocks must be of one moment, otherwise they would seem to drift apart.
   const { atMs, wallMs } = observation;
   const timed: View = atMs < view.nowMs ? view : { ...view, nowMs: atMs, nowWallMs: wallMs };
+  // Each step sees this observation's result of the steps before it, and the previous result of those after it.
+  // The lease comes first: the end of a term, the guard and the vacancy are derived from it. Leadership precedes the return below,
+  // because time alone can end a lease, and precedes the slots, because the gate and the verdicts read `syncAttempted` and
+  // `memberSlots`.
   const led = rememberLead(view, rememberLease(view, learn(timed, observation, decodeConfig)));
   // The start of an advance says nothing new about any slot.
   if (partsOf(observation).every((part) => part.kind === 'started' && isAdvance(part.action))) return led;
+  // None of these five needs another's new result. `remember` reads `native.cascadeUntilMs` as of the previous observation.
   const known = rememberClusterSlots(view, led);
   const learnt = rememberRequests(rememberGate(rememberNative(remember(known))));
+  // Verdicts read `clusterSlots`, the slots' memory and the native memory: from older ones, a slot could be ready after it has lost
+  // its protection. `withStanding` stores the verdicts.
   return withStanding({ ...learnt, verdicts: verdictsOf(learnt) });
 }
 
