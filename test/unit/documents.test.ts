@@ -12,9 +12,14 @@ import { notPlayed, played } from '../support/docs/not-run.ts';
 import { missingIn } from '../support/docs/page.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const pages = ['README.md', 'compose/README.md', 'consul/KEYS.md', 'src/README.md'].concat(
-  readdirSync(join(root, 'docs')).flatMap((name) => (name.endsWith('.md') ? `docs/${name}` : [])),
-);
+const pages = [
+  'README.md',
+  'compose/README.md',
+  'consul/KEYS.md',
+  'src/README.md',
+  'CONTRIBUTING.md',
+  'SECURITY.md',
+].concat(readdirSync(join(root, 'docs')).flatMap((name) => (name.endsWith('.md') ? `docs/${name}` : [])));
 const textOf = (page: string): string => readFileSync(join(root, page), 'utf8');
 
 describe.each(pages)('%s', (page) => {
