@@ -8,13 +8,13 @@ import { Consumer } from '../../demo/consumer.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
 import { freePort } from '../../sandbox/ports.ts';
 import { run } from '../../sandbox/run.ts';
-import { resolveCommand } from '../../sandbox/server-user.ts';
 import type { ClusterUnderTest } from '../cluster.ts';
 import { eventually } from '../eventually.ts';
 import { isCiSelection } from '../extent.ts';
 import { debezium } from './debezium.ts';
 import { debianPackages, librariesOf } from './debian.ts';
 import { fileOf, subscriptionOn, type Following } from './following.ts';
+import { findPgbouncer } from './pgbouncer.ts';
 import { sample, type Place, type Recipe } from './recipe.ts';
 
 /** As the samples write the primary's address. */
@@ -86,13 +86,8 @@ async function throughHaproxy(): Promise<Recipe> {
   return { title: 'subscription, HAProxy', slot, plugin: 'pgoutput', start };
 }
 
-/** Before 1.23 it refuses replication connections. */
 async function throughPgbouncer(): Promise<Recipe> {
-  const command = resolveCommand('pgbouncer');
-  if (command === undefined) throw new Error('no pgbouncer on the PATH, and Debian 12 has 1.18 only: 1.23 is needed');
-  const said = await run(command, ['--version']);
-  const [, major = '', minor = ''] = /PgBouncer (\d+)\.(\d+)/.exec(said) ?? [];
-  if (Number(major) === 1 && Number(minor) < 23) throw new Error(`this is PgBouncer ${major}.${minor}, 1.23 is needed`);
+  const command = await findPgbouncer();
   const slot = 'pgbouncer';
   const start = async (place: Place): Promise<Following> => {
     const { sandbox } = place.cluster;
@@ -203,7 +198,7 @@ export async function findRecipes(major: number): Promise<{
     'several hosts': severalHosts,
     'slotkeeper connect': throughConnect,
     HAProxy: throughHaproxy,
-    // Neither Debian 12 nor conda-forge has a version that passes replication connections.
+    // Fetching it takes a whole Debian 13.
     ...(isCiSelection ? {} : { PgBouncer: throughPgbouncer }),
     pg_recvlogical: receivedInALoop,
     'psycopg2 with wal2json': () => psycopg2(major),
