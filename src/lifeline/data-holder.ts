@@ -1,6 +1,7 @@
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { join, resolve, dirname } from 'node:path';
 import { stamped } from '../domain/stored-format.ts';
+import { storedFiles } from '../domain/stored-files.ts';
 import { bounded } from '../process/bounded.ts';
 import { bootId, isAlive, isSame, type ProcessIdentity, processWith } from '../process/process-table.ts';
 import { openOwned } from './guard-file.ts';
@@ -31,7 +32,7 @@ export class SharedDataError extends Error {
 export async function refuseSharedData(dataDir: string): Promise<void> {
   const root = await rootOf(dataDir);
   const self = processWith(process.pid);
-  for (const path of [...(await existingSidePaths(root, 'agent', null)), innerPath(root)]) {
+  for (const path of [...(await existingSidePaths(root, storedFiles.holder, null)), innerPath(root)]) {
     const holder = await readHolder(path);
     if (holder === null || holder.root !== root || holder.bootId !== bootId()) continue;
     if (!isSame(holder.agent, self) && isAlive(holder.agent)) throw new SharedDataError(holder);
@@ -58,7 +59,7 @@ export async function holdData(dataDir: string, member: string): Promise<void> {
 
 /** Errors are ignored: the lifeline, too, refuses to guard one server for two agents. */
 async function writeHolder(root: string, text: string): Promise<void> {
-  const path = await sidePath(root, 'agent', null);
+  const path = await sidePath(root, storedFiles.holder, null);
   const isBeside = (await writeTo(path, root, text)) && dirname(path) === dirname(root);
   const holdsData = (await stat(join(root, 'PG_VERSION')).catch(() => null)) !== null;
   // Agents of other users, and of earlier versions, do not look in this user's private directory.
@@ -80,7 +81,7 @@ async function writeTo(path: string, root: string, text: string): Promise<boolea
 }
 
 function innerPath(root: string): string {
-  return join(root, 'slotkeeper.agent');
+  return join(root, storedFiles.innerHolder.name);
 }
 
 /** The real path, because the second agent may use a symbolic link. */

@@ -2,6 +2,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stamped, type StoredFormat } from '../domain/stored-format.ts';
+import { storedFiles } from '../domain/stored-files.ts';
 import { isMissing } from '../postgres/files/durable-file.ts';
 import { refuseNewerFile, removeStored } from '../postgres/files/stored-file.ts';
 import { bootId, type ProcessIdentity } from '../process/process-table.ts';
@@ -27,19 +28,19 @@ const fileBytes = 1_024;
 
 /** Beside the data: initdb needs an empty directory, and pg_rewind deletes files that the other server does not have. */
 export function guardPath(root: string): string {
-  return `${root}.slotkeeper-guard`;
+  return root + storedFiles.guard.name;
 }
 
 /** For an agent that cannot write beside the data. */
 function innerPath(root: string): string {
-  return join(root, 'slotkeeper.guard');
+  return join(root, storedFiles.innerGuard.name);
 }
 
 /** What the last lifeline of this data directory guarded; null = nothing, or the machine was restarted since. */
 export async function readGuard(root: string): Promise<GuardRecord | null> {
   return (
     (await readFirst([guardPath(root), innerPath(root)], root)) ??
-    readFirst(await existingSidePaths(root, 'guard', null), root)
+    readFirst(await existingSidePaths(root, storedFiles.guard, null), root)
   );
 }
 
@@ -122,7 +123,7 @@ export function guardFile(onTrouble: (why: Error | null) => void): GuardFile {
 }
 
 async function removeGuard(root: string): Promise<void> {
-  for (const path of [...(await existingSidePaths(root, 'guard', null)), innerPath(root)])
+  for (const path of [...(await existingSidePaths(root, storedFiles.guard, null)), innerPath(root)])
     await removeStored('guard', path).catch(() => undefined);
 }
 
@@ -131,7 +132,7 @@ async function openBeside(root: string): Promise<FileHandle> {
     return await openOwned('guard', guardPath(root), root);
   } catch {
     const holdsData = (await stat(join(root, 'PG_VERSION')).catch(() => null)) !== null;
-    return openOwned('guard', holdsData ? innerPath(root) : await sidePath(root, 'guard', null), root);
+    return openOwned('guard', holdsData ? innerPath(root) : await sidePath(root, storedFiles.guard, null), root);
   }
 }
 

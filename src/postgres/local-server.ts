@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { Ledger } from '../domain/local.ts';
 import { defaultWalSegmentBytes } from '../domain/server.ts';
 import { majorOf } from '../domain/version.ts';
+import { storedFiles } from '../domain/stored-files.ts';
 import { type ConnectOptions, type Connection, connect, type KnownServer } from './connection/client.ts';
 import { createSlotKeeper } from './backup/slot-keeper.ts';
 import { dataDirectory } from './files/data-directory.ts';
@@ -12,7 +13,6 @@ import { boundLog } from './files/server-log.ts';
 import { type SeenOnDisk, logicalSlotNames, primaryTimeline, restartPositions, serverLook } from './look/look.ts';
 import { createLooker } from './look/looker.ts';
 import { watchWalFiles } from './look/wal-facts.ts';
-import { ownFiles } from './files/place.ts';
 import { createMappingCheck } from './mappings/mapping-check.ts';
 import { rebuildMappings } from './mappings/write-mappings.ts';
 import { createMonitor } from './monitor/monitor.ts';
@@ -105,7 +105,8 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
 
   const { slotNotes: report } = settings;
   const keeper = directory === null || report === null ? null : createSlotKeeper({ directory, clock, ask, report });
-  const checkLog = directory === null || report === null ? null : boundLog(join(directory.root, ownFiles.log), clock);
+  const checkLog =
+    directory === null || report === null ? null : boundLog(join(directory.root, storedFiles.log.name), clock);
   // Like the notes, this writes files, which `plan` and `doctor` must not do.
   const mappings =
     directory === null || report === null

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import ts from 'typescript';
 import { describe, expect, test } from 'vitest';
+import { allStoredFiles } from '../../src/domain/stored-files.ts';
 import { suites } from '../suites.ts';
 import { citationsIn, isNamedIn, type NamedTest, rulesIn, titlesIn } from '../support/spec.ts';
 
@@ -305,6 +306,39 @@ describe('files', () => {
       (name) => !readme.includes(name.endsWith('.ts') ? `\`${name}\`` : `\`${name}/\``),
     );
     expect(missing).toEqual([]);
+  });
+});
+
+describe('the names of stored files', () => {
+  /** The strings, the parts of templates and the regular expressions of a file, without backslashes. */
+  function literalsOf({ name, text }: SourceFile): readonly string[] {
+    const found: string[] = [];
+    const visit = (node: ts.Node): void => {
+      if (ts.isStringLiteral(node) || ts.isTemplateLiteralToken(node) || ts.isRegularExpressionLiteral(node))
+        found.push(node.text.replaceAll('\\', ''));
+      ts.forEachChild(node, visit);
+    };
+    visit(ts.createSourceFile(name, text, ts.ScriptTarget.Latest));
+    return found;
+  }
+
+  const spelled = (files: readonly SourceFile[], pattern: RegExp): readonly string[] =>
+    files
+      .filter(({ name, text }) => name !== 'src/domain/stored-files.ts' && text.replaceAll('\\', '').match(pattern))
+      .flatMap((file) =>
+        literalsOf(file).flatMap((text) => text.match(pattern)?.map((one) => `${file.name}: ${one}`) ?? []),
+      );
+
+  test('are spelled only in their table', () => {
+    const names = allStoredFiles.map(({ name }) => name.replaceAll('.', '\\.'));
+    expect(spelled(source, new RegExp(names.join('|'), 'g'))).toEqual([]);
+  });
+
+  test('include every name of that form in the code that writes to the data directory', () => {
+    const settings = /: slotkeeper\.(closed|wal_reserve)$/;
+    const found = spelled(inFolders('postgres', 'lifeline'), /[\w.]*(\.slotkeeper|slotkeeper\.(?!\s))[\w.-]*/g);
+    expect(found.filter((one) => !settings.test(one))).toEqual([]);
+    expect(found).not.toEqual([]);
   });
 });
 

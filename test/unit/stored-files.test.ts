@@ -1,18 +1,20 @@
-import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { allStoredFiles } from '../../src/domain/stored-files.ts';
 import { forgetMemberSettings } from '../../src/postgres/backup/member-state.ts';
 import { type ManagedContext, oneAtATime } from '../../src/postgres/control/managed-context.ts';
 import { layoutOnDisk } from '../../src/postgres/data/kept-layout.ts';
 import { contentsOf, isWalEntry } from '../../src/postgres/files/data-entries.ts';
 import { newerFilesOf } from '../../src/postgres/files/newer-files.ts';
 import { placeOf } from '../../src/postgres/files/place.ts';
-import { forgetScope } from '../../src/postgres/files/term-file.ts';
+import { forgetOriginal } from '../../src/postgres/files/restored-files.ts';
 import type { ManagedServerSettings } from '../../src/postgres/managed-settings.ts';
 import { removeOwnFiles } from '../../src/postgres/rebuild/clone.ts';
 import { expectEmpty, giveUpAside } from '../../src/postgres/rebuild/empty-directory.ts';
 import { withoutTrace } from '../../src/postgres/upgrade/without-trace.ts';
+import { pathOf, storedFileTables, withTables } from '../support/docs/stored-files.ts';
 import { systemClock } from '../support/system-clock.ts';
 
 // The names are a stored format: earlier releases have written them, and will read them after a downgrade. So they are
@@ -127,6 +129,31 @@ async function deletedBy(
   return missingIn(home, names);
 }
 
+describe('the table of stored files', () => {
+  test('has exactly these names, each once', () => {
+    const examples = (path: string): string =>
+      path.replace('*', 'pg_hba.conf').replace('<segment>', '000000010000000000000001').replace(/-N$/, '-1');
+    const declared = allStoredFiles.flatMap((file) =>
+      ['', ...Object.values(file.endings ?? {})].map((ending) => examples(pathOf(file, 'data')) + ending),
+    );
+    // A folder is represented above by a file in it.
+    const expected = [...prefixed, ...unprefixed, ...inWal, ...beside].map((path) =>
+      path.replace(/(\/own)?\/(PG_VERSION|0\d+)$/, ''),
+    );
+    expect(declared.sort()).toEqual([...expected, 'data/slotkeeper.copy'].sort());
+  });
+
+  test('lets only these files be copied from a read-only place', () => {
+    const permanent = allStoredFiles.filter((file) => 'isPermanent' in file).map(({ name }) => name);
+    expect(permanent.sort()).toEqual(['.slotkeeper-agent', '.slotkeeper-pgpass', '.slotkeeper-surroundings']);
+  });
+
+  test.each(Object.entries(storedFileTables))('is what %s shows (--update rewrites it)', async (page, tables) => {
+    const path = join(import.meta.dirname, '../..', page);
+    await expect(withTables(await readFile(path, 'utf8'), tables)).toMatchFileSnapshot(path);
+  });
+});
+
 describe('the version check', () => {
   test('reads these files, in this order', async () => {
     const { home, work } = await sceneWith(everything, '{"format_version":2}');
@@ -194,7 +221,7 @@ describe('a directory that is to receive data', () => {
 
 describe('other clean-ups', () => {
   test('a bootstrap from a backup deletes only the scope', async () => {
-    expect(await deletedBy(({ place }) => forgetScope(place.directory))).toEqual(['data/slotkeeper.scope']);
+    expect(await deletedBy(({ place }) => forgetOriginal(place.directory))).toEqual(['data/slotkeeper.scope']);
   });
 
   test('restore-slots also deletes the notes of pinned settings', async () => {

@@ -27,7 +27,8 @@ import { type ManagedContext, oneAtATime } from '../../src/postgres/control/mana
 import { placeOf } from '../../src/postgres/files/place.ts';
 import { readSavedConfig } from '../../src/postgres/files/saved-config.ts';
 import type { ManagedServerSettings } from '../../src/postgres/managed-settings.ts';
-import { forgetScope, readLastTerm, readScope, writeTerm } from '../../src/postgres/files/term-file.ts';
+import { forgetOriginal } from '../../src/postgres/files/restored-files.ts';
+import { readLastTerm, readScope, writeTerm } from '../../src/postgres/files/term-file.ts';
 import { mark, unfinishedWork, unmark } from '../../src/postgres/data/unfinished.ts';
 import { forgetSkip, noteSkip } from '../../src/postgres/promotion/skip-window.ts';
 import { readWorkingSettings, writeWorkingSettings } from '../../src/postgres/conf/working-settings.ts';
@@ -235,7 +236,7 @@ describe('a newer format', () => {
       ({ place }) => writeLedgerFile(place.directory, emptyLedger({ member: 'beta', systemIdentifier: '1' })),
     ],
     ['data/slotkeeper.term', ({ place }) => writeTerm(place.directory, 'beta', 7)],
-    ['data/slotkeeper.scope', ({ place }) => forgetScope(place.directory)],
+    ['data/slotkeeper.scope', ({ place }) => forgetOriginal(place.directory)],
     [
       'data/slotkeeper.working-settings',
       (work) => writeWorkingSettings(work, { member: 'beta', major: 15, values: {}, files: [], reverted: null }),

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { timesIn } from '../../cluster/config.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { isUnready } from '../../domain/slot.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
 import { withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
@@ -10,7 +11,7 @@ import { explainFailure } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 /** Notes when this command first refused a promotion. In the data directory, which only this member uses. */
-const noteName = 'slotkeeper.not_ready';
+const noteName = storedFiles.notReady.name;
 /** A note that is older was of another failover. */
 const sameFailoverMs = 300_000;
 

@@ -1,11 +1,10 @@
 import { link } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasCode } from '../../base/errors.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { putBack } from '../copy/copy-kept-wal.ts';
 import { type DataDirectory, ownershipOf, walFilesIn } from '../files/data-directory.ts';
 import { makeDirectory, removeTree, syncDirectory } from '../files/durable-file.ts';
-
-const folderName = 'slotkeeper.kept';
 
 /**
  * A recovery from an archive removes old WAL from `pg_wal`, also WAL that no archive has. Slots may need it. So each file gets
@@ -14,7 +13,7 @@ const folderName = 'slotkeeper.kept';
  * deletes such files when it recovers.
  */
 export async function keepingWal(directory: DataDirectory, recover: () => Promise<void>): Promise<void> {
-  const kept = join(directory.wal, folderName);
+  const kept = join(directory.wal, storedFiles.recoveryWal.name);
   // It is there already if this command was killed.
   await makeDirectory(kept, await ownershipOf(directory)).catch((error: unknown) => {
     if (!hasCode(error, 'EEXIST')) throw error;

@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { replaceFile } from '../files/durable-file.ts';
 import { alteredByAgent } from '../conf/altered-settings.ts';
 import { settingIn, settingsOfUpstream, withoutSettings } from '../conf/conf-text.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { isGeneratedConf, memberConfName } from '../conf/member-conf.ts';
-import { ownFiles } from '../files/place.ts';
+import { isGeneratedConf } from '../conf/member-conf.ts';
 import { textOf } from '../conf/server-conf.ts';
 import { unpinSettings } from '../conf/pinned-settings.ts';
 import { settingOf } from '../conf/setting-at-start.ts';
@@ -26,10 +26,10 @@ export async function forgetMemberSettings(directory: DataDirectory): Promise<vo
   };
   for (const purpose of ['fallback', 'copy'] as const) await unpinSettings(directory, purpose);
   await remove('postgresql.auto.conf', await alteredByAgent(directory));
-  await remove(ownFiles.upstream, settingsOfUpstream);
+  await remove(storedFiles.upstream.name, settingsOfUpstream);
   const ofLeader = ['synchronous_standby_names', 'restart_after_crash'];
   // A file system snapshot contains this file, too.
-  await remove(memberConfName, [...ofLeader, ...Object.keys(ruleFiles)]);
+  await remove(storedFiles.memberConf.name, [...ofLeader, ...Object.keys(ruleFiles)]);
   // Patroni and slotkeeper 0.1.0 have these settings in the main file.
   const main = (await textOf(join(directory.root, 'postgresql.conf'))) ?? '';
   if (isGeneratedConf(main)) await remove('postgresql.conf', [...ofLeader, ...(await originalsRules(directory, main))]);

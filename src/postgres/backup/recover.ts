@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFile, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { withNames } from '../wal/archive-timeline.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { renameDurably, replaceFile } from '../files/durable-file.ts';
@@ -168,7 +169,7 @@ async function isReady({ root }: DataDirectory): Promise<boolean> {
   return text.split('\n')[7]?.trim() === 'ready';
 }
 
-const markName = 'slotkeeper.recovered';
+const markName = storedFiles.recovered.name;
 
 /** From here on the data is a primary's, still without slots: a new attempt can continue from here. */
 export async function markRecovered(directory: DataDirectory): Promise<void> {

@@ -2,8 +2,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Ledger, LedgerSlot } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
-import { decodeLedger, emptyLedger, ledgerFileName, withPlacedSlots, writeLedgerFile } from '../files/ledger.ts';
+import { decodeLedger, emptyLedger, withPlacedSlots, writeLedgerFile } from '../files/ledger.ts';
 
 export interface SlotsToRemember {
   readonly placed: readonly { readonly name: string; readonly restartLsn: Lsn }[];
@@ -39,7 +40,7 @@ export function ledgerAfterRestore(ledger: Ledger, { placed, lost, isCurrent }: 
 /** The ledger of any owner: the agent that reads it checks whose it is. */
 async function ledgerIn({ root }: DataDirectory, systemIdentifier: string): Promise<Ledger> {
   try {
-    return decodeLedger(await readFile(join(root, ledgerFileName), 'utf8'));
+    return decodeLedger(await readFile(join(root, storedFiles.ledger.name), 'utf8'));
   } catch {
     return emptyLedger({ member: '', systemIdentifier });
   }

@@ -14,7 +14,7 @@ import type { ManagedContext } from '../control/managed-context.ts';
 import { majorOf } from '../conf/own-server.ts';
 import { type PrivateServer, withPrivateServer } from '../server/private-server.ts';
 import { hasBeenStandby, isStandbyOnDisk } from '../files/recovery-signal.ts';
-import { forgetScope } from '../files/term-file.ts';
+import { forgetOriginal } from '../files/restored-files.ts';
 import { noteRestore } from '../promotion/skip-window.ts';
 import { currentTimeline } from '../sql/skip-segment.ts';
 import { passPositions } from '../wal/pass-positions.ts';
@@ -168,7 +168,7 @@ export async function restoreSlots(
   const kept = usable.filter(({ name }) => !lost.some(({ slot }) => slot === name));
   await remember(kept, lost);
   await endRecovery(work, signal);
-  await forgetScope(directory);
+  await forgetOriginal(directory);
   await forgetMemberSettings(directory);
   await markRestored(directory);
   return {

@@ -2,6 +2,7 @@ import { readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { WalLine } from '../../domain/lead.ts';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { timelineOfFile } from '../wal/copy-wal.ts';
 import { type DataDirectory, ownershipOf, walFileName, walFilesIn } from '../files/data-directory.ts';
 import { syncDirectory, writeSynced } from '../files/durable-file.ts';
@@ -67,7 +68,7 @@ export async function restoredWal(
         if (bytes === null) return `the WAL from ${formatLsn(start)} on is neither in pg_wal nor in the archive`;
         // It is archived already, and an archive refuses a file that it already has.
         await writeSynced(join(directory.wal, 'archive_status', `${name}.done`), '', owner);
-        const draft = join(directory.wal, `xlogtemp.slotkeeper.${name}`);
+        const draft = join(directory.wal, storedFiles.segmentDraft.name + name);
         await writeSynced(draft, bytes, owner);
         await rename(draft, path);
       }

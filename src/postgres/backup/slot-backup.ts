@@ -3,16 +3,10 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
 import { NewerFormatError, parseStored, stamped } from '../../domain/stored-format.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { isMissing } from '../files/durable-file.ts';
 import { type SlotState, checkSnapshotFile, parseSlotFile } from '../files/slot-file.ts';
-
-/**
- * Backups omit `pg_replslot`, and contain every other file of the data directory. So what the slots need is in a file
- * of ours. It is also written into the WAL (`restore-points.ts`), because replayed WAL removes catalog rows, which
- * older notes would still need.
- */
-export const slotBackupName = 'slotkeeper.slots.json';
 
 export interface SavedSlot {
   readonly name: string;
@@ -84,8 +78,9 @@ export function decodeSlotBackup(text: string, place: string = 'the last slot no
 
 /** Null = there is none, or it cannot be read: the WAL may have a later one. Throws NewerFormatError. */
 export async function readSlotBackup({ root }: DataDirectory): Promise<SlotBackup | null> {
+  const path = join(root, storedFiles.slotNotes.name);
   try {
-    return decodeSlotBackup(await readFile(join(root, slotBackupName), 'utf8'), join(root, slotBackupName));
+    return decodeSlotBackup(await readFile(path, 'utf8'), path);
   } catch (error) {
     if (error instanceof NewerFormatError) throw error;
     if (isMissing(error) || error instanceof Error) return null;

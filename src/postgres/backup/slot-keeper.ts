@@ -5,6 +5,7 @@ import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { majorOf } from '../../domain/version.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, ownershipOf, slotDirectory, snapshotPath } from '../files/data-directory.ts';
 import { isMissing } from '../files/durable-file.ts';
 import { checkSnapshotFile, parseSlotFile, withConfirmed, withoutSyncedMark } from '../files/slot-file.ts';
@@ -25,13 +26,7 @@ import {
   type Written,
 } from './note-pace.ts';
 import { mostRestorePoints, restorePointNames } from './restore-points.ts';
-import {
-  encodeSlotBackup,
-  slotBackupName,
-  type UnrestorableSlot,
-  type SavedSlot,
-  type SlotBackup,
-} from './slot-backup.ts';
+import { encodeSlotBackup, type UnrestorableSlot, type SavedSlot, type SlotBackup } from './slot-backup.ts';
 
 const attempts = 5;
 const writeWithinMs = 5_000;
@@ -98,9 +93,8 @@ export function createSlotKeeper({ directory, clock, ask, report }: SlotKeeperAc
       lsn = await ask(createRestorePoints(names), AbortSignal.timeout(writeWithinMs));
       bytes = names.length * restorePointBytes;
     }
-    await replaceStored('slotNotes', join(directory.root, slotBackupName), text, await ownershipOf(directory)).catch(
-      nullWhenNewer,
-    );
+    const path = join(directory.root, storedFiles.slotNotes.name);
+    await replaceStored('slotNotes', path, text, await ownershipOf(directory)).catch(nullWhenNewer);
     last = troubles.length === 0 ? { ...next, lsn, bytes } : null;
     if (troubles.length > 0) throw new Error(troubles.join('; '));
     failures = 0;

@@ -2,12 +2,12 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ServerPlan } from '../../domain/managed.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { replaceFile, writeSynced } from '../files/durable-file.ts';
 import { settingLine } from './conf-text.ts';
 import { lastStartOptions } from './layout.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { ownFiles } from '../files/place.ts';
 import { configuredValues } from './configured-values.ts';
 
 /** Settings that name a file which decides who can log in. */
@@ -60,7 +60,7 @@ export async function carryAuthentication(
   if (options === null) return;
   const names = authenticationSettings.filter((name) => !Object.hasOwn(plan.parameters, name));
   const owner = await ownershipOf(directory);
-  const draft = join(configDir, 'pgsql_tmp.slotkeeper-authentication');
+  const draft = join(configDir, storedFiles.authenticationDraft.name);
   try {
     await writeSynced(draft, `${[...authenticationDefaults(work), ...included].join('\n')}\n`, owner);
     const [before, after] = await Promise.all([
@@ -71,7 +71,7 @@ export async function carryAuthentication(
     if (lost.length === 0) return;
     const header = '# In force when slotkeeper took this server over. You may edit or delete this file.';
     const lines = [header, ...lost.map(([name, value]) => settingLine(name, value))];
-    await replaceFile(join(configDir, ownFiles.authentication), `${lines.join('\n')}\n`, owner);
+    await replaceFile(join(configDir, storedFiles.authentication.name), `${lines.join('\n')}\n`, owner);
   } finally {
     await rm(draft, { force: true });
   }

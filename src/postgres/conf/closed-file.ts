@@ -1,8 +1,8 @@
 import { join } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { replaceFile } from '../files/durable-file.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { ownFiles } from '../files/place.ts';
 
 /** The first line tells a look that slotkeeper has closed the server. */
 const closed = `slotkeeper.closed = on
@@ -16,5 +16,5 @@ default_transaction_read_only = on
  */
 export async function writeClosedFile({ place }: ManagedContext, state: 'closed' | 'open'): Promise<void> {
   const text = state === 'closed' ? closed : '';
-  await replaceFile(join(place.configDir, ownFiles.closed), text, await ownershipOf(place.directory));
+  await replaceFile(join(place.configDir, storedFiles.closed.name), text, await ownershipOf(place.directory));
 }

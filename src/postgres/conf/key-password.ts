@@ -1,3 +1,4 @@
+import { storedFiles } from '../../domain/stored-files.ts';
 import { privateOwnership } from '../files/server-user.ts';
 import { replaceFile } from '../files/durable-file.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
@@ -13,7 +14,7 @@ export async function keyPasswordEnvironment(
 ): Promise<Readonly<Record<string, string>>> {
   const { keyPassword } = (settings[role] ?? settings.credentials).ssl;
   if (keyPassword === undefined) return {};
-  const path = `${place.pgpass}.${role}`;
+  const path = place.pgpass + storedFiles.pgpass.endings[role];
   const text = `[slotkeeper]\nsslpassword=${keyPassword}\n`;
   if (text !== (await textOf(path))) await replaceFile(path, text, privateOwnership(user));
   return { PGSERVICEFILE: path, PGSERVICE: 'slotkeeper' };

@@ -1,10 +1,11 @@
 import { existsSync } from 'node:fs';
 import { lstat, readFile, readdir, realpath, rm, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { replaceFile } from '../files/durable-file.ts';
 import { privateOwnership, type ServerUser } from '../files/server-user.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
-import { ownFiles, type Place, withSideFiles } from '../files/place.ts';
+import { type Place, withSideFiles } from '../files/place.ts';
 
 /** The paths of a server's configuration and log, which a package may keep outside of the data directory. */
 export type Layout = Pick<Place, 'configDir' | 'otherConf' | 'log'>;
@@ -32,7 +33,7 @@ async function configurationOf(place: Place, given: string | null, user: ServerU
   const outside = async (configDir: string, otherConf: string | null): Promise<Layout> => ({
     configDir,
     otherConf,
-    log: (await debianLog(configDir, user)) ?? join(root, ownFiles.log),
+    log: (await debianLog(configDir, user)) ?? join(root, storedFiles.log.name),
   });
   if (given !== null) return outside(resolve(given), null);
   const last = await lastConfiguration(root);

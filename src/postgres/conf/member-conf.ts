@@ -2,15 +2,9 @@ import { join } from 'node:path';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { Place } from '../files/place.ts';
 
-/**
- * The file for generated settings that hold only for this member. Base backups omit names with this prefix, so a
- * restored copy neither waits for the original's standbys nor reads files in the original's directory.
- */
-export const memberConfName = 'pgsql_tmp.slotkeeper.member.conf';
-
 export const memberConfHeader = '# Written by slotkeeper. Do not delete: the name only keeps this file out of backups.';
 
-/** Which of the generated settings go into that file. None if the configuration is outside the data directory. */
+/** Which of the generated settings go into the member's own file. None if the configuration is outside the data directory. */
 export function memberSettings(
   { configDir, directory: { root } }: Place,
   plan: ServerPlan,

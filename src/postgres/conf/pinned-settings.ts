@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { replaceFile } from '../files/durable-file.ts';
 import { settingLine } from './conf-text.ts';
@@ -8,8 +9,10 @@ import { textOf } from './server-conf.ts';
 /** Each purpose has its own note, so that one does not remove the pins of the other. */
 export type PinPurpose = 'copy' | 'fallback';
 
+const notes = { copy: storedFiles.copyPins, fallback: storedFiles.fallbackPins };
+
 const autoConfIn = ({ root }: DataDirectory): string => join(root, 'postgresql.auto.conf');
-const noteIn = ({ root }: DataDirectory, purpose: PinPurpose): string => join(root, `slotkeeper.pinned-${purpose}`);
+const noteIn = ({ root }: DataDirectory, purpose: PinPurpose): string => join(root, notes[purpose].name);
 
 /**
  * Overrides settings for one start, whoever performs it, by appending them to the file that PostgreSQL reads last.

@@ -3,11 +3,11 @@ import { readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { equal } from '../../base/equal.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { isMissing, replaceFile, syncDirectory, writeSynced } from '../files/durable-file.ts';
 import { acceptedSettings } from './accepted-settings.ts';
 import { acceptsFile } from './configured-values.ts';
-import { rejectedSuffix } from './working-files.ts';
 import { writeClosedFile } from './closed-file.ts';
 import {
   isOfRecovery,
@@ -18,8 +18,7 @@ import {
   withoutSettings,
 } from './conf-text.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { memberConfHeader, memberConfName, memberSettings } from './member-conf.ts';
-import { ownFiles } from '../files/place.ts';
+import { memberConfHeader, memberSettings } from './member-conf.ts';
 import { usableParameters } from './start-check.ts';
 import { signalFilesSince } from '../files/recovery-signal.ts';
 import { authenticationDefaults, carryAuthentication } from './authentication.ts';
@@ -68,17 +67,20 @@ async function writeFiles(
     await replaceFile(path, text, await ownershipOf(work.place.directory));
     return true;
   };
-  if (!existsSync(join(configDir, ownFiles.closed))) await writeClosedFile(work, 'open');
+  if (!existsSync(join(configDir, storedFiles.closed.name))) await writeClosedFile(work, 'open');
   // PostgreSQL logs a missing include file at every reload, and a primary that was taken over has never had an upstream.
-  if (major >= signalFilesSince && !existsSync(join(configDir, ownFiles.upstream))) await write(ownFiles.upstream, '');
+  if (major >= signalFilesSince && !existsSync(join(configDir, storedFiles.upstream.name)))
+    await write(storedFiles.upstream.name, '');
   const changes: boolean[] = [];
   const { hba, ident } = planned;
   if (hba !== null) changes.push(await write(hbaName, fileOf(hba)));
   if (ident !== null) changes.push(await write(identName, fileOf(ident)));
   // The plan now stands for the file that a failed start has set aside.
-  if (hba !== null) await rm(join(configDir, hbaName + rejectedSuffix), { force: true });
+  if (hba !== null) await rm(join(configDir, hbaName + storedFiles.rejectedVersion.name), { force: true });
   const present = (await textOf(join(configDir, mainName))) ?? '';
-  const presentOfMember = present.includes(memberConfName) ? await textOf(join(configDir, memberConfName)) : null;
+  const presentOfMember = present.includes(storedFiles.memberConf.name)
+    ? await textOf(join(configDir, storedFiles.memberConf.name))
+    : null;
   const former = settingsIn(`${present}\n${presentOfMember ?? ''}`);
   const usable = await usableParameters(work, planned.parameters, former, signal);
   const plan = { ...planned, parameters: usable.parameters };
@@ -94,7 +96,7 @@ async function writeFiles(
   const taken = new Map([...[...settings].filter((one) => !isEnforced(one)), ...[...wanted].filter(isEnforced)]);
   const { main: text, ofMember } = confFiles(work, plan, taken, major);
   // First, so that the synchronous standbys are never missing from both files.
-  if (ofMember !== null) changes.push(await write(memberConfName, ofMember));
+  if (ofMember !== null) changes.push(await write(storedFiles.memberConf.name, ofMember));
   const isOthers = (name: string): boolean =>
     name === 'synchronous_standby_names' && plan.synchronousStandbyNames === null;
   const own = new Set([...settingsOfSafety].filter((name) => !isOthers(name)));
@@ -155,7 +157,7 @@ function confFiles(
   if (own.size === 0) return { main: serverConf(work, values, major), ofMember: null };
   const shared = new Map([...values].filter(([name]) => !own.has(name)));
   return {
-    main: serverConf(work, shared, major, [`include_if_exists ${quoted(memberConfName)}`]),
+    main: serverConf(work, shared, major, [`include_if_exists ${quoted(storedFiles.memberConf.name)}`]),
     ofMember: fileOf([memberConfHeader, ...sortedLines(own)]),
   };
 }
@@ -174,19 +176,19 @@ export function serverConf(
     ownHeader,
     ...authenticationDefaults(work),
     `include ${quoted(work.settings.customConf ?? baseName)}`,
-    ...(existsSync(join(work.place.configDir, ownFiles.authentication))
-      ? [`include_if_exists ${quoted(ownFiles.authentication)}`]
+    ...(existsSync(join(work.place.configDir, storedFiles.authentication.name))
+      ? [`include_if_exists ${quoted(storedFiles.authentication.name)}`]
       : []),
     ...sortedLines(values),
     ...includes,
-    ...(major >= signalFilesSince ? [`include_if_exists ${quoted(ownFiles.upstream)}`] : []),
-    `include_if_exists ${quoted(ownFiles.closed)}`,
+    ...(major >= signalFilesSince ? [`include_if_exists ${quoted(storedFiles.upstream.name)}`] : []),
+    `include_if_exists ${quoted(storedFiles.closed.name)}`,
   ]);
 }
 
 /** PostgreSQL itself checks the text, in a temporary file. */
 async function isAccepted(work: ManagedContext, text: string, signal: AbortSignal): Promise<boolean> {
-  const draft = join(work.place.configDir, `${mainName}.slotkeeper-check`);
+  const draft = join(work.place.configDir, storedFiles.settingsDraft.name);
   try {
     await writeSynced(draft, text, await ownershipOf(work.place.directory));
     return await acceptsFile(work, draft, signal);

@@ -17,11 +17,11 @@ import {
 } from './conf-text.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { passfileOf, writePgpass } from './pgpass.ts';
-import { ownFiles } from '../files/place.ts';
 import { recoveryConf, removeRecoverySignals, signalFilesSince, signalStandby } from '../files/recovery-signal.ts';
 import { cleanAutoConf, textOf } from './server-conf.ts';
 import { giveTimelinesBack } from '../files/taken-timelines.ts';
 import { isSameHost, serverLists, type Servers } from '../../domain/url.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 
 /** Makes a standby of the directory, from the next start on. */
 export async function writeStandby(work: ManagedContext, plan: ServerPlan, major: number): Promise<void> {
@@ -100,7 +100,7 @@ export function replicationRole({ settings }: Pick<ManagedContext, 'settings'>):
 const ownHeader = '# Written by slotkeeper; what is changed here is lost.';
 
 function upstreamPath({ place }: ManagedContext): string {
-  return join(place.configDir, ownFiles.upstream);
+  return join(place.configDir, storedFiles.upstream.name);
 }
 
 function standbyPath(work: ManagedContext, major: number): string {

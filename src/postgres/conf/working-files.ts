@@ -1,15 +1,13 @@
+import { storedFiles, suffixesDeletedAfterCopy } from '../../domain/stored-files.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { runProgram } from '../control/program.ts';
 import { serverShell } from '../control/server-shell.ts';
 
-/** Suffixes of the last valid version of a configuration file, and of a version with which the server did not start. */
-export const workingSuffix = '.slotkeeper-working';
-export const rejectedSuffix = '.slotkeeper-rejected';
-
+const draft = `$working${storedFiles.workingVersion.endings.draft}`;
 const differs = '[ "$(cat "$file")" != "$(cat "$working" 2> /dev/null)" ]';
 
 const scripts = {
-  save: `${differs} && cp "$file" "$working.new" && mv "$working.new" "$working"`,
+  save: `${differs} && cp "$file" "${draft}" && mv "${draft}" "$working"`,
   changed: `[ -s "$working" ] && ${differs}`,
   // The file is overwritten in place, so that it keeps its mode and a symbolic link stays one.
   restore:
@@ -30,7 +28,7 @@ export async function onWorkingFiles(
   if (files.length === 0) return [];
   const script = `umask 027
 for file; do
-  working=$file${workingSuffix} rejected=$file${rejectedSuffix}
+  working=$file${storedFiles.workingVersion.name} rejected=$file${storedFiles.rejectedVersion.name}
   if { ${scripts[step]}; } 2> /dev/null; then printf '%s\\n' "$file"; fi
 done`;
   // Not abortable, because half a file is worse than either version.
@@ -41,6 +39,7 @@ done`;
 
 /** Deletes the saved versions in the data directory. A directory that the server's user cannot read has none. */
 export async function removeWorkingFiles(work: ManagedContext): Promise<void> {
-  const script = 'find "$1/" -xdev -type f "(" -name "*$2" -o -name "*$3" ")" -exec rm -f {} + || true';
-  await serverShell(work, script, [work.place.directory.root, workingSuffix, rejectedSuffix]);
+  const script = 'root=$1; shift; find "$root/" -xdev -type f "(" "$@" ")" -exec rm -f {} + || true';
+  const anySuffix = suffixesDeletedAfterCopy.flatMap((suffix) => ['-o', '-name', `*${suffix}`]).slice(1);
+  await serverShell(work, script, [work.place.directory.root, ...anySuffix]);
 }

@@ -1,14 +1,13 @@
 import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
+import { ownPrefix, storedFiles } from '../../domain/stored-files.ts';
 import type { Connection } from '../connection/client.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
 import { isOfRecovery, settingsOfSafety } from './conf-text.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { memberConfName } from './member-conf.ts';
 import { connectLocally, majorOf } from './own-server.ts';
-import { ownPrefix } from '../files/place.ts';
 import { textOf } from './server-conf.ts';
 import { fileEntries, hbaObstacle, runningSettings } from '../sql/running-settings.ts';
 import { tlsObstacle, tlsSettings } from './tls-check.ts';
@@ -27,7 +26,7 @@ const schema = z.object({
 });
 export type WorkingSettings = z.infer<typeof schema>;
 
-const noteOf = ({ place }: ManagedContext): string => join(place.directory.root, `${ownPrefix}working-settings`);
+const noteOf = ({ place }: ManagedContext): string => join(place.directory.root, storedFiles.workingSettings.name);
 
 /** Null = nothing usable is recorded for this member and major version. */
 export async function readWorkingSettings(work: ManagedContext): Promise<WorkingSettings | null> {
@@ -113,7 +112,7 @@ function isOperators({ place }: ManagedContext, file: string): boolean {
   return (
     file !== join(place.configDir, 'postgresql.conf') &&
     name !== 'postgresql.auto.conf' &&
-    name !== memberConfName &&
+    name !== storedFiles.memberConf.name &&
     !name.startsWith(ownPrefix)
   );
 }

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { type Command, runCommand } from './command.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { isMissing } from '../files/durable-file.ts';
@@ -48,7 +49,7 @@ export function serverControl(
     stop: () => pgCtl(['stop', '-m', 'fast'], timeouts.stopMs, null),
     start: async (like) => {
       if (like !== null && like.unit !== null) await untilUnitHasEnded(like.unit, clock);
-      const log = settings.logFile ?? like?.logFile ?? join(directory.root, 'slotkeeper.postgresql.log');
+      const log = settings.logFile ?? like?.logFile ?? join(directory.root, storedFiles.log.name);
       const options = await lastOptions(directory);
       await pgCtl(['start', '-s', '-l', log, ...(options === '' ? [] : ['-o', options])], timeouts.startMs, like);
     },

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import type { Connection } from '../connection/client.ts';
 import { type DataDirectory, ownershipOf, walFileSuffixes } from '../files/data-directory.ts';
 import { syncDirectory, writeSynced } from '../files/durable-file.ts';
@@ -41,7 +42,7 @@ export async function fetchBacklog(
   const fitting = lacking.find((files) => files.length * segmentBytes <= roomBytes);
   const owner = await ownershipOf(directory);
   // PostgreSQL deletes files with this prefix when it starts after a crash.
-  const draft = join(directory.wal, 'xlogtemp.slotkeeper.backlog');
+  const draft = join(directory.wal, storedFiles.backlogDraft.name);
   try {
     for (const start of fitting ?? []) {
       if (!hasTime()) return 'the rest is fetched in the next attempt';

@@ -1,12 +1,12 @@
 import { link, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, isWalFile, walFileStart, walFileSuffix } from '../files/data-directory.ts';
 import { type Ownership, syncDirectory, writeSynced } from '../files/durable-file.ts';
 import { startIn } from '../wal/wal-pages.ts';
 
-/** PostgreSQL deletes files with this prefix when it starts after a crash. */
-const keptPrefix = 'xlogtemp.slotkeeper.kept.';
+const keptPrefix = storedFiles.copyWal.name;
 
 /**
  * A standby that stops removes WAL that its present slots do not need. The slots to be copied may need it: a rewound

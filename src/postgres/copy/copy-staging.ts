@@ -5,6 +5,7 @@ import { hasCode } from '../../base/errors.ts';
 import { formatLsn, parseLsn, snapshotFileName } from '../../domain/lsn.ts';
 import { slotNamePattern } from '../../domain/slot.ts';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { refuseNewerFile } from '../files/stored-file.ts';
 import { forgetKeptWal } from './copy-kept-wal.ts';
 import type { FetchedSlot } from './copy-source.ts';
@@ -27,9 +28,10 @@ import type { PlacedSlot } from '../files/ledger.ts';
  * causes no restart, and only renames are left to do while the server is down. The folder also holds the intent: the
  * file that tells a later agent that this one stopped the server.
  */
-const stagingName = 'slotkeeper.copy';
-const intentName = 'intent.json';
-const environmentName = 'surroundings.json';
+const folderName = storedFiles.fileCopy.name;
+const intentName = storedFiles.copyIntent.name;
+const intentDraftName = intentName + storedFiles.copyIntent.endings.draft;
+const environmentName = storedFiles.copyEnvironment.name;
 const stateName = 'state';
 const walEnding = '.wal';
 
@@ -55,7 +57,7 @@ export function copyIntent(member: string, slots: readonly FetchedSlot[], remove
 }
 
 export function stagingOf(directory: DataDirectory): string {
-  return join(directory.root, stagingName);
+  return join(directory.root, folderName);
 }
 
 /** Writes the files of the slots into the staging folder. If that fails (the disk may be full), deletes them and throws. */
@@ -89,8 +91,8 @@ export async function stage(
 /** From here on, a later agent that finds the server stopped knows that this copy stopped it. */
 export async function writeIntent(directory: DataDirectory, intent: CopyIntent, owner: Ownership): Promise<void> {
   const staging = stagingOf(directory);
-  await writeSynced(join(staging, `${intentName}.tmp`), JSON.stringify(stamped('copyIntent', intent)), owner);
-  await renameDurably(join(staging, `${intentName}.tmp`), join(staging, intentName));
+  await writeSynced(join(staging, intentDraftName), JSON.stringify(stamped('copyIntent', intent)), owner);
+  await renameDurably(join(staging, intentDraftName), join(staging, intentName));
 }
 
 /**
@@ -178,7 +180,7 @@ export async function placeWal(directory: DataDirectory, owner: Ownership): Prom
     if (await exists(join(directory.wal, name))) continue;
     await writeSynced(join(directory.wal, 'archive_status', `${name}.done`), '', owner);
     // PostgreSQL deletes files with this prefix when it starts after a crash.
-    const draft = join(directory.wal, `xlogtemp.slotkeeper.${name}`);
+    const draft = join(directory.wal, storedFiles.segmentDraft.name + name);
     await rename(join(staging, entry), draft).catch(async (error: unknown) => {
       // `pg_wal` is on another disk.
       if (!hasCode(error, 'EXDEV')) throw error;

@@ -1,15 +1,14 @@
 import { constants } from 'node:fs';
 import { lstat, open, realpath } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
+import { ownPrefix, restoredAfterCopy } from '../../domain/stored-files.ts';
 import { ownershipOf, namesIn } from '../files/data-directory.ts';
 import { nullWhenMissing, replaceFile } from '../files/durable-file.ts';
-import { workingSuffix } from '../conf/working-files.ts';
 import { namedIn } from '../conf/authentication-file.ts';
 import { authenticationFiles, authenticationSettings } from '../conf/authentication.ts';
 import { withoutSettings } from '../conf/conf-text.ts';
 import { mountsBelow } from '../files/data-entries.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { ownFiles } from '../files/place.ts';
 import { serverShell } from '../control/server-shell.ts';
 
 /** A file of this member that a rewind or a copy would replace with the source's. */
@@ -45,17 +44,19 @@ export async function authenticationFilesIn(work: ManagedContext): Promise<reado
     for (const { value } of settingsIn(file, follows)) await keep(resolve(folder, value));
     for (const { value } of settingsIn(file, authenticationFiles)) await keep(resolve(root, value));
   };
-  for (const name of ['pg_hba.conf', 'pg_ident.conf', 'server.crt', 'server.key', ownFiles.authentication, autoName])
+  const own = restoredAfterCopy('config');
+  for (const name of ['pg_hba.conf', 'pg_ident.conf', 'server.crt', 'server.key', ...own, autoName])
     await keep(join(root, name));
   const main = await readKept(work, mainName);
   if (main !== null) await keepReferences(main, []);
-  const isOriginal = main !== null && !/postgresql\.base\.conf|slotkeeper\./.test(textIn(main));
+  const isOriginal = main !== null && ![baseName, ownPrefix].some((name) => textIn(main).includes(name));
   const base = (await readKept(work, baseName)) ?? (isOriginal ? main : null);
   if (base !== null && settingsIn(base, [...authenticationSettings, ...includes]).length > 0) {
     kept.set(baseName, { ...base, name: baseName });
     await keepReferences(base);
   }
-  for (const name of [...kept.keys()].map((one) => one + workingSuffix)) {
+  const suffixes = restoredAfterCopy('suffix');
+  for (const name of [...kept.keys()].flatMap((one) => suffixes.map((suffix) => one + suffix))) {
     const version = await readKept(work, name);
     if (version !== null) kept.set(name, version);
   }

@@ -2,6 +2,7 @@ import { lstat, readFile, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { stamped } from '../../domain/stored-format.ts';
+import { restoredAfterCopy, storedFiles } from '../../domain/stored-files.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import { privateOwnership } from '../files/server-user.ts';
 import { refuseNewerFile, removeStored, replaceStored } from '../files/stored-file.ts';
@@ -9,7 +10,6 @@ import { authenticationFilesIn, readKept, restoreFiles, textIn } from './kept-fi
 import { isTablespace, leadsToData, linksIn } from '../files/links.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
-import { savedConfigName } from '../files/saved-config.ts';
 import { serverShell } from '../control/server-shell.ts';
 import { moveContents } from './staging.ts';
 
@@ -29,8 +29,8 @@ export async function layoutOnDisk(work: ManagedContext): Promise<KeptLayout> {
   const { directory } = work.place;
   const { mode, gid } = await stat(directory.root);
   const links = await linksIn(directory.root);
-  const config = await readKept(work, savedConfigName);
-  const files = [...(await authenticationFilesIn(work)), ...(config === null ? [] : [config])];
+  const own = await Promise.all(restoredAfterCopy('data').map((file) => readKept(work, file)));
+  const files = [...(await authenticationFilesIn(work)), ...own.filter((file) => file !== null)];
   return { major: await majorOnDisk(directory), mode: mode & 0o7777, gid, links, files };
 }
 
@@ -61,7 +61,7 @@ export async function keptLayout({ place }: ManagedContext): Promise<KeptLayout 
 export async function keptConfig(work: ManagedContext): Promise<string | null> {
   // The copy that needs a damaged layout reports it. It must not keep intact data from starting.
   const layout = await keptLayout(work).catch(() => null);
-  const file = layout?.files.find((one) => one.name === savedConfigName);
+  const file = layout?.files.find((one) => one.name === storedFiles.savedConfig.name);
   return file === undefined ? null : textIn(file);
 }
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { withNames } from '../wal/archive-timeline.ts';
 import { archiveOf } from '../wal/archive.ts';
 import { makeDirectory, nullWhenMissing } from '../files/durable-file.ts';
@@ -11,7 +12,6 @@ import { privateOwnership } from '../files/server-user.ts';
 import { systemIdentifierIn } from '../files/control-data.ts';
 import { savedStartEnvironment } from '../conf/kept-environment.ts';
 import { type ManagedContext, oneAtATime } from '../control/managed-context.ts';
-import { ownFiles } from '../files/place.ts';
 import { runProgram } from '../control/program.ts';
 import { hasBeenStandby, majorOnDisk } from '../files/recovery-signal.ts';
 import { configOptions } from '../conf/server-conf.ts';
@@ -122,7 +122,7 @@ async function isLeftInPgWal(work: ManagedContext): Promise<boolean> {
 /** A copy may have its source's `.ready` files, which the source archives itself. */
 async function wasPrimary({ place: { directory } }: ManagedContext): Promise<boolean> {
   const names = await namesIn(directory.root);
-  if (names.includes(ownFiles.term)) return true;
+  if (names.includes(storedFiles.term.name)) return true;
   return !names.includes('backup_label') && !(await hasBeenStandby(directory.root).catch(() => false));
 }
 

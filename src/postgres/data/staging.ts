@@ -1,5 +1,6 @@
 import { lstat, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import { fixedEntries, isDataFolder, isWalEntry, lostAndFound } from '../files/data-entries.ts';
 import { linksIn } from '../files/links.ts';
@@ -7,8 +8,6 @@ import type { ManagedContext } from '../control/managed-context.ts';
 import { serverShell } from '../control/server-shell.ts';
 import type { ProgramOption } from '../managed-settings.ts';
 import { namesIn } from '../files/data-directory.ts';
-
-export const stagingName = 'slotkeeper.staging';
 
 /**
  * Removes an empty `lost+found`, which fsck recreates when it needs one. pg_basebackup and pg_rewind fail on a server
@@ -26,7 +25,7 @@ export async function dropLostAndFound(work: ManagedContext, folder: string): Pr
 export async function roomIn(work: ManagedContext, folder: string, isData: (name: string) => boolean): Promise<string> {
   await dropLostAndFound(work, folder);
   const names = await namesIn(folder);
-  return names.length === 0 || names.some(isData) ? folder : join(folder, stagingName);
+  return names.length === 0 || names.some(isData) ? folder : join(folder, storedFiles.staging.name);
 }
 
 /** Runs initdb or pg_basebackup with `--pgdata` and `--waldir` added to `options`, and moves the result into place. */
@@ -45,7 +44,7 @@ export async function withEmptyDirectories(
     ...(waldir === null ? [] : [{ name: 'waldir', value: await roomIn(work, waldir, isWalEntry) }]),
   ]);
   for (const { name, target } of await linksIn(pgdata)) {
-    if (basename(target) !== stagingName) continue;
+    if (basename(target) !== storedFiles.staging.name) continue;
     await moveContents(work, target, dirname(target));
     await serverShell(work, 'ln -sfn -- "$1" "$2"', [dirname(target), join(pgdata, name)]);
   }

@@ -5,6 +5,7 @@ import { z } from 'zod';
 import type { Clock } from '../../base/clock.ts';
 import type { UnfinishedWork } from '../../domain/disk.ts';
 import { NewerFormatError, parseStored, stamped } from '../../domain/stored-format.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { membersOf, startedAtWallMs } from '../../process/process-table.ts';
 import { sendSignal, untilGone } from '../../process/signals.ts';
 import { isMissing, renameDurably, syncDirectory, writeSynced, nullWhenMissing } from '../files/durable-file.ts';
@@ -131,7 +132,7 @@ async function isGone({ directory }: Place): Promise<boolean> {
 export async function mark(place: Place, user: ServerUser, what: UnfinishedWork, left?: number | null): Promise<void> {
   await refuseNewerFile('unfinished', place.unfinished);
   // The draft always has the same name, so that one left by a crash is overwritten.
-  const draft = `${place.unfinished}.tmp`;
+  const draft = place.unfinished + storedFiles.unfinished.endings.draft;
   const marked = await stampOf(place);
   await writeSynced(
     draft,

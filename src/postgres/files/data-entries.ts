@@ -1,7 +1,7 @@
 import { readFile, readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ownPrefix } from '../../domain/stored-files.ts';
 import { nullWhenMissing } from './durable-file.ts';
-import { ownPrefix } from './place.ts';
 
 export const lostAndFound = 'lost+found';
 
@@ -14,9 +14,8 @@ export function isDataFolder(name: string): boolean {
 
 /** Whether PostgreSQL or slotkeeper has created an entry of a WAL directory. */
 export function isWalEntry(name: string): boolean {
-  return /^([0-9A-F]{24}|[0-9A-F]{8}\.history|archive_status$|summaries$|xlogtemp\.|RECOVERY|pgsql_tmp|slotkeeper\.)/.test(
-    name,
-  );
+  const ofPostgres = /^([0-9A-F]{24}|[0-9A-F]{8}\.history|archive_status$|summaries$|xlogtemp\.|RECOVERY|pgsql_tmp)/;
+  return ofPostgres.test(name) || name.startsWith(ownPrefix);
 }
 
 /** The mount points below a directory, relative to it. Device numbers would not reveal bind mounts. */

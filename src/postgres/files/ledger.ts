@@ -7,13 +7,11 @@ import { remainsOf } from '../../domain/local.ts';
 import type { AlterableSetting } from '../../domain/server.ts';
 import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
 import { NewerFormatError, parseStored, stamped } from '../../domain/stored-format.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, ownershipOf } from './data-directory.ts';
 import { isMissing } from './durable-file.ts';
 import { LedgerError } from '../port.ts';
 import { replaceStored } from './stored-file.ts';
-
-/** In the data directory, so that replacing the data also replaces what was remembered of it. */
-export const ledgerFileName = 'slotkeeper.state.json';
 
 const lsn = z.string().transform((text, context): Lsn => {
   const value = parseLsn(text);
@@ -61,7 +59,7 @@ export function emptyLedger({ member, systemIdentifier }: LedgerOwner): Ledger {
 
 /** Empty when there is no file, or one of another cluster. Throws LedgerError when the file is damaged, or NewerFormatError. */
 export async function readLedgerFile(directory: DataDirectory, owner: LedgerOwner): Promise<Ledger> {
-  const path = join(directory.root, ledgerFileName);
+  const path = join(directory.root, storedFiles.ledger.name);
   try {
     return ledgerOf(decodeLedger(await readFile(path, 'utf8'), path), owner);
   } catch (error) {
@@ -112,7 +110,7 @@ export function withPlacedSlots(ledger: Ledger, placed: readonly PlacedSlot[]): 
 export async function writeLedgerFile(directory: DataDirectory, ledger: Ledger): Promise<void> {
   await replaceStored(
     'ledger',
-    join(directory.root, ledgerFileName),
+    join(directory.root, storedFiles.ledger.name),
     encodeLedger(ledger),
     await ownershipOf(directory),
   );
@@ -135,7 +133,7 @@ export function encodeLedger(ledger: Ledger): string {
 }
 
 /** Throws when the text is not a ledger; the message names the first place that is wrong. */
-export function decodeLedger(text: string, place: string = ledgerFileName): Ledger {
+export function decodeLedger(text: string, place: string = storedFiles.ledger.name): Ledger {
   const parsed = ledgerFile.safeParse(parseStored('ledger', text, place));
   if (!parsed.success) {
     const issue = parsed.error.issues[0];

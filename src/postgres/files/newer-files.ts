@@ -1,43 +1,30 @@
 import { join } from 'node:path';
-import { type NewerFormat, NewerFormatError, type StoredFormat } from '../../domain/stored-format.ts';
-import { serverUserOf } from './server-user.ts';
+import { type NewerFormat, NewerFormatError } from '../../domain/stored-format.ts';
+import { allStoredFiles, isVersioned, storedFiles, type VersionedFile } from '../../domain/stored-files.ts';
+import { type ServerUser, serverUserOf } from './server-user.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { existingSidePaths } from './side-files.ts';
 import { newerFile } from './stored-file.ts';
-
-/** The versioned files in a data directory. */
-const inside: Readonly<Record<string, StoredFormat>> = {
-  'slotkeeper.state.json': 'ledger',
-  'slotkeeper.slots.json': 'slotNotes',
-  'slotkeeper.term': 'term',
-  'slotkeeper.skip': 'walSkip',
-  'slotkeeper.scope': 'scope',
-  'slotkeeper.working-settings': 'workingSettings',
-  'slotkeeper.copy/intent.json': 'copyIntent',
-  'slotkeeper.copy/surroundings.json': 'startEnvironment',
-  'slotkeeper.guard': 'guard',
-  'slotkeeper.agent': 'holder',
-};
-
-/** The versioned files beside it, by their names for `sidePath`. */
-const beside: Readonly<Record<string, StoredFormat>> = {
-  surroundings: 'startEnvironment',
-  unfinished: 'unfinished',
-  layout: 'layout',
-  upgrade: 'upgrade',
-  guard: 'guard',
-  agent: 'holder',
-};
 
 /** The files in and beside a data directory that have a newer format. */
 export async function newerFilesOf({ root }: DataDirectory): Promise<readonly NewerFormat[]> {
   const user = await serverUserOf(root, null).catch(() => null);
   const found: (NewerFormat | null)[] = [];
   // One at a time, so that a hung disk occupies only one thread.
-  for (const [name, format] of Object.entries(inside)) found.push(await newerFile(format, join(root, name)));
-  for (const [name, format] of Object.entries(beside))
-    for (const path of await existingSidePaths(root, name, user)) found.push(await newerFile(format, path));
+  for (const file of allStoredFiles.filter(isVersioned))
+    for (const path of await pathsOf(root, file, user)) found.push(await newerFile(file.format, path));
   return found.filter((newer) => newer !== null);
+}
+
+async function pathsOf(root: string, file: VersionedFile, user: ServerUser): Promise<readonly string[]> {
+  switch (file.place) {
+    case 'data':
+      return [join(root, file.name)];
+    case 'file_copy':
+      return [join(root, storedFiles.fileCopy.name, file.name)];
+    case 'side':
+      return existingSidePaths(root, file, user);
+  }
 }
 
 /** Throws NewerFormatError if there is such a file. For work that replaces or converts the whole directory. */

@@ -1,4 +1,5 @@
 import { join, resolve } from 'node:path';
+import { sidePrefix, storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, dataDirectory } from './data-directory.ts';
 import type { ServerUser } from './server-user.ts';
 import { sidePaths } from './side-files.ts';
@@ -36,41 +37,31 @@ export function placeOf(settings: ManagedServerSettings): Place {
     directory: dataDirectory(root),
     configDir: settings.configDir === null ? root : resolve(settings.configDir),
     otherConf: null,
-    configNote: `${root}.slotkeeper-config`,
-    environment: `${root}.slotkeeper-surroundings`,
-    log: join(root, ownFiles.log),
-    unfinished: `${root}.slotkeeper-unfinished`,
-    program: `${root}.slotkeeper-program`,
-    pgpass: settings.pgpass ?? `${root}.slotkeeper-pgpass`,
-    keptLayout: `${root}.slotkeeper-layout`,
-    walSpool: `${root}.slotkeeper-wal`,
+    configNote: root + storedFiles.configNote.name,
+    environment: root + storedFiles.environment.name,
+    log: join(root, storedFiles.log.name),
+    unfinished: root + storedFiles.unfinished.name,
+    program: root + storedFiles.program.name,
+    pgpass: settings.pgpass ?? root + storedFiles.pgpass.name,
+    keptLayout: root + storedFiles.keptLayout.name,
+    walSpool: root + storedFiles.walSpool.name,
   };
 }
 
 /** The same place, with the files beside the data directory where they exist or can be created. */
 export async function withSideFiles(place: Place, user: ServerUser): Promise<Place> {
   const { root } = place.directory;
-  const prefix = `${root}.slotkeeper-`;
+  const prefix = root + sidePrefix;
   const located = { ...place };
   const keys = ['configNote', 'environment', 'unfinished', 'program', 'pgpass', 'keptLayout', 'walSpool'] as const;
   const sidePath = await sidePaths(root, user);
   await Promise.all(
     keys.map(async (key) => {
-      if (place[key].startsWith(prefix)) located[key] = await sidePath(place[key].slice(prefix.length));
+      if (!place[key].startsWith(prefix)) return;
+      // A configured password file may have another name of this form.
+      const name = place[key].slice(root.length);
+      located[key] = await sidePath(name === storedFiles[key].name ? storedFiles[key] : { name });
     }),
   );
   return located;
 }
-
-/** Files that slotkeeper keeps in a data directory. They describe this server, and no copy of it. */
-export const ownFiles = {
-  term: 'slotkeeper.term',
-  scope: 'slotkeeper.scope',
-  log: 'slotkeeper.postgresql.log',
-  upstream: 'slotkeeper.upstream.conf',
-  closed: 'slotkeeper.closed.conf',
-  authentication: 'slotkeeper.authentication.conf',
-} as const;
-
-/** All files of slotkeeper in a data directory begin like this. A directory that contains nothing else counts as empty. */
-export const ownPrefix = 'slotkeeper.';

@@ -1,20 +1,18 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { ownershipOf, postmasterPid, type DataDirectory } from './data-directory.ts';
 import { isMissing, replaceFile } from './durable-file.ts';
 import { ServerError } from '../port.ts';
 
 /**
- * The last known cluster configuration, in case Consul loses it. The file and its format are Patroni's, so that a
- * cluster that comes from Patroni keeps its configuration. A rewind or a fresh copy keeps this member's own file,
- * because the source may belong to another cluster.
+ * The last known cluster configuration, in case Consul loses it; null = there is none. The file and its format are
+ * Patroni's, so that a cluster that comes from Patroni keeps its configuration. A rewind or a fresh copy keeps this
+ * member's own file, because the source may belong to another cluster.
  */
-export const savedConfigName = 'patroni.dynamic.json';
-
-/** Null = there is none. */
 export async function readSavedConfig({ root }: DataDirectory): Promise<string | null> {
   try {
-    return await readFile(join(root, savedConfigName), 'utf8');
+    return await readFile(join(root, storedFiles.savedConfig.name), 'utf8');
   } catch (error) {
     if (isMissing(error)) return null;
     throw error;
@@ -26,5 +24,5 @@ export async function writeSavedConfig(directory: DataDirectory, text: string): 
   if ((await postmasterPid(directory)) === null)
     throw new ServerError('save the cluster configuration: no server is running there', 'not_running', null);
   if ((await readSavedConfig(directory)) === text) return;
-  await replaceFile(join(directory.root, savedConfigName), text, await ownershipOf(directory));
+  await replaceFile(join(directory.root, storedFiles.savedConfig.name), text, await ownershipOf(directory));
 }

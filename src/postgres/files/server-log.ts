@@ -1,6 +1,7 @@
 import { constants } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import type { Clock } from '../../base/clock.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 
 const mostLogBytes = 16 * 1024 * 1024;
 const checkEveryMs = 5_000;
@@ -28,8 +29,9 @@ export async function rotateLog(path: string, mostBytes: number): Promise<void> 
   try {
     const { size, nlink, uid, gid, mode } = await log.stat();
     if (size <= mostBytes || nlink !== 1) return;
-    await rm(`${path}.1`, { force: true });
-    const older = await open(`${path}.1`, 'wx', mode & 0o660);
+    const olderPath = path + storedFiles.log.endings.older;
+    await rm(olderPath, { force: true });
+    const older = await open(olderPath, 'wx', mode & 0o660);
     try {
       if (process.geteuid?.() === 0) await older.chown(uid, gid);
       const buffer = Buffer.alloc(1024 * 1024);

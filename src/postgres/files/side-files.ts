@@ -5,51 +5,52 @@ import { access, lstat, readFile, stat } from 'node:fs/promises';
 import { tmpdir, userInfo } from 'node:os';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { promisify } from 'node:util';
+import { privateFolderNames, type SideFile } from '../../domain/stored-files.ts';
 import { isMissing, isRootsPath, replaceFile, syncDirectory } from './durable-file.ts';
 import { privateOwnership, type ServerUser } from './server-user.ts';
+
+type SideName = Pick<SideFile, 'name' | 'isPermanent'>;
 
 /**
  * The path of a file that must outlive the data: `<data_dir>.slotkeeper-<name>`, or a file in a private directory of
  * the server's user if the parent of the data directory is not writable. An existing file is found in either place.
  */
-export async function sidePath(root: string, name: string, user: ServerUser): Promise<string> {
-  return (await sidePaths(root, user))(name);
+export async function sidePath(root: string, file: SideName, user: ServerUser): Promise<string> {
+  return (await sidePaths(root, user))(file);
 }
 
 /** `sidePath` for several files at one moment. The directories are examined only once. */
-export async function sidePaths(root: string, user: ServerUser): Promise<(name: string) => Promise<string>> {
+export async function sidePaths(root: string, user: ServerUser): Promise<(file: SideName) => Promise<string>> {
   const [folders, isBesideWritable] = await Promise.all([existingFolders(user), mayWriteIn(dirname(root), user)]);
-  return async (name) => {
-    const found = await existingIn(folders, root, name);
-    const beside = `${root}.slotkeeper-${name}`;
+  return async (file) => {
+    const found = await existingIn(folders, root, file);
+    const beside = root + file.name;
     for (const path of found)
       if (path === beside ? isBesideWritable : await mayWriteIn(dirname(path), user)) return path;
-    return (isBesideWritable ? null : await privatePath(root, name, user, found[0])) ?? found[0] ?? beside;
+    return (isBesideWritable ? null : await privatePath(root, file, user, found[0])) ?? found[0] ?? beside;
   };
 }
 
 /** Null = no private directory can be provided. `readOnly`: where the file exists and cannot be changed. */
-async function privatePath(root: string, name: string, user: ServerUser, readOnly?: string): Promise<string | null> {
+async function privatePath(root: string, file: SideName, user: ServerUser, readOnly?: string): Promise<string | null> {
   for (const folder of privateFolders(user)) {
     if (!(await providePrivate(folder, user))) continue;
-    const path = pathIn(folder, root, name);
+    const path = pathIn(folder, root, file);
     if (readOnly === undefined) return path;
     // A marker or a note that cannot be deleted would come back after its copy is deleted.
-    return neverDeleted.has(name) && (await copied(readOnly, path, user)) ? path : readOnly;
+    return file.isPermanent === true && (await copied(readOnly, path, user)) ? path : readOnly;
   }
   return null;
 }
 
-const neverDeleted: ReadonlySet<string> = new Set(['pgpass', 'surroundings', 'agent']);
-
 /** Every place where that file exists. Creates nothing. */
-export async function existingSidePaths(root: string, name: string, user: ServerUser): Promise<readonly string[]> {
-  return existingIn(await existingFolders(user), root, name);
+export async function existingSidePaths(root: string, file: SideName, user: ServerUser): Promise<readonly string[]> {
+  return existingIn(await existingFolders(user), root, file);
 }
 
-async function existingIn(folders: readonly string[], root: string, name: string): Promise<readonly string[]> {
+async function existingIn(folders: readonly string[], root: string, file: SideName): Promise<readonly string[]> {
   const found: string[] = [];
-  for (const path of [`${root}.slotkeeper-${name}`, ...folders.map((folder) => pathIn(folder, root, name))])
+  for (const path of [root + file.name, ...folders.map((folder) => pathIn(folder, root, file))])
     if (await exists(path)) found.push(path);
   return found;
 }
@@ -70,19 +71,17 @@ export async function mayWriteIn(folder: string, user: ServerUser): Promise<bool
   }
 }
 
-function pathIn(folder: string, root: string, name: string): string {
+function pathIn(folder: string, root: string, file: SideName): string {
   const digest = createHash('sha256').update(root).digest('hex').slice(0, 16);
-  return join(folder, `${basename(root)}-${digest}.slotkeeper-${name}`);
+  return join(folder, `${basename(root)}-${digest}${file.name}`);
 }
 
 /** In the order of preference. */
 function privateFolders(user: ServerUser): readonly string[] {
   const homes = [process.env['HOME'] ?? '', user?.home ?? ownHome()].filter((home) => isAbsolute(home));
-  const shared = ['/var/tmp', tmpdir()].map((top) => join(top, `slotkeeper.${privateOwnership(user).uid}`));
-  return [...new Set([...homes.map((home) => join(home, inHome)), ...shared])];
+  const shared = ['/var/tmp', tmpdir()].map((top) => join(top, privateFolderNames.shared(privateOwnership(user).uid)));
+  return [...new Set([...homes.map((home) => join(home, privateFolderNames.inHome)), ...shared])];
 }
-
-const inHome = '.slotkeeper';
 
 function ownHome(): string {
   try {
@@ -96,7 +95,7 @@ function ownHome(): string {
 async function providePrivate(folder: string, user: ServerUser): Promise<boolean> {
   const owner = privateOwnership(user);
   const parent = await stat(dirname(folder)).catch(() => null);
-  if (basename(folder) === inHome && parent?.uid !== owner.uid) return false;
+  if (basename(folder) === privateFolderNames.inHome && parent?.uid !== owner.uid) return false;
   // Created by its owner: between a mkdir and a chown, a concurrent caller would reject it and choose another place.
   const account = user === null ? {} : { uid: user.uid, gid: user.gid };
   if (!(await exists(folder)))

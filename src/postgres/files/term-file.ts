@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import type { NotesOnDisk } from '../../domain/disk.ts';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, ownershipOf, postmasterPid } from './data-directory.ts';
 import { isMissing } from './durable-file.ts';
-import { refuseNewerFile, removeStored, replaceStored } from './stored-file.ts';
+import { refuseNewerFile, replaceStored } from './stored-file.ts';
 import { ServerError } from '../port.ts';
 import { systemIdentifierIn } from './control-data.ts';
-import { ownFiles } from './place.ts';
 
 const termFile = z.object({
   member: z.string(),
@@ -28,7 +28,7 @@ export async function readLastTerm(
   directory: DataDirectory,
   member: string,
 ): Promise<Pick<NotesOnDisk, 'term' | 'isUnled'>> {
-  const path = join(directory.root, ownFiles.term);
+  const path = join(directory.root, storedFiles.term.name);
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     if (isMissing(error)) return null;
     throw error;
@@ -45,7 +45,7 @@ export async function readLastTerm(
 /** On disk when this resolves. `term`: null = made here by initdb, and led by nobody yet. */
 export async function writeTerm(directory: DataDirectory, member: string, term: number | null): Promise<void> {
   const contents: TermFile = { member, systemIdentifier: await systemIdentifierIn(directory), term };
-  const path = join(directory.root, ownFiles.term);
+  const path = join(directory.root, storedFiles.term.name);
   await replaceStored('term', path, `${JSON.stringify(stamped('term', contents))}\n`, await ownershipOf(directory));
 }
 
@@ -55,7 +55,7 @@ const scopeFile = z.object({ systemIdentifier: z.string(), scope: z.string() });
 /** The scope under which the data was last led; null = none is known. */
 export async function readScope(directory: DataDirectory): Promise<string | null> {
   try {
-    const path = join(directory.root, ownFiles.scope);
+    const path = join(directory.root, storedFiles.scope.name);
     const file = scopeFile.parse(parseStored('scope', await readFile(path, 'utf8'), path));
     return file.systemIdentifier === (await systemIdentifierIn(directory)) ? file.scope : null;
   } catch (error) {
@@ -72,15 +72,10 @@ export async function writeScope(directory: DataDirectory, scope: string): Promi
   const contents = { systemIdentifier: await systemIdentifierIn(directory), scope };
   await replaceStored(
     'scope',
-    join(directory.root, ownFiles.scope),
+    join(directory.root, storedFiles.scope.name),
     `${JSON.stringify(stamped('scope', contents))}\n`,
     await ownershipOf(directory),
   );
-}
-
-/** A cluster that is made from another one's backup belongs to no scope yet. */
-export async function forgetScope({ root }: DataDirectory): Promise<void> {
-  await removeStored('scope', join(root, ownFiles.scope));
 }
 
 function parse(text: string): TermFile | null {

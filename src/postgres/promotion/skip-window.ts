@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { Lsn } from '../../domain/lsn.ts';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
 import type { SkipWindow } from '../../domain/wal-skip.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, historyFileName, ownershipOf } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import { removeStored, replaceStored } from '../files/stored-file.ts';
@@ -21,7 +22,7 @@ const noteSchema = z.object({
 });
 type Note = z.infer<typeof noteSchema>;
 
-const pathOf = ({ root }: DataDirectory): string => join(root, 'slotkeeper.skip');
+const pathOf = ({ root }: DataDirectory): string => join(root, storedFiles.walSkip.name);
 
 /** Written before the promotion, so that the window is checked even if the process that promotes dies. */
 export function noteSkip(directory: DataDirectory, skip: Pick<Note, 'beyond' | 'slots'>): Promise<void> {

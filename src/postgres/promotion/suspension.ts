@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { bounded } from '../../process/bounded.ts';
 import { hasProc, type ProcessIdentity, processesOf, signal, usageOf } from '../../process/process-table.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
@@ -9,7 +10,7 @@ import { writeSynced } from '../files/durable-file.ts';
 
 const guardName = 'slotkeeper-barrier';
 /** Names the suspended postmaster, for the case that the guard is killed together with its parent. */
-const markName = 'slotkeeper.barrier';
+const markName = storedFiles.barrier.name;
 const readMs = 300;
 const beatMs = 500;
 const silenceSeconds = 10;

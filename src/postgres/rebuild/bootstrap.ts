@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ServerPlan } from '../../domain/managed.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { removeFuturePrepared } from '../data/future-prepared.ts';
 import { measureReplay } from '../data/replay-progress.ts';
 import type { Address } from '../settings.ts';
@@ -11,7 +12,7 @@ import { controlText } from '../data/inspect.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { majorOf } from '../conf/own-server.ts';
 import { writePgpass } from '../conf/pgpass.ts';
-import { ownFiles, type Place } from '../files/place.ts';
+import { type Place } from '../files/place.ts';
 import { type PrivateServer, withPrivateServer } from '../server/private-server.ts';
 import { longOptions, programFile, runProgram } from '../control/program.ts';
 import { removeRecoverySignals, signalFilesSince, signalRecovery } from '../files/recovery-signal.ts';
@@ -20,7 +21,8 @@ import { startServer } from '../server/run-server.ts';
 import { textOf, writeServerConf } from '../conf/server-conf.ts';
 import type { BootstrapMethod } from '../managed-settings.ts';
 import { startableAsStandby } from '../conf/standby-minimums.ts';
-import { forgetScope, writeTerm } from '../files/term-file.ts';
+import { forgetOriginal } from '../files/restored-files.ts';
+import { writeTerm } from '../files/term-file.ts';
 import { asUnfinished, endLeftProgram, mark } from '../data/unfinished.ts';
 import { writePrimary } from '../conf/upstream-conf.ts';
 import { replaceFile, writeSynced } from '../files/durable-file.ts';
@@ -64,7 +66,7 @@ export async function bootstrapServer(
     await writePrimary(work, major);
     // The data of a custom method may be a copy that other servers have, too. So it does not count as a new cluster.
     if (method.kind === 'initdb') await writeTerm(place.directory, settings.member, null);
-    else await forgetScope(place.directory);
+    else await forgetOriginal(place.directory);
     await mayOpen();
   });
   await startServer(work, plan, 'as_it_is', signal);
@@ -84,7 +86,7 @@ async function initialize(
 ): Promise<void> {
   const { settings, place, user } = work;
   const { user: superuser, password } = settings.credentials;
-  const passwordFile = `${place.unfinished}.password`;
+  const passwordFile = place.unfinished + storedFiles.unfinished.endings.password;
   const args = [`--username=${superuser}`];
   const file = programFile(settings, 'initdb');
   try {
@@ -133,7 +135,9 @@ async function prepareRecovery(
   const wanted = { recovery_target_action: 'promote', ...method.recoveryConf };
   const lines = Object.entries(wanted).map(([name, value]) => settingLine(name, value));
   const path =
-    major < signalFilesSince ? join(place.directory.root, 'recovery.conf') : join(place.configDir, ownFiles.upstream);
+    major < signalFilesSince
+      ? join(place.directory.root, 'recovery.conf')
+      : join(place.configDir, storedFiles.upstream.name);
   await removeRecoverySignals(place.directory);
   await replaceFile(path, `${lines.join('\n')}\n`, await ownershipOf(place.directory));
   if (major >= signalFilesSince) await signalRecovery(place.directory);

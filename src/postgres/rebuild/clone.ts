@@ -13,10 +13,8 @@ import { keyPasswordEnvironment } from '../conf/key-password.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { majorOf } from '../conf/own-server.ts';
 import { writePgpass } from '../conf/pgpass.ts';
-import { ownPrefix } from '../files/place.ts';
 import { inEnglish, longOptions, programFile, runProgram } from '../control/program.ts';
 import { signalStandby } from '../files/recovery-signal.ts';
-import { savedConfigName } from '../files/saved-config.ts';
 import { syncData } from '../data/sync-data.ts';
 import { asUnfinished, endLeftProgram } from '../data/unfinished.ts';
 import { conninfoOf, replicationRole } from '../conf/upstream-conf.ts';
@@ -26,6 +24,7 @@ import { forgetLayout, type KeptLayout, keptLayout, restoreLayout } from '../dat
 import { layoutOptions } from './layout-options.ts';
 import { withEmptyDirectories } from '../data/staging.ts';
 import { parseUrl } from '../../domain/url.ts';
+import { isDeletedAfterCopy } from '../../domain/stored-files.ts';
 import { namesIn } from '../files/data-directory.ts';
 
 /**
@@ -97,8 +96,7 @@ export async function removeOwnFiles(work: ManagedContext): Promise<void> {
   for (const purpose of ['fallback', 'copy'] as const) await unpinSettings(place.directory, purpose);
   await removeWorkingFiles(work);
   for (const name of await namesIn(place.directory.root)) {
-    if (!name.startsWith(ownPrefix) && name !== savedConfigName && name !== 'postmaster.opts') continue;
-    await removeTree(join(place.directory.root, name));
+    if (isDeletedAfterCopy(name) || name === 'postmaster.opts') await removeTree(join(place.directory.root, name));
   }
 }
 

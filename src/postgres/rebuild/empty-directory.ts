@@ -7,7 +7,6 @@ import { postmasterPid, namesIn } from '../files/data-directory.ts';
 import { isMissing, removeTree, syncDirectory, makeDirectory } from '../files/durable-file.ts';
 import { ServerError } from '../port.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { ownPrefix } from '../files/place.ts';
 import { privateOwnership } from '../files/server-user.ts';
 import { stopImmediately } from '../server/stop-server.ts';
 import {
@@ -19,6 +18,7 @@ import {
   holdsOnlyRemains,
 } from '../data/unfinished.ts';
 import { hasCode } from '../../base/errors.ts';
+import { ownPrefix, storedFiles } from '../../domain/stored-files.ts';
 import { mayWriteIn } from '../files/side-files.ts';
 import { contentsOf, fixedEntries, isDataFolder, isDataIn, mountsBelow } from '../files/data-entries.ts';
 import { keepLayout, keptLayout } from '../data/kept-layout.ts';
@@ -27,7 +27,7 @@ import { rescueWal } from '../data/pending-wal.ts';
 import { programFile } from '../control/program.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
 import { serverShell } from '../control/server-shell.ts';
-import { dropLostAndFound, stagingName } from '../data/staging.ts';
+import { dropLostAndFound } from '../data/staging.ts';
 
 /**
  * Removes the data. What an unfinished bootstrap or copy has left is deleted. Anything else is moved aside, because it
@@ -178,7 +178,7 @@ async function deleteAll(work: ManagedContext, root: string): Promise<void> {
     }
     // Servers of other versions may have their own directories there.
     const prefix = `PG_${major ?? (await installedMajor(work))}_`;
-    await deleteIn(work, link.target, (name) => name === stagingName || name.startsWith(prefix));
+    await deleteIn(work, link.target, (name) => name === storedFiles.staging.name || name.startsWith(prefix));
   }
   const fixed = await fixedEntries(root);
   for (const folder of [...fixed].filter(isDataFolder))
@@ -215,7 +215,7 @@ async function moveAside(work: ManagedContext, root: string, before: readonly st
   const { gid } = await stat(root);
   const numbers = before.map((name) => Number(/\d+$/.exec(name)?.[0] ?? '0'));
   try {
-    await rename(root, `${root}.failed-${Math.max(0, ...numbers) + 1}`);
+    await rename(root, `${root}${storedFiles.replacedData.name}${Math.max(0, ...numbers) + 1}`);
   } catch (error) {
     // An I/O error is no reason to delete the data instead.
     if (['EBUSY', 'EXDEV', 'EACCES', 'EPERM', 'EROFS'].some((code) => hasCode(error, code))) return false;
@@ -229,7 +229,7 @@ async function moveAside(work: ManagedContext, root: string, before: readonly st
 /** Oldest first. The parent of a volume may not be readable. */
 async function asideOf(root: string): Promise<readonly string[]> {
   const folder = dirname(root);
-  const prefix = `${basename(root)}.failed-`;
+  const prefix = basename(root) + storedFiles.replacedData.name;
   const names = (await namesIn(folder).catch(() => [])).filter(
     (name) => name.startsWith(prefix) && /^\d+$/.test(name.slice(prefix.length)),
   );

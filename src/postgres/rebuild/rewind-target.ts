@@ -1,10 +1,10 @@
 import { isAbsolute, join } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { fixedEntries, isDataFolder } from '../files/data-entries.ts';
 import { leadsToData, linksIn } from '../files/links.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { ownFiles } from '../files/place.ts';
 import { serverShell } from '../control/server-shell.ts';
-import { moveContents, stagingName } from '../data/staging.ts';
+import { moveContents } from '../data/staging.ts';
 import { namesIn } from '../files/data-directory.ts';
 
 /**
@@ -25,14 +25,14 @@ export async function apartFromMounts(
     await rewind(root);
     return;
   }
-  const pgdata = join(root, stagingName);
+  const pgdata = join(root, storedFiles.staging.name);
   const moved = names.filter((name) => !fixed.has(name)).map((name) => join(root, name));
   await serverShell(work, 'mkdir "$2"; chmod "$(stat -c %a "$1/")" "$2"', [root, pgdata]);
   try {
     await serverShell(work, 'mv -- "$@"', [...moved, pgdata]);
     // `--config-file` names the file with `restore_command` by its usual path.
     const script = 'ln -s "$1" "$2/pg_wal"; [ ! -e "$2/$4" ] || cp -p "$2/$4" "$3/"';
-    await serverShell(work, script, [wal, pgdata, root, ownFiles.upstream]);
+    await serverShell(work, script, [wal, pgdata, root, storedFiles.upstream.name]);
     await rewind(pgdata);
   } finally {
     await serverShell(

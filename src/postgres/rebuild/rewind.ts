@@ -28,11 +28,11 @@ import { savedStartEnvironment } from '../conf/kept-environment.ts';
 import { detachLinks, forgetLayout, keepLayout, restoreLayout } from '../data/kept-layout.ts';
 import { isTablespace } from '../files/links.ts';
 import { rescueWal } from '../data/pending-wal.ts';
-import { ownFiles } from '../files/place.ts';
 import { apartFromMounts } from './rewind-target.ts';
 import { dropLostAndFound } from '../data/staging.ts';
 import { configuredValues } from '../conf/configured-values.ts';
 import { parseUrl } from '../../domain/url.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { ProgramError } from '../control/command.ts';
 
 /**
@@ -169,7 +169,7 @@ async function restoreOptions(
   const command = work.settings.recoveryConf['restore_command'] ?? ((await configured()) || (ofCluster ?? ''));
   if (command === '') return [];
   // The next start rewrites this file.
-  const file = join(configDir, ownFiles.upstream);
+  const file = join(configDir, storedFiles.upstream.name);
   const owner = await ownershipOf(directory);
   await work.alone(() => replaceFile(file, `${settingLine('restore_command', command)}\n`, owner));
   if (major >= configFileSince) return ['--restore-target-wal', `--config-file=${file}`];

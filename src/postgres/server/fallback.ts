@@ -1,5 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import type { PendingRestart } from '../../domain/managed.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { controlText } from '../data/inspect.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { majorOf } from '../conf/own-server.ts';
@@ -10,7 +11,7 @@ import { isStartForbidden } from '../conf/start-permission.ts';
 import { ServerError } from '../port.ts';
 import { configuredValues } from '../conf/configured-values.ts';
 import { pinSettings, unpinSettings } from '../conf/pinned-settings.ts';
-import { onWorkingFiles, rejectedSuffix } from '../conf/working-files.ts';
+import { onWorkingFiles } from '../conf/working-files.ts';
 import {
   readWorkingSettings,
   recordWorkingSettings,
@@ -153,7 +154,7 @@ export async function revertedBecause(work: ManagedContext, signal: AbortSignal)
   const unresolved = await onWorkingFiles(work, 'unresolved', files);
   const what = [
     ...(isUnchanged ? names : []),
-    ...unresolved.map((file) => `${file} (the rejected version is ${file}${rejectedSuffix})`),
+    ...unresolved.map((file) => `${file} (the rejected version is ${file}${storedFiles.rejectedVersion.name})`),
   ];
   if (what.length === 0) return null;
   return `PostgreSQL did not start with its new configuration and runs with the last working settings of ${what.join(', ')}: ${error}`;

@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { SkipWarning } from '../../domain/wal-skip.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { promoteBeyond } from '../promotion/promote-beyond.ts';
 import { passWithReserve } from '../wal/wal-reserve.ts';
 import { writeClosedFile } from '../conf/closed-file.ts';
 import { reloadServer, signalReload } from './configure.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { connectLocally } from '../conf/own-server.ts';
-import { ownFiles } from '../files/place.ts';
 import { textOf } from '../conf/server-conf.ts';
 
 /** Makes transactions read-only by default. Clients can override that, so it is no barrier. */
@@ -16,7 +16,7 @@ export async function closeForWrites(work: ManagedContext, signal: AbortSignal):
 }
 
 export async function isClosedForWrites({ place }: ManagedContext): Promise<boolean> {
-  return ((await textOf(join(place.configDir, ownFiles.closed))) ?? '') !== '';
+  return ((await textOf(join(place.configDir, storedFiles.closed.name))) ?? '') !== '';
 }
 
 /**

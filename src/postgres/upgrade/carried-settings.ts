@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { isOfRecovery, settingLine } from '../conf/conf-text.ts';
-import { ownFiles } from '../files/place.ts';
 import type { FileSetting } from '../sql/upgrade-facts.ts';
 
 /** Settings for the files of the new cluster. Those of ALTER SYSTEM are separate, because they override the others. */
@@ -32,7 +32,7 @@ export function carriedSettings(settings: readonly FileSetting[], refused: Reado
   const auto = new Map<string, string>();
   for (const { name: given, value, file, isGenerated = false } of settings) {
     const name = given.toLowerCase();
-    const isOurs = basename(file) === ownFiles.closed || isOfRecovery(name) || notCarried.has(name);
+    const isOurs = basename(file) === storedFiles.closed.name || isOfRecovery(name) || notCarried.has(name);
     if (isOurs || refused.has(name)) continue;
     (basename(file) === 'postgresql.auto.conf' ? auto : isGenerated ? generated : main).set(name, value);
   }

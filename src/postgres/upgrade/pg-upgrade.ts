@@ -1,6 +1,7 @@
 import { readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { majorOf } from '../../domain/version.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { writeSynced } from '../files/durable-file.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { passfileOf } from '../conf/pgpass.ts';
@@ -93,7 +94,7 @@ function serverOptions(words: readonly string[]): string {
 async function keepScript(target: ManagedContext, path: string): Promise<string | null> {
   const text = await readFile(path, 'utf8').catch(() => null);
   if (text === null) return null;
-  const kept = `${target.place.directory.root}.${extensionScript}`;
+  const kept = target.place.directory.root + storedFiles.extensionScript.name;
   await replaceFile(kept, text, privateOwnership(target.user));
   return kept;
 }

@@ -1,7 +1,8 @@
 import { realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { alteredByAgent } from '../conf/altered-settings.ts';
-import { isGeneratedConf, memberConfName } from '../conf/member-conf.ts';
+import { isGeneratedConf } from '../conf/member-conf.ts';
 import type { Place } from '../files/place.ts';
 import { textOf } from '../conf/server-conf.ts';
 import type { FileSetting } from '../sql/upgrade-facts.ts';
@@ -20,7 +21,8 @@ export async function withSources(place: Place, settings: readonly FileSetting[]
     kept.map(async (setting) => ({
       ...setting,
       isGenerated:
-        basename(setting.file) === memberConfName || (isMainGenerated && (await real(setting.file)) === main),
+        basename(setting.file) === storedFiles.memberConf.name ||
+        (isMainGenerated && (await real(setting.file)) === main),
     })),
   );
 }

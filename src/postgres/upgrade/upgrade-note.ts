@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { z } from 'zod';
 import { stamped } from '../../domain/stored-format.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { dataDirectory } from '../files/data-directory.ts';
 import { refuseNewerFile, removeStored, replaceStored } from '../files/stored-file.ts';
 import { systemIdentifierIn } from '../files/control-data.ts';
-import { ownFiles } from '../files/place.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
 import { textOf } from '../conf/server-conf.ts';
 import { privateOwnership, type ServerUser, serverUserOf } from '../files/server-user.ts';
@@ -25,12 +25,11 @@ const schema = z.object({
 /** What the next command needs if this one is interrupted, and what an undo needs later. Written beside the data of both clusters. */
 export type UpgradeNote = Readonly<z.infer<typeof schema>>;
 
-const noteName = 'upgrade';
-
 /** Where the note is, or would usually be. */
 async function pathOf(dataDir: string): Promise<string> {
-  const [found] = await existingSidePaths(dataDir, noteName, await serverUserOf(dataDir, null).catch(() => null));
-  return found ?? `${dataDir}.slotkeeper-${noteName}`;
+  const user = await serverUserOf(dataDir, null).catch(() => null);
+  const [found] = await existingSidePaths(dataDir, storedFiles.upgrade, user);
+  return found ?? dataDir + storedFiles.upgrade.name;
 }
 
 /** Null = no upgrade was begun. Throws when the file cannot be read: which of two clusters is valid must not be guessed. */
@@ -60,7 +59,7 @@ export async function noteOfScope(dataDir: string, initialize: string | null): P
 /** Whether the new cluster has been written to: an agent may have led with it. False if its data has been deleted. */
 async function hasOwnData({ dataDir, isOpen }: UpgradeNote['new']): Promise<boolean> {
   const isThere = (await majorOnDisk(dataDirectory(dataDir))) !== null;
-  return isThere && (isOpen || (await textOf(join(dataDir, ownFiles.term))) !== null);
+  return isThere && (isOpen || (await textOf(join(dataDir, storedFiles.term.name))) !== null);
 }
 
 /** Throws when an upgrade has led to another version than `major`. */
@@ -81,7 +80,7 @@ export async function writeUpgradeNote(note: UpgradeNote, user: ServerUser): Pro
   for (const { dataDir } of [note.new, note.old])
     await replaceStored(
       'upgrade',
-      await sidePath(dataDir, noteName, user),
+      await sidePath(dataDir, storedFiles.upgrade, user),
       `${JSON.stringify(stamped('upgrade', note))}\n`,
       privateOwnership(user),
     );

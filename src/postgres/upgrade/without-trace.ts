@@ -1,5 +1,6 @@
 import { lstat, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { sidePrefix } from '../../domain/stored-files.ts';
 import { isMissing, removeTree } from '../files/durable-file.ts';
 import { namesIn } from '../files/data-directory.ts';
 
@@ -32,6 +33,6 @@ async function missingAlong(path: string): Promise<readonly string[]> {
 
 async function notesBeside(dataDir: string): Promise<readonly string[]> {
   const folder = dirname(dataDir);
-  const names = (await namesIn(folder)).filter((name) => name.startsWith(`${basename(dataDir)}.slotkeeper-`));
+  const names = (await namesIn(folder)).filter((name) => name.startsWith(basename(dataDir) + sidePrefix));
   return names.map((name) => join(folder, name));
 }

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import { formatLsn, parseLsn } from '../../domain/lsn.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { historyFileName } from '../files/data-directory.ts';
 import { inEnglish, runProgram } from '../control/program.ts';
 import type { ServerUser } from '../files/server-user.ts';
@@ -10,7 +11,7 @@ import { switchesIn } from '../sql/timeline-history.ts';
 const mostTimelines = 50;
 
 /** Temporary name of the restored file. It is in the data directory, where PostgreSQL runs `restore_command`, too. */
-const restored = 'slotkeeper.history';
+const restored = storedFiles.archivedHistory.name;
 const restore = `cd "$1" && eval "$2" > /dev/null 2>&1 && cat ${restored}; rm -f ${restored}; exit 0`;
 
 /**

@@ -1,5 +1,6 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { withNames } from './archive-timeline.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { inEnglish, runProgram } from '../control/program.ts';
@@ -10,8 +11,7 @@ export interface Archive {
   get(name: string): Promise<Buffer | null>;
 }
 
-/** PostgreSQL deletes files with this prefix when it starts after a crash. */
-const draftName = 'xlogtemp.slotkeeper';
+const draftName = storedFiles.archiveDraft.name;
 
 export function archiveOf(work: ManagedContext, restoreCommand: string, signal: AbortSignal): Archive {
   const { place, settings, user } = work;

@@ -1,7 +1,9 @@
+import { existsSync } from 'node:fs';
 import { appendFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { allStoredFiles } from '../../../src/domain/stored-files.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { emptyLedger, writeLedgerFile } from '../../../src/postgres/files/ledger.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
@@ -9,6 +11,7 @@ import { Sandbox } from '../../sandbox/processes.ts';
 import { CommandFailed, run } from '../../sandbox/run.ts';
 import { serverUser } from '../../sandbox/server-user.ts';
 import { copyOwned } from '../../support/backups/restored-server.ts';
+import { isInBackup, pathOf } from '../../support/docs/stored-files.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { allowed, type ManagedMember, managedMember, passwords } from './managed-members.ts';
 import { never } from './servers.ts';
@@ -97,5 +100,19 @@ describe.each((await completePostgres()).slice(-1))('a base backup of a synchron
         expect.stringContaining('does not exist'),
       ],
     });
+  });
+
+  // Last, because it leaves empty files in the leader's directory.
+  test('contains the stored files that the manual says', async () => {
+    for (const file of allStoredFiles) {
+      const path = pathOf(file, leader.dataDir);
+      if (file.format === 'folder') await run('mkdir', ['-p', path], { ...serverUser(), cwd: '/' });
+      else await run('touch', [path], { ...serverUser(), cwd: '/' });
+    }
+    const copy = join(leader.home, 'with-all-files');
+    const options = ['-d', leader.url, '-U', 'streamer', '-D', copy, '-c', 'fast', '-N'];
+    await program('pg_basebackup', options, passwords.replication);
+    const found = allStoredFiles.filter((file) => existsSync(pathOf(file, copy)));
+    expect(found).toEqual(allStoredFiles.filter(isInBackup));
   });
 });

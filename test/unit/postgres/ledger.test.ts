@@ -6,14 +6,9 @@ import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Ledger, LedgerSlot } from '../../../src/domain/local.ts';
 import { remainsOf } from '../../../src/domain/local.ts';
+import { storedFiles } from '../../../src/domain/stored-files.ts';
 import { type DataDirectory, dataDirectory } from '../../../src/postgres/files/data-directory.ts';
-import {
-  decodeLedger,
-  encodeLedger,
-  ledgerFileName,
-  readLedgerFile,
-  writeLedgerFile,
-} from '../../../src/postgres/files/ledger.ts';
+import { decodeLedger, encodeLedger, readLedgerFile, writeLedgerFile } from '../../../src/postgres/files/ledger.ts';
 import { createLocalServer } from '../../../src/postgres/local-server.ts';
 import { LedgerError } from '../../../src/postgres/port.ts';
 import { defaultTimeouts } from '../../../src/postgres/settings.ts';
@@ -50,8 +45,8 @@ describe('the ledger', () => {
     await writeLedgerFile(directory, { ...ledger, feedbackSet: false, settingsSet: [] });
     await writeLedgerFile(directory, ledger);
     expect(await readLedgerFile(directory, owner)).toEqual(ledger);
-    expect((await stat(join(folder, ledgerFileName))).mode & 0o777).toBe(0o600);
-    expect(existsSync(join(folder, `${ledgerFileName}.tmp`))).toBe(false);
+    expect((await stat(join(folder, storedFiles.ledger.name))).mode & 0o777).toBe(0o600);
+    expect(existsSync(join(folder, `${storedFiles.ledger.name}.tmp`))).toBe(false);
   });
 
   test('is whole and the last one when it is written several times at once', async () => {
@@ -107,7 +102,7 @@ describe('the ledger', () => {
     ['{"member":"one","systemIdentifier":"1","feedbackSet":true,"slots":[{"name":"s"}]}', 'half a slot'],
     [encodeLedger(ledger).replace('1/0', 'x/0'), 'a position that is none'],
   ])('%j is an error that says so and carries an empty one (%s)', async (text) => {
-    await writeFile(join(folder, ledgerFileName), text);
+    await writeFile(join(folder, storedFiles.ledger.name), text);
     const error: unknown = await readLedgerFile(directory, owner).catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(LedgerError);
     expect(error).toMatchObject({ empty: { ...owner, feedbackSet: false, settingsSet: [], slots: new Map() } });

@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { formatLsn } from '../../../../src/domain/lsn.ts';
+import { storedFiles } from '../../../../src/domain/stored-files.ts';
 import { lastText } from '../../../../src/postgres/backup/restore-points.ts';
-import { decodeSlotBackup, slotBackupName } from '../../../../src/postgres/backup/slot-backup.ts';
+import { decodeSlotBackup } from '../../../../src/postgres/backup/slot-backup.ts';
 import { createSlotKeeper, type SlotKeeper } from '../../../../src/postgres/backup/slot-keeper.ts';
 import { crc32c } from '../../../../src/postgres/files/crc32c.ts';
 import { dataDirectory, snapshotPath } from '../../../../src/postgres/files/data-directory.ts';
@@ -79,7 +80,7 @@ describe('the slots of a server', () => {
     const standby = { inRecovery: true, currentLsn: null, replayedLsn: '0/3000000' };
     await look([], 0, 0, standby);
     await look([slot('s1')], 10, 10_000, standby);
-    await expect(readFile(join(folder, slotBackupName))).rejects.toThrow(/ENOENT/);
+    await expect(readFile(join(folder, storedFiles.slotNotes.name))).rejects.toThrow(/ENOENT/);
     await look([slot('s1')], 10, 10_000);
     expect(lastNote()?.slots.map(({ name }) => name)).toEqual(['s1']);
   });
@@ -92,7 +93,7 @@ describe('the slots of a server', () => {
       { name: 's2', position: 0x14f_01f0n, why: 'PostgreSQL had invalidated it' },
       { name: 's3', position: 0x14f_01f0n, why: 'its files could not be read' },
     ]);
-    expect(decodeSlotBackup(await readFile(join(folder, slotBackupName), 'utf8'))).toEqual(note);
+    expect(decodeSlotBackup(await readFile(join(folder, storedFiles.slotNotes.name), 'utf8'))).toEqual(note);
   });
 
   it('are written again when they have changed, and else now and then', async () => {
@@ -124,7 +125,7 @@ describe('the slots of a server', () => {
   it('are told to be in no WAL by an agent that may not write there', async () => {
     await look([slot('s1')], 0, 0, { privileges: { superuser: false } as LookRow['privileges'] });
     expect(notes).toEqual([]);
-    expect(decodeSlotBackup(await readFile(join(folder, slotBackupName), 'utf8')).inWal).toBe(false);
+    expect(decodeSlotBackup(await readFile(join(folder, storedFiles.slotNotes.name), 'utf8')).inWal).toBe(false);
   });
 
   it('are not missing in silence: an agent that cannot write them says so, once', async () => {
