@@ -58,24 +58,24 @@ const disk: fc.Arbitrary<DiskState | null> = fc.oneof(
     ),
 );
 
-/** Keys of a cluster: `holder` has the leader key, by its own session or by one of an earlier run. */
-export const anyKeys: fc.Arbitrary<ClusterKeys> = fc
-  .record({
-    index: fc.integer({ min: 100, max: 300 }),
-    holder: fc.option(member, { freq: 4 }),
-    isFormer: seldom,
-    isUnlisted: seldom,
-    term: termNumber,
-    createIndex: fc.constantFrom(10, 11),
-    terms: fc.option(fc.array(listed, { maxLength: 3 }), { freq: 8 }),
-    bids: fc.uniqueArray(member, { maxLength: 3 }),
-    gone: fc.uniqueArray(member, { maxLength: 1 }),
-    request: rarely(fc.constantFrom('alpha', 'beta')),
-    branch: fc.option(lsn),
-    sync: fc.option(fc.constantFrom('alpha', 'beta')),
-    initialize: rarely(fc.constantFrom('99', '')).map((other) => other ?? systemIdentifier),
-  })
-  .map((pick) => {
+const keyChoices = {
+  index: fc.integer({ min: 100, max: 300 }),
+  holder: fc.option(member, { freq: 4 }),
+  isFormer: seldom,
+  isUnlisted: seldom,
+  term: termNumber,
+  createIndex: fc.constantFrom(10, 11),
+  terms: fc.option(fc.array(listed, { maxLength: 3 }), { freq: 8 }),
+  bids: fc.uniqueArray(member, { maxLength: 3 }),
+  gone: fc.uniqueArray(member, { maxLength: 1 }),
+  request: rarely(fc.constantFrom('alpha', 'beta')),
+  branch: fc.option(lsn),
+  sync: fc.option(fc.constantFrom('alpha', 'beta')),
+  initialize: rarely(fc.constantFrom('99', '')).map((other) => other ?? systemIdentifier),
+};
+
+function clusterKeys(over: Partial<typeof keyChoices> = {}): fc.Arbitrary<ClusterKeys> {
+  return fc.record({ ...keyChoices, ...over }).map((pick) => {
     const session = (name: string): string => (pick.isFormer ? `former-${name}` : sessionOf(name));
     const { holder, term: modifyIndex, createIndex } = pick;
     const members = (['alpha', 'beta', 'gamma'] as const).filter((name) => !pick.gone.includes(name));
@@ -93,6 +93,10 @@ export const anyKeys: fc.Arbitrary<ClusterKeys> = fc
       initialize: aKey(pick.initialize),
     });
   });
+}
+
+/** Keys of a cluster: `holder` has the leader key, by its own session or by one of an earlier run. */
+export const anyKeys: fc.Arbitrary<ClusterKeys> = clusterKeys();
 
 const local: fc.Arbitrary<Partial<LocalView>> = fc.oneof(
   flag.map((isPrimary) => ({ look: isPrimary ? aPrimaryLook() : aStandbyLook() })),
@@ -102,21 +106,22 @@ const local: fc.Arbitrary<Partial<LocalView>> = fc.oneof(
     .map((trouble) => ({ ...down(null), trouble })),
 );
 
-const lead: fc.Arbitrary<LeadPieces> = fc
-  .record({
-    deposed: rarely(termNumber),
-    why: fc.constantFrom('lease', 'session', 'key', 'released'),
-    vacantAgoMs: fc.constantFrom(0, 1_500, 20_000),
-    mayWriteAgoMs: rarely(fc.constantFrom(100, 20_000)),
-    handover: rarely(termNumber),
-    guardMs: fc.option(fc.constantFrom(-100, 5_000)),
-    streamlessAgoMs: rarely(fc.constantFrom(1_000, 9_000)),
-    remoteEnd: rarely(lsn),
-    downAgoMs: fc.constantFrom(1_000, 400_000),
-    wrote: fc.option(fc.record({ term: termNumber, member: fc.constantFrom('alpha', 'beta') })),
-    checkpointedAgoMs: rarely(fc.constantFrom(100, 20_000)),
-  })
-  .map((pick) => ({
+const leadChoices = {
+  deposed: rarely(termNumber),
+  why: fc.constantFrom('lease', 'session', 'key', 'released'),
+  vacantAgoMs: fc.constantFrom(0, 1_500, 20_000),
+  mayWriteAgoMs: rarely(fc.constantFrom(100, 20_000)),
+  handover: rarely(termNumber),
+  guardMs: fc.option(fc.constantFrom(-100, 5_000)),
+  streamlessAgoMs: rarely(fc.constantFrom(1_000, 9_000)),
+  remoteEnd: rarely(lsn),
+  downAgoMs: fc.constantFrom(1_000, 400_000),
+  wrote: fc.option(fc.record({ term: termNumber, member: fc.constantFrom('alpha', 'beta') })),
+  checkpointedAgoMs: rarely(fc.constantFrom(100, 20_000)),
+};
+
+function leadMemories(over: Partial<typeof leadChoices> = {}): fc.Arbitrary<LeadPieces> {
+  return fc.record({ ...leadChoices, ...over }).map((pick) => ({
     ...noLeadMemory(nowMs),
     deposed: pick.deposed === null ? null : { term: pick.deposed, why: pick.why as 'lease' },
     // Where somebody leads it is taken out again.
@@ -143,6 +148,7 @@ const lead: fc.Arbitrary<LeadPieces> = fc
     },
     checkpointedAtMs: pick.checkpointedAgoMs === null ? null : nowMs - pick.checkpointedAgoMs,
   }));
+}
 
 const stop: Action = { kind: 'stop_server', mode: 'fast', why: { code: 'switchover' } };
 
@@ -155,29 +161,73 @@ const remote = {
   createReplicaMethods: [],
 };
 
-export const anyManagedView: fc.Arbitrary<View> = fc
-  .record({
-    name: fc.constantFrom('alpha', 'beta'),
-    keys: anyKeys,
-    renewedAgoMs: fc.constantFrom(0, 100, 100, 100, 4_000, 8_400, 8_600, 20_000),
-    pause: seldom,
-    synchronousMode: seldom,
-    isStandbyCluster: seldom,
-    local,
-    lead,
-    busy: seldom,
-    isSessionless: seldom,
-  })
-  .map(({ name, keys, renewedAgoMs, pause, synchronousMode, isStandbyCluster, busy, isSessionless, ...pick }) =>
-    managed(name, {
-      keys,
-      renewedAgoMs,
-      config: leadConfig({ synchronousMode, standbyCluster: isStandbyCluster ? remote : null }, { pause }),
-      local: pick.local,
-      lead: leaderName(keys) === null ? pick.lead : { ...pick.lead, vacant: null },
-      view: {
-        running: new Map(busy ? [['server', { action: stop, sinceMs: nowMs }]] : []),
-        ...(isSessionless ? { session: { kind: 'none', why: 'x' } } : {}),
-      },
-    }),
-  );
+const viewChoices = {
+  name: fc.constantFrom('alpha', 'beta'),
+  keys: anyKeys,
+  renewedAgoMs: fc.constantFrom(0, 100, 100, 100, 4_000, 8_400, 8_600, 20_000),
+  pause: seldom,
+  synchronousMode: seldom,
+  isStandbyCluster: seldom,
+  local,
+  lead: leadMemories(),
+  busy: seldom,
+  isSessionless: seldom,
+};
+
+function views(over: Partial<typeof viewChoices> = {}): fc.Arbitrary<View> {
+  return fc
+    .record({ ...viewChoices, ...over })
+    .map(({ name, keys, renewedAgoMs, pause, synchronousMode, isStandbyCluster, busy, isSessionless, ...pick }) =>
+      managed(name, {
+        keys,
+        renewedAgoMs,
+        config: leadConfig({ synchronousMode, standbyCluster: isStandbyCluster ? remote : null }, { pause }),
+        local: pick.local,
+        lead: leaderName(keys) === null ? pick.lead : { ...pick.lead, vacant: null },
+        view: {
+          running: new Map(busy ? [['server', { action: stop, sinceMs: nowMs }]] : []),
+          ...(isSessionless ? { session: { kind: 'none', why: 'x' } } : {}),
+        },
+      }),
+    );
+}
+
+export const anyManagedView: fc.Arbitrary<View> = views();
+
+// Views near one situation each, which `anyManagedView` meets only a few times in a thousand.
+
+const usual = { renewedAgoMs: fc.constant(100), isSessionless: fc.constant(false), busy: fc.constant(false) } as const;
+const standby = { ...usual, name: fc.constant('beta' as const), local: fc.constant({ look: aStandbyLook() }) };
+
+/** A standby while the leader key is free, or has just become its own. */
+export const candidateViews: fc.Arbitrary<View> = views({
+  ...standby,
+  keys: clusterKeys({
+    holder: fc.constantFrom('beta', null),
+    terms: fc.constant([]),
+    bids: fc.constant(['beta']),
+    branch: fc.constant(null),
+    sync: fc.constant(null),
+  }),
+});
+
+/** A former leader that is a standby now. A later leader may have written on the same timeline. */
+export const supersededViews: fc.Arbitrary<View> = views({
+  ...standby,
+  keys: clusterKeys({
+    holder: fc.constantFrom('gamma', null),
+    term: fc.constant(40),
+    terms: fc
+      .constantFrom(1, 2)
+      .map((timeline) => [aTerm({ term: 29, leader: 'beta' }), aTerm({ term: 30, leader: 'gamma', timeline })]),
+  }),
+  lead: leadMemories({ wrote: fc.constant({ term: 29, member: 'beta' }) }),
+});
+
+/** A stopped member of a standby cluster, which may know the timelines of the remote primary. */
+export const demotedViews: fc.Arbitrary<View> = views({
+  ...usual,
+  isStandbyCluster: fc.constant(true),
+  local: disk.map((found) => down(found)),
+  lead: leadMemories({ remoteEnd: fc.option(lsn, { freq: 3 }) }),
+});

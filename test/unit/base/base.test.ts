@@ -5,12 +5,13 @@ import { equal } from '../../../src/base/equal.ts';
 import { describeError } from '../../../src/base/errors.ts';
 import { onceForEach } from '../../../src/base/once.ts';
 import { printable, shorten } from '../../../src/base/printable.ts';
+import { assertProperty } from '../../support/property.ts';
 
 describe('back-off', () => {
   const policy = { firstMs: 500, factor: 2, maxMs: 10_000 };
   test('grows from the first to the longest wait, spread over its upper half', () => {
     expect([1, 2, 3, 6, 99].map((attempt) => backoffMs(policy, attempt, 0))).toEqual([250, 500, 1_000, 5_000, 5_000]);
-    fc.assert(
+    assertProperty(
       fc.property(
         fc.integer({ min: 1, max: 5_000 }),
         fc.double({ min: 0, max: 0.999, noNaN: true }),
@@ -21,13 +22,19 @@ describe('back-off', () => {
           expect(waitMs).toBeGreaterThanOrEqual(backoffMs(policy, attempt, 0));
         },
       ),
+      'always',
     );
   });
 
   test('the fraction of a text is fixed, and within [0, 1)', () => {
     expect(fractionOf('alpha')).toBe(fractionOf('alpha'));
     expect(fractionOf('alpha')).not.toBe(fractionOf('beta'));
-    fc.assert(fc.property(fc.string(), (text) => fractionOf(text) >= 0 && fractionOf(text) < 1));
+    assertProperty(
+      fc.property(fc.string(), (text) => {
+        expect(fractionOf(text) >= 0 && fractionOf(text) < 1).toBe(true);
+      }),
+      'always',
+    );
   });
 });
 
@@ -70,8 +77,18 @@ describe('equal', () => {
   })).value;
 
   test('a value is equal to its copy, and equality goes both ways', () => {
-    fc.assert(fc.property(plain, (value) => equal(value, structuredClone(value))));
-    fc.assert(fc.property(plain, plain, (a, b) => equal(a, b) === equal(b, a)));
+    assertProperty(
+      fc.property(plain, (value) => {
+        expect(equal(value, structuredClone(value))).toBe(true);
+      }),
+      'always',
+    );
+    assertProperty(
+      fc.property(plain, plain, (a, b) => {
+        expect(equal(a, b)).toBe(equal(b, a));
+      }),
+      'always',
+    );
   });
 
   const cases: readonly (readonly [unknown, unknown, boolean])[] = [
@@ -127,8 +144,11 @@ describe('words for what was thrown', () => {
 describe('text of others on a terminal', () => {
   test('nothing in it moves the cursor or starts a line', () => {
     expect(printable('a\u001b[2Jb\nc')).toBe('a\\u001b[2Jb\\u000ac');
-    fc.assert(
-      fc.property(fc.string({ unit: 'binary' }), (text) => !/[\p{Cc}\p{Cf}\u2028\u2029]/u.test(printable(text))),
+    assertProperty(
+      fc.property(fc.string({ unit: 'binary' }), (text) => {
+        expect(printable(text)).not.toMatch(/[\p{Cc}\p{Cf}\u2028\u2029]/u);
+      }),
+      'always',
     );
   });
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { diffLines } from '../../../src/cli/terminal/diff.ts';
+import { assertProperty } from '../../support/property.ts';
 
 const shown = (before: string, after: string) => diffLines(before, after).map(({ mark, text }) => mark + text);
 
@@ -20,7 +21,7 @@ describe('the difference between two texts', () => {
 
   it('leads from one text to the other', () => {
     const lines = fc.array(fc.constantFrom('a', 'b', 'c'), { maxLength: 5 }).map((it) => it.join('\n'));
-    fc.assert(
+    assertProperty(
       fc.property(lines, lines, (before, after) => {
         const marks = diffLines(before, after);
         if (before === after) return;
@@ -29,6 +30,7 @@ describe('the difference between two texts', () => {
         expect(before.split('\n').join()).toContain(side('+').join());
         expect(after.split('\n').join()).toContain(side('-').join());
       }),
+      40,
     );
   });
 

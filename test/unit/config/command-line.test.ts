@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import fc from 'fast-check';
 import { splitWords } from '../../../src/config/command-line.ts';
+import { assertProperty } from '../../support/property.ts';
 
 describe('the words of a command', () => {
   it.each([
@@ -23,11 +24,12 @@ describe('the words of a command', () => {
   });
 
   it('come back from single quotes as they are', () => {
-    fc.assert(
+    assertProperty(
       fc.property(fc.array(fc.string()), (words) => {
         const text = words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
         expect(splitWords(text)).toEqual(words);
       }),
+      'always',
     );
   });
 });

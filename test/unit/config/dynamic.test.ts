@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import fc from 'fast-check';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
+import { assertProperty } from '../../support/property.ts';
 
 const decode = (config: unknown) => decodeDynamicConfig(JSON.stringify(config));
 const errorsOf = (config: unknown) => decode(config).problems.filter(({ severity }) => severity === 'error');
@@ -229,13 +230,14 @@ describe('times that Patroni would put right', () => {
 
   it('always keep the rule that a leader can miss two turns', () => {
     const seconds = fc.integer({ min: -10, max: 200 });
-    fc.assert(
+    assertProperty(
       fc.property(seconds, seconds, seconds, (ttl, loop_wait, retry_timeout) => {
         const { config } = decode({ ttl, loop_wait, retry_timeout });
         if (config === null) throw new Error('refused');
         expect(config.loopWait + 2 * config.retryTimeout).toBeLessThanOrEqual(config.ttl);
         expect(Math.min(config.ttl - 19, config.loopWait, config.retryTimeout - 2)).toBeGreaterThanOrEqual(1);
       }),
+      'always',
     );
   });
 });
@@ -318,13 +320,14 @@ describe('a hostile value of the key', () => {
       '__proto__',
     );
     const value = fc.oneof(anyJson, fc.dictionary(inner, anyJson), fc.dictionary(keys, fc.dictionary(inner, anyJson)));
-    fc.assert(
+    assertProperty(
       fc.property(fc.dictionary(keys, value), (config) => {
         const decoded = decode(config);
         expect(decoded.config === null || 'invalidSlots' in decoded.config).toBe(
           decoded.problems.some(({ severity }) => severity === 'error'),
         );
       }),
+      'always',
       { numRuns: 200 },
     );
   });

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { decodeDynamicConfig, type Reader } from '../../../src/config/dynamic.ts';
 import type { LeadConfig } from '../../../src/domain/config.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
+import { assertProperty } from '../../support/property.ts';
 
 const decode = (config: unknown, reader: Reader = 'manage') => decodeDynamicConfig(JSON.stringify(config), reader);
 const leadOf = (config: unknown): LeadConfig => {
@@ -276,7 +277,7 @@ describe('a hostile value', () => {
     );
     const anyJson = fc.jsonValue({ maxDepth: 1 });
     const value = fc.oneof(anyJson, fc.dictionary(inner, fc.oneof(anyJson, fc.dictionary(fc.string(), anyJson))));
-    fc.assert(
+    assertProperty(
       fc.property(fc.dictionary(keys, value), (config) => {
         const decoded = decode(config);
         expect(decoded.config === null).toBe(decoded.problems.some(({ severity }) => severity === 'error'));
@@ -285,6 +286,7 @@ describe('a hostile value', () => {
           [],
         );
       }),
+      'always',
       { numRuns: 300 },
     );
   });

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseSlotFilter } from '../../../src/config/slot-filter.ts';
 import { matchesFilter, matchesLike } from '../../../src/domain/slot-filter.ts';
+import { assertProperty } from '../../support/property.ts';
 
 describe('a filter in the grammar of pg_failover_slots', () => {
   it.each([
@@ -41,11 +42,12 @@ describe('a filter in the grammar of pg_failover_slots', () => {
   it('survives being written and read', () => {
     const key = fc.constantFrom('name', 'name_like', 'plugin');
     const term = fc.record({ key, value: fc.stringMatching(/^[a-z0-9_]{1,20}$/) });
-    fc.assert(
+    assertProperty(
       fc.property(fc.array(term), (terms) => {
         const text = terms.map((each) => `${each.key}:${each.value}`).join(',');
         expect(parseSlotFilter(text)).toEqual({ terms, mistakes: [] });
       }),
+      'always',
     );
   });
 });
@@ -81,11 +83,12 @@ describe('LIKE', () => {
   it('agrees with a regular expression', () => {
     const text = fc.string({ unit: fc.constantFrom('a', 'b', '_'), maxLength: 8 });
     const pattern = fc.string({ unit: fc.constantFrom('a', 'b', '_', '%'), maxLength: 8 });
-    fc.assert(
+    assertProperty(
       fc.property(text, pattern, (value, like) => {
         const regex = new RegExp(`^${like.replaceAll('%', '.*').replaceAll('_', '.')}$`, 's');
         expect(matchesLike(value, like)).toBe(regex.test(value));
       }),
+      'always',
       { numRuns: 2_000 },
     );
   });

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { decodeKeys } from '../../../src/consul/codec.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { noTags } from '../../../src/domain/config.ts';
+import { assertProperty, met } from '../../support/property.ts';
 import { decoded, entry, keys } from './entries.ts';
 
 const paths = [
@@ -44,7 +45,7 @@ describe('whatever is under the prefix', () => {
       fc.jsonValue().map((json) => JSON.stringify({ optime: json, slots: json, role: json, slotkeeper: json })),
       fc.constant(null),
     );
-    fc.assert(
+    assertProperty(
       fc.property(fc.constantFrom(...paths), value, (path, raw) => {
         const all = decoded(entry(path, raw));
         const found = [...all.members.values(), ...placesWithOneKey.map((place) => all[place])].filter(
@@ -52,10 +53,12 @@ describe('whatever is under the prefix', () => {
         );
         expect(found).toHaveLength(1);
         for (const { value: read, problem } of found) {
+          met(read === null ? 'an unreadable value' : 'a readable value');
           if (read === null) expect(problem).toMatch(/./);
           if (path !== 'config') expect(problem?.length ?? 0).toBeLessThan(2000);
         }
       }),
+      { 'a readable value': 250, 'an unreadable value': 600 },
       { numRuns: 2000 },
     );
   });

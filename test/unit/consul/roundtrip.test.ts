@@ -20,6 +20,7 @@ import type { FailoverRequest, RestartRequest, SyncState, Term } from '../../../
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { tagsFrom } from '../../../src/domain/tags.ts';
 import { writeTimestamp } from '../../../src/domain/timestamp.ts';
+import { assertProperty } from '../../support/property.ts';
 import { decoded, entry } from './entries.ts';
 
 const lsn = fc.bigInt(0n, BigInt(Number.MAX_SAFE_INTEGER));
@@ -233,37 +234,40 @@ const promotion = fc
 
 describe('what is written is read back the same, without a complaint', () => {
   test('status', () => {
-    fc.assert(
+    assertProperty(
       fc.property(status, (wanted) => {
         expect(decoded(entry('status', encodeStatus(wanted))).status).toMatchObject({ problem: null });
         expect(decoded(entry('status', encodeStatus(wanted))).status?.value).toEqual(wanted);
       }),
+      'always',
     );
   });
 
   test('member', () => {
-    fc.assert(
+    assertProperty(
       fc.property(member, (wanted) => {
         const read = decoded(entry('members/a', encodeMember(wanted))).members.get('a');
         expect(read?.problem).toBeNull();
         expect(read?.value).toEqual(wanted);
       }),
+      'always',
     );
   });
 
   test('failover', () => {
-    fc.assert(
+    assertProperty(
       fc.property(failover, (wanted) => {
         expect(decoded(entry('failover', encodeFailover(wanted))).failover).toMatchObject({
           value: wanted,
           problem: null,
         });
       }),
+      'always',
     );
   });
 
   test('sync', () => {
-    fc.assert(
+    assertProperty(
       fc.property(sync, (wanted) => {
         for (const settles of [null, 20])
           expect(decoded(entry('sync', encodeSync(wanted, settles))).sync).toMatchObject({
@@ -271,56 +275,62 @@ describe('what is written is read back the same, without a complaint', () => {
             problem: null,
           });
       }),
+      'always',
     );
   });
 
   test('failsafe', () => {
-    fc.assert(
+    assertProperty(
       fc.property(mapOf(fc.webUrl()), (wanted) => {
         const read = decoded(entry('failsafe', encodeFailsafe(wanted))).failsafe;
         expect(read?.problem).toBeNull();
         expect(read?.value).toEqual(wanted);
       }),
+      'always',
     );
   });
 
   test('terms', () => {
-    fc.assert(
+    assertProperty(
       fc.property(terms, (wanted) => {
         expect(decoded(entry('slotkeeper/terms', encodeTerms(wanted))).terms).toMatchObject({
           value: wanted,
           problem: null,
         });
       }),
+      'always',
     );
   });
 
   test('history', () => {
-    fc.assert(
+    assertProperty(
       fc.property(fc.array(historyLine, { maxLength: 5 }), (wanted) => {
         expect(decoded(entry('history', encodeHistory(wanted))).history).toMatchObject({
           value: wanted,
           problem: null,
         });
       }),
+      'always',
     );
   });
 
   test('slot_history', () => {
-    fc.assert(
+    assertProperty(
       fc.property(fc.array(promotion, { maxLength: 5 }), (wanted) => {
         const read = decoded(entry('slot_history', encodeSlotHistory(wanted))).slotHistory;
         expect(read?.problem).toBeNull();
         expect(read?.value).toEqual(wanted);
       }),
+      'always',
     );
   });
 
   test('optime/leader', () => {
-    fc.assert(
+    assertProperty(
       fc.property(lsn, (wanted) => {
         expect(decoded(entry('optime/leader', encodeOptime(wanted))).optimeLeader?.value).toBe(wanted);
       }),
+      'always',
     );
   });
 });

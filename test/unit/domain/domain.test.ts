@@ -12,12 +12,18 @@ import { slotNameFromMemberName, slotNamePattern, tableSyncSlotPattern } from '.
 import { tagsFrom } from '../../../src/domain/tags.ts';
 import { majorOf, versionText } from '../../../src/domain/version.ts';
 import { xidPrecedes, xidPrecedesOrEquals } from '../../../src/domain/xid.ts';
+import { assertProperty } from '../../support/property.ts';
 
 describe('lsn', () => {
   const lsn = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 
   test('text and back', () => {
-    fc.assert(fc.property(lsn, (value) => parseLsn(formatLsn(value)) === value));
+    assertProperty(
+      fc.property(lsn, (value) => {
+        expect(parseLsn(formatLsn(value))).toBe(value);
+      }),
+      'always',
+    );
     expect(formatLsn(0x16_b374_d848n)).toBe('16/B374D848');
     expect(parseLsn('16/b374d848')).toBe(0x16_b374_d848n);
     expect(formatLsn(0n)).toBe('0/0');
@@ -30,7 +36,12 @@ describe('lsn', () => {
 
   test('the order is that of the numbers, not of the text', () => {
     expect(minLsn(parseLsn('9/0')!, parseLsn('10/0')!)).toBe(parseLsn('9/0'));
-    fc.assert(fc.property(lsn, lsn, (a, b) => minLsn(a, b) <= maxLsn(a, b) && [a, b].includes(minLsn(a, b))));
+    assertProperty(
+      fc.property(lsn, lsn, (a, b) => {
+        expect(minLsn(a, b) <= maxLsn(a, b) && [a, b].includes(minLsn(a, b))).toBe(true);
+      }),
+      'always',
+    );
   });
 
   test("a snapshot's name", () => {
@@ -42,16 +53,22 @@ describe('xid: a circle of 2^32', () => {
   const xid = fc.integer({ min: 3, max: 2 ** 32 - 1 });
 
   test('each id has two thousand million before it and as many after it', () => {
-    fc.assert(
+    assertProperty(
       fc.property(xid, fc.integer({ min: 1, max: 2 ** 31 - 1 }), (from, distance) => {
         const to = (from + distance) % 2 ** 32;
         expect([xidPrecedes(from, to), xidPrecedes(to, from)]).toEqual([true, false]);
       }),
+      'always',
     );
   });
 
   test('an id does not precede itself', () => {
-    fc.assert(fc.property(xid, (id) => !xidPrecedes(id, id) && xidPrecedesOrEquals(id, id)));
+    assertProperty(
+      fc.property(xid, (id) => {
+        expect(!xidPrecedes(id, id) && xidPrecedesOrEquals(id, id)).toBe(true);
+      }),
+      'always',
+    );
   });
 
   test('across the end of the circle', () => {
@@ -71,10 +88,11 @@ describe('slot names', () => {
   });
 
   test('any member that has a name has a slot name that PostgreSQL takes', () => {
-    fc.assert(
-      fc.property(fc.string({ minLength: 1, unit: 'grapheme' }), (member) =>
-        slotNamePattern.test(slotNameFromMemberName(member)),
-      ),
+    assertProperty(
+      fc.property(fc.string({ minLength: 1, unit: 'grapheme' }), (member) => {
+        expect(slotNameFromMemberName(member)).toMatch(slotNamePattern);
+      }),
+      'always',
     );
   });
 
@@ -103,11 +121,12 @@ describe('the filter of slots', () => {
 
   test('agrees with a regular expression, and is quick whatever the pattern', () => {
     const chars = fc.string({ unit: fc.constantFrom('a', 'b', '%', '_'), maxLength: 12 });
-    fc.assert(
+    assertProperty(
       fc.property(fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 12 }), chars, (text, pattern) => {
         const regex = new RegExp(`^${pattern.replaceAll('%', '.*').replaceAll('_', '.')}$`);
-        return matchesLike(text, pattern) === regex.test(text);
+        expect(matchesLike(text, pattern)).toBe(regex.test(text));
       }),
+      'always',
     );
     expect(matchesLike('a'.repeat(2_000), `${'%a'.repeat(500)}%b`)).toBe(false);
   });

@@ -15,14 +15,21 @@ import { damageOf } from '../../../src/view/slots/verdict.ts';
 import { isForMembersElsewhere } from '../../../src/view/slots/slot-users.ts';
 import type { View } from '../../../src/view/view.ts';
 import { anyView } from '../../support/arbitrary-view.ts';
+import {
+  busyViews,
+  fileCopyViews,
+  followerViews,
+  leaderViews,
+  lossViews,
+  mostly,
+  templateViews,
+} from '../../support/focused-views.ts';
+import { assertProperty, met, type Minimum } from '../../support/property.ts';
 import { withDropsRecorded } from '../../support/recorded-drops.ts';
 
 /** Rules of `src/plan/SPEC.md` that must hold whatever the View is. */
-function holds(rule: (view: View) => void): void {
-  const property = fc.property(anyView, (view) => {
-    rule(view);
-  });
-  fc.assert(property, { numRuns: 1_000 });
+function holds(views: fc.Arbitrary<View>, minimum: Minimum, rule: (view: View) => void): void {
+  assertProperty(fc.property(views, rule), minimum, { numRuns: 800 });
 }
 
 /** Slots that are dropped because a successor takes their place, in this plan's next turns. */
@@ -49,17 +56,21 @@ const ofKind = (view: View, kinds: readonly ActionKind[]): readonly Action[] =>
 const statusOf = (view: View) => currentStatus(view.consul.keys);
 
 test('the same View gives the same plan, and none makes it throw', () => {
-  holds((view) => expect(equal(plan(view), plan(view))).toBe(true));
+  holds(anyView, 'always', (view) => {
+    expect(equal(plan(view), plan(view))).toBe(true);
+  });
 });
 
 test('no two actions of a plan are for the same lane, but for what the leader writes one after the other', () => {
-  holds((view) => {
+  holds(mostly(leaderViews), { 'several writes of the leader': 45, 'several lanes': 300 }, (view) => {
     const { actions } = plan(view);
     expect(new Set(actions.map(keyOf)).size).toBe(actions.length);
     // The first that asks for a lane gets it; the next turn asks again for the others. So the order is the priority.
     const lanes = actions.map(laneOf).filter((lane) => lane !== 'consul:leader');
     expect(new Set(lanes).size).toBe(lanes.length);
     const leading = actions.filter((action) => laneOf(action) === 'consul:leader').map((action) => action.kind);
+    if (leading.length > 1) met('several writes of the leader');
+    if (lanes.length > 1) met('several lanes');
     expect(leading.toSorted(byPriority)).toEqual(leading);
   });
 });
@@ -75,16 +86,18 @@ const priorities: readonly ActionKind[] = [
 const byPriority = (a: ActionKind, b: ActionKind): number => priorities.indexOf(a) - priorities.indexOf(b);
 
 test('nothing is planned for a lane that is in use', () => {
-  holds((view) => {
+  holds(mostly(busyViews), 250, (view) => {
+    if (view.running.size === 0) return;
     for (const action of plan(view).actions) expect(view.running.has(laneOf(action))).toBe(false);
   });
 });
 
 test('S1: a slot on a standby is never moved past the published position, nor backward', () => {
-  holds((view) => {
+  holds(mostly(followerViews), { 'an advance of a template': 25, 'an advance of a copy': 10 }, (view) => {
     for (const action of plan(view).actions) {
       if (action.kind !== 'advance_logical_slot') continue;
       const slot = lookOf(view).slots.find((one) => one.name === action.slot);
+      met(isTemplateName(action.slot) ? 'an advance of a template' : 'an advance of a copy');
       if (isTemplateName(action.slot)) expect(action.target <= statusOf(view)!.extras!.templateLsn!).toBe(true);
       else expect(action.target).toBe(statusOf(view)?.slots.get(action.slot));
       expect(slot?.type === 'logical' && slot.confirmedFlushLsn! < action.target).toBe(true);
@@ -93,75 +106,91 @@ test('S1: a slot on a standby is never moved past the published position, nor ba
 });
 
 test('S1: a template is never moved past a slot that is still to be made from it', () => {
-  holds((view) => {
+  holds(mostly(templateViews), { 'a copy': 60, 'a copy while its template moves': 40 }, (view) => {
     const moved = plan(view).actions.filter((action) => action.kind === 'advance_logical_slot');
     for (const copy of plan(view).actions) {
       if (copy.kind !== 'copy_from_template') continue;
       const template = lookOf(view).slots.find((one) => one.name === copy.template);
       expect(template?.type === 'logical' && template.confirmedFlushLsn! <= copy.target).toBe(true);
-      for (const action of moved) if (action.slot === copy.template) expect(action.target <= copy.target).toBe(true);
+      met('a copy');
+      for (const action of moved.filter(({ slot }) => slot === copy.template)) {
+        met('a copy while its template moves');
+        expect(action.target <= copy.target).toBe(true);
+      }
     }
   });
 });
 
 test('templates are made and copied only where the server can do it, and never followed', () => {
-  holds((view) => {
-    for (const action of ofKind(view, ['create_template', 'copy_from_template'])) {
-      expect(lookOf(view).role).toBe('standby');
-      expect(lookOf(view).versionNum).toBeGreaterThanOrEqual(160_000);
-      // The anchor is a copy that is kept for PostgreSQL's own synchronisation, not one for a consumer.
-      if (!('slot' in action) || action.slot === walHolderName) continue;
-      expect(isTemplateName(action.slot)).toBe(action.kind === 'create_template');
-    }
-    for (const action of plan(view).actions) {
-      if (action.kind !== 'publish_status') continue;
-      expect([...action.status.extras!.logical.keys()].filter(isTemplateName)).toEqual([]);
-    }
-  });
+  holds(
+    mostly(templateViews, leaderViews),
+    { create_template: 30, copy_from_template: 30, 'a status beside a template': 10 },
+    (view) => {
+      for (const action of ofKind(view, ['create_template', 'copy_from_template'])) {
+        met(action.kind);
+        expect(lookOf(view).role).toBe('standby');
+        expect(lookOf(view).versionNum).toBeGreaterThanOrEqual(160_000);
+        // The anchor is a copy that is kept for PostgreSQL's own synchronisation, not one for a consumer.
+        if (!('slot' in action) || action.slot === walHolderName) continue;
+        expect(isTemplateName(action.slot)).toBe(action.kind === 'create_template');
+      }
+      for (const action of plan(view).actions) {
+        if (action.kind !== 'publish_status') continue;
+        if (lookOf(view).slots.some(({ name }) => isTemplateName(name))) met('a status beside a template');
+        expect([...action.status.extras!.logical.keys()].filter(isTemplateName)).toEqual([]);
+      }
+    },
+  );
 });
 
 describe('what is dropped (S4)', () => {
   test('no slot is dropped that is declared, followed, ignored, in use, temporary or of a first copy', () => {
-    holds((any) => {
-      const graceless = any.config && {
-        ...any.config,
-        failoverSlots: { ...any.config.failoverSlots, removalGraceSeconds: 0 },
-      };
-      const view = withDropsRecorded({ ...any, config: graceless });
-      for (const action of plan(view).actions) {
-        if (action.kind !== 'drop_slot') continue;
-        const slot = lookOf(view).slots.find((one) => one.name === action.slot)!;
-        const config = view.config!;
-        expect(config).not.toBeNull();
-        expect([slot.active, slot.temporary, config.pause, tableSyncSlotPattern.test(slot.name)]).not.toContain(true);
-        expect(isIgnored(config, slot) && !isTemplateName(slot.name)).toBe(false);
-        if (isTemplateName(slot.name) && lookOf(view).role === 'standby') continue;
-        if (slot.type === 'logical' && isReplaced(view, slot)) continue;
-        if (slot.type === 'physical' && hasClientOnLeader(view, slot)) continue;
-        const isCreatedAgain = action.andRecreate === true || config.slots.get(slot.name)?.type === 'physical';
-        if (slot.type === 'physical' && isCreatedAgain && isForMembersElsewhere(view, lookOf(view), slot)) {
-          if (slot.xmin !== null || slot.catalogXmin !== null) continue;
+    holds(
+      mostly(followerViews, leaderViews),
+      { 'a drop on a primary by the ledger': 8, 'a drop on a standby by the ledger': 9, 'a drop of a copy': 6 },
+      (any) => {
+        const graceless = any.config && {
+          ...any.config,
+          failoverSlots: { ...any.config.failoverSlots, removalGraceSeconds: 0 },
+        };
+        const view = withDropsRecorded({ ...any, config: graceless });
+        for (const action of plan(view).actions) {
+          if (action.kind !== 'drop_slot') continue;
+          const slot = lookOf(view).slots.find((one) => one.name === action.slot)!;
+          const config = view.config!;
+          expect(config).not.toBeNull();
+          expect([slot.active, slot.temporary, config.pause, tableSyncSlotPattern.test(slot.name)]).not.toContain(true);
+          expect(isIgnored(config, slot) && !isTemplateName(slot.name)).toBe(false);
+          if (isTemplateName(slot.name) && lookOf(view).role === 'standby') continue;
+          if (slot.type === 'logical' && isReplaced(view, slot)) continue;
+          if (slot.type === 'physical' && hasClientOnLeader(view, slot)) continue;
+          const isCreatedAgain = action.andRecreate === true || config.slots.get(slot.name)?.type === 'physical';
+          if (slot.type === 'physical' && isCreatedAgain && isForMembersElsewhere(view, lookOf(view), slot)) {
+            if (slot.xmin !== null || slot.catalogXmin !== null) continue;
+          }
+          // A standby that never leads keeps no slots for others, and one that is followed needs its name.
+          const isInTheWay = followedSlots(view)?.some(({ name }) => name === slot.name) === true;
+          const isOfNoUse =
+            slot.type === 'physical' && lookOf(view).role === 'standby' && (view.self.tags.nofailover || isInTheWay);
+          if (lookOf(view).role === 'primary' || slot.type === 'physical') {
+            met(`a drop on a ${lookOf(view).role} by the ledger`);
+            expect(config.slots.has(slot.name) && !isOfNoUse).toBe(false);
+            expect(view.ledger?.slots.get(slot.name)?.made).toBe(true);
+          } else {
+            met('a drop of a copy');
+            expect(statusOf(view)).not.toBeNull();
+            expect(statusOf(view)?.extras?.lost.has(slot.name)).toBe(false);
+            const isFollowed =
+              statusOf(view)?.extras?.logical.has(slot.name) === true && statusOf(view)?.slots.has(slot.name);
+            if (!view.self.tags.nofailover) expect(isFollowed).toBe(false);
+          }
         }
-        // A standby that never leads keeps no slots for others, and one that is followed needs its name.
-        const isInTheWay = followedSlots(view)?.some(({ name }) => name === slot.name) === true;
-        const isOfNoUse =
-          slot.type === 'physical' && lookOf(view).role === 'standby' && (view.self.tags.nofailover || isInTheWay);
-        if (lookOf(view).role === 'primary' || slot.type === 'physical') {
-          expect(config.slots.has(slot.name) && !isOfNoUse).toBe(false);
-          expect(view.ledger?.slots.get(slot.name)?.made).toBe(true);
-        } else {
-          expect(statusOf(view)).not.toBeNull();
-          expect(statusOf(view)?.extras?.lost.has(slot.name)).toBe(false);
-          const isFollowed =
-            statusOf(view)?.extras?.logical.has(slot.name) === true && statusOf(view)?.slots.has(slot.name);
-          if (!view.self.tags.nofailover) expect(isFollowed).toBe(false);
-        }
-      }
-    });
+      },
+    );
   });
 
   test('what a copy replaces is damaged, another slot, or ahead, and nobody uses it', () => {
-    holds((view) => {
+    holds(mostly(fileCopyViews), 10, (view) => {
       for (const action of plan(view).actions) {
         if (action.kind !== 'copy_slots') continue;
         for (const name of action.request.replace) {
@@ -174,18 +203,22 @@ describe('what is dropped (S4)', () => {
 });
 
 test('S3: a lost slot is made anew only when asked to, and only when its loss is on record', () => {
-  holds((view) => {
-    for (const action of ofKind(view, ['create_logical_slot'])) {
-      const lost = 'slot' in action ? view.memory.lastStatus?.extras?.lost.get(action.slot) : undefined;
+  holds(mostly(lossViews), { 'a recreation on request': 15, 'a recreation by recreate_lost': 10 }, (view) => {
+    for (const action of plan(view).actions) {
+      if (action.kind !== 'create_logical_slot') continue;
+      const lost = view.memory.lastStatus?.extras?.lost.get(action.slot);
       if (lost === undefined) continue;
-      expect(view.config?.failoverSlots.recreateLost).toBe(true);
-      expect(view.consul.keys?.slotHistory).not.toBeNull();
+      const isRequested = view.consul.keys?.slotRequests?.value?.recreate.get(action.slot)?.from === lost.from;
+      met(isRequested ? 'a recreation on request' : 'a recreation by recreate_lost');
+      if (!isRequested) expect(view.config?.failoverSlots.recreateLost).toBe(true);
+      const gaps = view.consul.keys?.slotHistory?.value?.flatMap((entry) => entry.gaps);
+      expect(gaps).toContainEqual(expect.objectContaining({ slot: action.slot, from: lost.from }));
     }
   });
 });
 
 test('S6: only the holder of the leader key publishes', () => {
-  holds((view) => {
+  holds(anyView, 60, (view) => {
     const published = ofKind(view, ['publish_status', 'publish_history', 'publish_slot_history']);
     if (published.length === 0) return;
     expect(holdsLeader(view)).toBe(true);
@@ -194,7 +227,7 @@ test('S6: only the holder of the leader key publishes', () => {
 });
 
 test('S7: a server that is too old is only described', () => {
-  holds((view) => {
+  holds(anyView, 15, (view) => {
     if (view.local.contact.kind !== 'good' || view.local.look?.versionNum !== 100_023) return;
     const kinds = plan(view).actions.map((action) => action.kind);
     const allowed = [
@@ -210,7 +243,7 @@ test('S7: a server that is too old is only described', () => {
 });
 
 test('a standby restarts only in its turn, and only with a leader that it knows', () => {
-  holds((view) => {
+  holds(mostly(fileCopyViews), 30, (view) => {
     if (ofKind(view, ['copy_slots']).length === 0) return;
     expect(view.consul.keys?.restartTurn?.session).toBe(sessionId(view.session));
     expect(view.consul.contact.kind).toBe('good');
@@ -220,7 +253,7 @@ test('a standby restarts only in its turn, and only with a leader that it knows'
 });
 
 test('the same observation twice changes nothing but time', () => {
-  holds((view) => {
+  holds(anyView, 'always', (view) => {
     const times = { atMs: view.nowMs + 10, wallMs: view.nowWallMs + 10 };
     const { look } = view.local;
     const { keys } = view.consul;

@@ -9,6 +9,7 @@ import {
   withDatabase,
 } from '../../../src/postgres/connection/conninfo.ts';
 import { parseUrl } from '../../../src/domain/url.ts';
+import { assertProperty } from '../../support/property.ts';
 
 describe('primary_conninfo', () => {
   test.each([
@@ -34,11 +35,12 @@ describe('primary_conninfo', () => {
   });
 
   test('a value is found whatever stands in the password before it', () => {
-    fc.assert(
+    assertProperty(
       fc.property(fc.string({ unit: 'binary-ascii' }), (password) => {
         const quoted = password.replaceAll(/([\\'])/g, '\\$1');
         expect(upstreamOf(`password='${quoted}' host=db1 port=5433`)).toEqual({ host: 'db1', port: 5433 });
       }),
+      'always',
     );
   });
 });
@@ -102,13 +104,14 @@ describe('the database in a connection string', () => {
       'postgres://rep:a%20b@db1:5433',
       'postgres://db1:5433?sslmode=require',
     );
-    fc.assert(
+    assertProperty(
       fc.property(forms, fc.string({ unit: 'grapheme', minLength: 1 }), (conninfo, database) => {
         const whole = withDatabase(conninfo, database);
         expect(databaseOf(whole)).toBe(database);
         expect(upstreamOf(whole)).toEqual({ host: 'db1', port: 5433 });
         expect(whole.startsWith(conninfo)).toBe(true);
       }),
+      'always',
     );
   });
 });
@@ -140,11 +143,12 @@ describe("a member's connection URL", () => {
   });
 
   test('whatever it is, it is an address or none', () => {
-    fc.assert(
+    assertProperty(
       fc.property(fc.string(), (rest) => {
         const address = parseUrl(`postgres://${rest}`);
         if (address !== undefined) expect(address.port).toBeGreaterThan(0);
       }),
+      30,
     );
   });
 });
@@ -171,11 +175,12 @@ describe('every setting of a connection string', () => {
   });
 
   test('is the same after it was written anew, whatever it holds', () => {
-    fc.assert(
+    assertProperty(
       fc.property(fc.string({ unit: 'binary-ascii' }), (password) => {
         const settings = new Map([...Object.entries({ host: 'db1,db2', password, user: 'rep' })]);
         expect(settingsOf(conninfoOf(settings))).toEqual(settings);
       }),
+      'always',
     );
   });
 });

@@ -12,6 +12,7 @@ import { decodeLedger, encodeLedger, readLedgerFile, writeLedgerFile } from '../
 import { createLocalServer } from '../../../src/postgres/local-server.ts';
 import { LedgerError } from '../../../src/postgres/port.ts';
 import { defaultTimeouts } from '../../../src/postgres/settings.ts';
+import { assertProperty } from '../../support/property.ts';
 import { systemClock } from '../../support/system-clock.ts';
 
 const owner = { member: 'one', systemIdentifier: '7312345678901234567' };
@@ -133,10 +134,11 @@ describe('the ledger', () => {
       settingsSet: fc.subarray(['sync_replication_slots', 'primary_slot_name'] as const),
       slots: fc.array(fc.tuple(fc.string(), slot)).map((entries) => new Map(entries)),
     });
-    fc.assert(
+    assertProperty(
       fc.property(any, (some) => {
         expect(decodeLedger(encodeLedger(some))).toEqual(some);
       }),
+      'always',
     );
   });
 });

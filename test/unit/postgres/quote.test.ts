@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { identifier, literal } from '../../../src/postgres/sql/quote.ts';
+import { assertProperty } from '../../support/property.ts';
 
 /** What PostgreSQL reads from a constant, by the rules of its manual ("String Constants"). */
 function read(text: string): string | undefined {
@@ -22,10 +23,11 @@ describe('text in statements that take no parameters', () => {
   });
 
   test('is read as it was, whatever is in it', () => {
-    fc.assert(
+    assertProperty(
       fc.property(fc.string({ unit: fc.constantFrom("'", '\\', 'E', 'a', ' ', '\n') }), (text) => {
         expect(read(literal(text))).toBe(text);
       }),
+      'always',
     );
   });
 

@@ -8,6 +8,7 @@ import {
   withConfirmed,
   withoutSyncedMark,
 } from '../../../src/postgres/files/slot-file.ts';
+import { assertProperty, met } from '../../support/property.ts';
 import { realSlotFiles, realSnapshot } from './real-files.ts';
 
 const majors = [13, 14, 15, 16, 17, 18] as const;
@@ -138,14 +139,22 @@ describe('the state file of a slot', () => {
         .tuple(header, fc.uint8Array({ minLength: 160, maxLength: 190 }))
         .map(([head, tail]) => forged(Buffer.concat([head, tail]), () => undefined)),
     );
-    fc.assert(
-      fc.property(bytes, fc.integer({ min: 11, max: 19 }), (file, major) => {
+    const withOneByteChanged = fc.tuple(fc.constantFrom(...majors), fc.nat(), fc.nat(255)).map(([major, at, byte]) => {
+      const file = forged(realSlotFiles[major], (copy) => copy.writeUInt8(byte, at % copy.length));
+      return [file, major] as const;
+    });
+    const files = fc.oneof(fc.tuple(bytes, fc.integer({ min: 11, max: 19 })), withOneByteChanged);
+    assertProperty(
+      fc.property(files, ([file, major]) => {
         try {
           expect(parseSlotFile(file, major).name.length).toBeLessThanOrEqual(64);
+          met('a readable file');
         } catch (error) {
+          met('a refused file');
           expect(error).toBeInstanceOf(BadSlotFile);
         }
       }),
+      { 'a readable file': 10, 'a refused file': 20 },
     );
   });
 

@@ -7,6 +7,7 @@ import { fold } from '../../../../src/view/fold.ts';
 import { fenceMarginMs, leadingTerm } from '../../../../src/view/lead/lease.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { leadConfig, managed, managedKeys, term, vacantKeys } from '../../../support/lead.ts';
+import { assertProperty, met } from '../../../support/property.ts';
 import { aKey, nowMs, nowWallMs, sessionOf } from '../../../support/turns.ts';
 
 const config = leadConfig({ failsafeMode: true });
@@ -85,7 +86,6 @@ const leaseOverInNewTerm: readonly { readonly what: Happening; readonly afterMs:
 ];
 
 test('L11: beyond its lease a leader leads only by an agreement of all, and never again once it did not', () => {
-  let met = 0;
   const property = fc.property(happenings, (steps) => {
     let view = managed('alpha', { config, keys: managedKeys(listed) });
     const over = new Set<number>();
@@ -104,23 +104,28 @@ test('L11: beyond its lease a leader leads only by an agreement of all, and neve
       const { session, nowMs: now } = view;
       const leased = session.kind === 'held' && now < session.renewedAtMs + 10_000 - fenceMarginMs;
       const leading = leadingTerm(view);
-      if (leading !== null && over.has(leading)) throw new Error(`leads again in term ${leading}`);
+      if (over.size > 0) met('a step after the end of the term');
+      expect([...over]).not.toContain(leading);
       const isHeld = leased && view.consul.keys?.leader?.session === session.id;
       if (leading !== null && !isHeld) {
-        met += 1;
+        met('leading beyond the lease');
         expect(now).toBeLessThan(agreedUntilMs);
       }
       if (leading !== term && view.consul.keys?.leader?.modifyIndex === term) over.add(term);
       const holder = view.consul.keys?.leader?.value ?? null;
-      if (holder === 'beta') expect(leading).toBeNull();
+      if (holder !== 'beta') continue;
+      met('another leader');
+      expect(leading).toBeNull();
     }
   });
-  fc.assert(property, { numRuns: 1_000, examples: [[leaseOverInNewTerm]] });
-  expect(met).toBeGreaterThan(10);
+  assertProperty(
+    property,
+    { 'leading beyond the lease': 8, 'a step after the end of the term': 150, 'another leader': 100 },
+    { numRuns: 1_000, examples: [[leaseOverInNewTerm]] },
+  );
 });
 
 test('L11: as long as its word binds a member, nothing lets its server write, and it takes no key', () => {
-  let met = 0;
   const property = fc.property(
     fc.array(fc.record({ holder: fc.constantFrom('alpha', 'beta', null), afterMs: fc.constantFrom(0, 900, 6_000) }), {
       maxLength: 8,
@@ -149,10 +154,9 @@ test('L11: as long as its word binds a member, nothing lets its server write, an
         const actions = plan(view).actions;
         expect(actions.filter(letsWrite)).toEqual([]);
         expect(actions.map(({ kind }) => kind)).not.toContain('acquire_leader');
-        if (holder !== 'alpha') met += 1;
+        if (holder !== 'alpha') met('a key that the leader has lost');
       }
     },
   );
-  fc.assert(property, { numRuns: 200 });
-  expect(met).toBeGreaterThan(10);
+  assertProperty(property, { 'a key that the leader has lost': 50 }, { numRuns: 200 });
 });

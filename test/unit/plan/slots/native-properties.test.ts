@@ -6,47 +6,50 @@ import { followedSlots } from '../../../../src/view/select.ts';
 import { isNativePossible, methodOf } from '../../../../src/view/slots/method.ts';
 import { nativeOrphans } from '../../../../src/view/slots/native.ts';
 import type { View } from '../../../../src/view/view.ts';
-import { anyView } from '../../../support/arbitrary-view.ts';
+import { leaderViews, mostly, nativeViews } from '../../../support/focused-views.ts';
+import { assertProperty, met, type Minimum } from '../../../support/property.ts';
 
 /** Rules that must hold whatever the View is. */
-function holds(rule: (view: View) => void): void {
-  fc.assert(
-    fc.property(anyView, (view) => {
-      rule(view);
-    }),
-    { numRuns: 1_000 },
-  );
+function holds(views: fc.Arbitrary<View>, minimum: Minimum, rule: (view: View) => void): void {
+  assertProperty(fc.property(views, rule), minimum, { numRuns: 800 });
 }
 
 const lookOf = (view: View) => view.local.look!;
 
 test('a slot that PostgreSQL made on a standby is touched by nobody else', () => {
-  holds((view) => {
+  holds(mostly(nativeViews), { 'an action beside a synced slot': 20 }, (view) => {
     for (const action of plan(view).actions) {
       if (!('slot' in action) || isTemplateName(action.slot) || lookOf(view).role === 'primary') continue;
       const slot = lookOf(view).slots.find((one) => one.name === action.slot);
+      if (lookOf(view).slots.some((one) => one.type === 'logical' && one.synced)) met('an action beside a synced slot');
       expect(slot?.type === 'logical' && slot.synced).toBe(false);
     }
   });
 });
 
 test('a slot that is left to PostgreSQL gets here by no other means', () => {
-  holds((view) => {
-    const look = view.local.look;
-    if (look?.role !== 'standby') return;
-    const native = new Set(
-      (followedSlots(view) ?? []).filter((slot) => methodOf(view, look, slot) === 'native').map(({ name }) => name),
-    );
-    for (const action of plan(view).actions) {
-      if (action.kind === 'copy_from_template' || action.kind === 'advance_logical_slot')
-        expect(native.has(action.slot)).toBe(false);
-      if (action.kind === 'copy_slots') expect(action.request.slots.some(({ name }) => native.has(name))).toBe(false);
-    }
-  });
+  holds(
+    mostly(nativeViews),
+    { 'a native slot beside a copy or an advance': 45, 'a native slot alone': 100 },
+    (view) => {
+      const look = view.local.look;
+      if (look?.role !== 'standby') return;
+      const native = new Set(
+        (followedSlots(view) ?? []).filter((slot) => methodOf(view, look, slot) === 'native').map(({ name }) => name),
+      );
+      if (native.size === 0) return;
+      const touched = plan(view).actions.flatMap((action) => {
+        if (action.kind === 'copy_slots') return action.request.slots.map(({ name }) => name);
+        return action.kind === 'copy_from_template' || action.kind === 'advance_logical_slot' ? [action.slot] : [];
+      });
+      met(touched.length > 0 ? 'a native slot beside a copy or an advance' : 'a native slot alone');
+      expect(touched.filter((name) => native.has(name))).toEqual([]);
+    },
+  );
 });
 
 test('PostgreSQL is asked to synchronise only where it can, and nothing stops it', () => {
-  holds((view) => {
+  holds(mostly(nativeViews), 45, (view) => {
     if (!plan(view).actions.some(({ kind }) => kind === 'sync_slots')) return;
     const look = lookOf(view);
     expect(isNativePossible(view, look)).toBe(true);
@@ -56,8 +59,11 @@ test('PostgreSQL is asked to synchronise only where it can, and nothing stops it
 });
 
 test('slots are marked and moved on primaries only', () => {
-  holds((view) => {
-    for (const { kind } of plan(view).actions)
-      if (kind === 'set_failover' || kind === 'move_idle_slot') expect(lookOf(view).role).toBe('primary');
+  holds(mostly(leaderViews), { set_failover: 15, move_idle_slot: 8 }, (view) => {
+    for (const { kind } of plan(view).actions) {
+      if (kind !== 'set_failover' && kind !== 'move_idle_slot') continue;
+      met(kind);
+      expect(lookOf(view).role).toBe('primary');
+    }
   });
 });

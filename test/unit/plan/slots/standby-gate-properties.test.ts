@@ -4,6 +4,7 @@ import type { FailoverSlotsConfig } from '../../../../src/domain/config.ts';
 import type { Lsn } from '../../../../src/domain/lsn.ts';
 import type { PhysicalSlot, Slot } from '../../../../src/domain/slot.ts';
 import { aGateLook, aGateView, aRun, aStandbySlot, gateConfig, listed, step, written } from '../../../support/gate.ts';
+import { assertProperty, met } from '../../../support/property.ts';
 
 /** What happens to one standby from one look to the next. */
 const fate = fc.record({
@@ -94,11 +95,12 @@ test('no slot is listed that keeps no WAL', () => {
     moments,
     (standbySlotsMinConfirmed, standbySlotsGraceSeconds, history) => {
       live({ standbySlotsMinConfirmed, standbySlotsGraceSeconds }, history, ({ waitedFor, usable }) => {
+        if (waitedFor.length > 0 && usable.length < names.length) met('a list beside a slot without WAL');
         expect(usable).toEqual(expect.arrayContaining([...waitedFor]));
       });
     },
   );
-  fc.assert(property, { numRuns: 60 });
+  assertProperty(property, { 'a list beside a slot without WAL': 10 }, { numRuns: 60 });
 });
 
 test('with -1, a standby that is dead or confirms nothing blocks nobody for longer than the grace', () => {
@@ -106,19 +108,20 @@ test('with -1, a standby that is dead or confirms nothing blocks nobody for long
     live({ standbySlotsGraceSeconds }, history, ({ waitedFor, blockedForMs }) => {
       // one that hangs is told from one that is slow only after a second
       const limitMs = Math.max(standbySlotsGraceSeconds, 1) * 1_000;
+      if (names.some((name) => blockedForMs(name) >= limitMs)) met('a standby beyond the grace');
       for (const name of waitedFor) expect(blockedForMs(name)).toBeLessThan(limitMs);
     });
   });
-  fc.assert(property, { numRuns: 60 });
+  assertProperty(property, { 'a standby beyond the grace': 15 }, { numRuns: 60 });
 });
 
 test('with -1, every standby that has all that is written is listed', () => {
   const property = fc.property(graces, moments, (standbySlotsGraceSeconds, history) => {
     live({ standbySlotsGraceSeconds }, history, ({ waitedFor, healthy }) => {
-      expect(waitedFor).toEqual(expect.arrayContaining([...healthy]));
+      if (healthy.length > 0) expect(waitedFor).toEqual(expect.arrayContaining([...healthy]));
     });
   });
-  fc.assert(property, { numRuns: 60 });
+  assertProperty(property, 25, { numRuns: 60 });
 });
 
 test('with N, as many are listed as can be, and nobody waits for a dead one while N are healthy', () => {
@@ -126,8 +129,11 @@ test('with N, as many are listed as can be, and nobody waits for a dead one whil
     live({ standbySlotsMinConfirmed: count, standbySlotsGraceSeconds: grace }, history, (seen) => {
       expect(seen.waitedFor).toHaveLength(Math.min(count, seen.usable.length));
       const dead = seen.waitedFor.filter((name) => seen.blockedForMs(name) >= 1_000);
-      if (seen.healthy.length >= count) expect(dead).toEqual([]);
+      if (seen.usable.length < count) met('too few usable slots');
+      if (seen.healthy.length < count) return;
+      if (names.some((name) => seen.blockedForMs(name) >= 1_000)) met('a dead standby beside N healthy ones');
+      expect(dead).toEqual([]);
     });
   });
-  fc.assert(property, { numRuns: 60 });
+  assertProperty(property, { 'too few usable slots': 5, 'a dead standby beside N healthy ones': 10 }, { numRuns: 60 });
 });
