@@ -66,6 +66,11 @@ const published = { status: statusKey({ declared: ['orders'] }) };
 const codesOf = (view: View): readonly string[] => configProblems(view).map(({ code }) => code);
 const answerOf = (view: View): unknown => JSON.parse(encodeConfigStatus(configStatusDue(view)!));
 
+test('an invalid slot key does not declare a slot that status merely lists', () => {
+  expect(read(started(), { config: '{}', [path]: '{' }).config?.slots.has('orders')).toBe(false);
+  expect(read(started(), { config: '{}', [path]: '{' }, published).config?.slots.has('orders')).toBe(true);
+});
+
 describe('without the key config', () => {
   test("the defaults of the agent's mode apply if it was never written", () => {
     const view = read(started(), {});

@@ -215,6 +215,10 @@ describe('a broken leader', () => {
     expect(steps(after(asked('nobody'), 4, failed('timeout')))).toEqual([]);
   });
 
+  test('gives backends a moment to exit after their postmaster', () => {
+    expect(steps(after(leader(), 1, failed('stopping', { processes: 'orphans', identity: null })))).toEqual([]);
+  });
+
   test('has backends terminated that outlive the postmaster', () => {
     expect(steps(after(leader(), 4, failed('stopping', { processes: 'orphans', identity: null })))).toEqual([
       'immediate',

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { afterHostLossMsIn } from '../../../../src/cluster/lease.ts';
+import { afterHostLossMsIn, evictableIn } from '../../../../src/cluster/lease.ts';
 import { decodeLease, encodeLease } from '../../../../src/consul/codec/lease.ts';
 import type { ClusterKeys, Key, Member } from '../../../../src/domain/cluster.ts';
 import type { LeaseEvent, LeaseRecord, LeaseTerms } from '../../../../src/domain/lease.ts';
@@ -58,6 +58,16 @@ describe('L16: the leader', () => {
     expect(wanted(quick)).toMatchObject({ terms: { shortMs: 3_500 } });
     const guarded = told(quick, { kind: 'watchdog', needs: { timeoutMs: 8_000, marginMs: 5_000 } });
     expect(wanted(guarded)).toMatchObject({ terms: { shortMs: 9_500, marginMs: 5_000 } });
+  });
+
+  test('leaves half of the lease to a watchdog that asks for it', () => {
+    const guarded = told(alpha(), { kind: 'watchdog', needs: { timeoutMs: 5_000, marginMs: 'half' } });
+    expect(wanted(guarded)).toMatchObject({ terms: { shortMs: 12_500, marginMs: 6_250 } });
+  });
+
+  test('cannot be evicted under terms without a witness', () => {
+    expect(evictableIn({ ...keys, ...extended() })).toEqual(terms);
+    expect(evictableIn({ ...keys, ...extended({ witnesses: [] }) })).toBeNull();
   });
 
   test.each<[string, (view: View) => View]>([

@@ -4,7 +4,7 @@ import type { Key, Member, MemberExtras } from '../../../../src/domain/cluster.t
 import type { SyncState } from '../../../../src/domain/lead.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import { tagsFrom } from '../../../../src/domain/tags.ts';
-import { lacksQuorumOfBids, ownVote } from '../../../../src/plan/lead/quorum-votes.ts';
+import { lacksQuorumOfBids, lacksQuorumOfVotes, ownVote } from '../../../../src/plan/lead/quorum-votes.ts';
 import { synchronousNames } from '../../../../src/plan/lead/sync-mode.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import type { View } from '../../../../src/view/view.ts';
@@ -136,6 +136,20 @@ describe('the election', () => {
       expect(kinds.filter((kind) => ['publish_terms', 'publish_sync', 'promote'].includes(kind))).toEqual([]);
     }
     expect(kindsOf(inBallot('beta', {}, nowMs - 10_000))).toContain('release_leader');
+  });
+
+  test("counts a Patroni's position as a vote once its key is rewritten, or has stayed the same for ttl", () => {
+    const hasVotes = (modifyIndex: number, waitedMs: number): boolean => {
+      const view = inBallot('beta', {}, nowMs - waitedMs);
+      const patroni = {
+        ...memberKeyOf('gamma', { extras: null, xlogLocation: 0x1000n, receiveLsn: 0x1000n }),
+        modifyIndex,
+      };
+      const keys = { ...view.consul.keys!, members: new Map([member('beta'), ['gamma', patroni]]) };
+      return lacksQuorumOfVotes({ ...view, consul: { ...view.consul, keys } }) === null;
+    };
+    const ttlMs = config.ttl * 1_000;
+    expect([hasVotes(211, 0), hasVotes(41, ttlMs - 1), hasVotes(41, ttlMs)]).toEqual([true, false, true]);
   });
 
   test('gets no vote from a standby that is still replaying its own WAL', () => {

@@ -52,6 +52,15 @@ test('a promotion is unverified unless the former leader published its final pos
   expect(unverified(branch)).toBeUndefined();
 });
 
+test('a promotion is not recorded before the branch point is known, if a consumer may have read beyond it', () => {
+  const keys = someKeys({ status: statusKey({}, { slots: new Map([['orders', 0x6000n]]) }) });
+  const promoted = after(aView('beta'), [{ kind: 'keys', keys }, seen(aPrimaryLook({ timeline: 2 }))]);
+  expect(wantedSlotHistory(promoted)).toBeNull();
+  expect(wantedSlotHistory(after(promoted, [history]))?.at(-1)?.undone).toEqual([
+    { slot: 'orders', from: branch, to: 0x6000n },
+  ]);
+});
+
 test('a promotion is unverified if the former primary wrote past its ceiling', () => {
   const keys = someKeys({
     status: aKey(aStatusWith({ ceiling: 0x4000n }, { optime: 0x3000n, slots: new Map([['orders', 0x3000n]]) })),
@@ -155,6 +164,13 @@ describe('a former primary that returns', () => {
     const leader = withKeys('beta', { ...keysWith(entry), members: new Map([['alpha', aKey(member)]]) });
     expect(decodeSlotHistory(encodeSlotHistory([withReports(leader, entry)]), complain)).toEqual([expected]);
     expect(formerPrimaryReport(after(former, [recorded(expected)]))).toBeNull();
+  });
+
+  test('clears nothing from the data of another cluster', () => {
+    const usual = aDisk({ systemIdentifier: '99', state: 'in production' });
+    const disk = { ...usual, consumers: { end: branch, confirmed: new Map([['orders', 0x3000n]]) } };
+    const former = after(aView('alpha'), [recorded(entry), { kind: 'disk', startedAtMs: nowMs, disk }]);
+    expect(formerPrimaryReport(former)).toBeNull();
   });
 
   test('is logged although the entry is not new', () => {

@@ -109,3 +109,11 @@ test("a forgotten member's slot that blocks VACUUM on the primary is reported, u
     { fix: expect.stringContaining('remove its declaration and run on alpha') as string },
   ]);
 });
+
+test('beside Patroni, nobody is advised to drop a slot because no known member streams through it', () => {
+  const slot = unused('standby_d', { restartLsn: 0x4800n, xmin: 700 });
+  const view = viewWith(slot, { on: 'alpha', config: declaring(slot.name) });
+  const isReported = (one: View): boolean => plan(one).problems.some(({ code }) => code === 'slot_left_behind');
+  expect(isReported(view)).toBe(true);
+  expect(isReported({ ...view, config: { ...view.config!, patroni: { dropsCopies: false, copies: [] } } })).toBe(false);
+});

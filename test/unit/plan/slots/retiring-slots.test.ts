@@ -5,6 +5,7 @@ import type { DynamicConfig } from '../../../../src/domain/config.ts';
 import type { SlotDrop } from '../../../../src/domain/slot-drop.ts';
 import type { Slot } from '../../../../src/domain/slot.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
+import { retirementReport } from '../../../../src/plan/slots/retiring-slots.ts';
 import { wantedSlotHistory } from '../../../../src/plan/slots/slot-history.ts';
 import { wantedStatus } from '../../../../src/plan/slots/status.ts';
 import type { View } from '../../../../src/view/view.ts';
@@ -167,6 +168,12 @@ describe('a physical slot whose declaration disappears', () => {
   });
 });
 
+test('status lists the declared slots for the next leader, and keeps that list without a configuration', () => {
+  const view = seen({ config: aConfig(), extras: { declared: ['sales'] } });
+  expect(retirementReport(view).declared).toEqual(['orders']);
+  expect(retirementReport({ ...view, config: null }).declared).toEqual(['sales']);
+});
+
 describe('a copy that status does not list', () => {
   const status = statusKey({ logical: reports() }, { slots: new Map() });
   test.each<readonly [string, Situation, readonly string[]]>([
@@ -196,6 +203,18 @@ describe('the record of a drop', () => {
     const view = seen({ extras: since(3_600) });
     expect(kindsOf(view)).not.toContain('drop_slot');
     expect(wantedSlotHistory(view)).toMatchObject([{ drops: [{ state: 'planned', from: 0x3000n, to: 0x5000n }] }]);
+  });
+
+  test('is not relied on until a write of the leader, which may withdraw it, has been read back', () => {
+    const view = withDropsRecorded(seen({ extras: since(3_600) }));
+    expect(kindsOf(view)).toContain('drop_slot');
+    const written = after(view, [
+      done(
+        { kind: 'publish_slot_history', session: '', slotHistory: [], index: 0 },
+        { createIndex: 1, modifyIndex: 900 },
+      ),
+    ]);
+    expect(kindsOf(written)).not.toContain('drop_slot');
   });
 
   test('is confirmed or withdrawn by the next agent', () => {

@@ -225,6 +225,13 @@ describe('dropping what nobody follows (S4)', () => {
     expect(kindsOf(view).includes('drop_slot')).toBe(isDropped);
   });
 
+  test('a member tagged nofailover drops nothing while Consul does not answer', () => {
+    const self = aSelf('beta', { tags: { ...noTags, nofailover: true } });
+    const contact = { kind: 'broken', sinceMs: 0, why: '' } as const;
+    expect(kindsOf(left({}, { self }))).toContain('drop_slot');
+    expect(kindsOf(left({}, { self, consul: { keys, contact } }))).not.toContain('drop_slot');
+  });
+
   test.each(['nofailover', 'nostream'])('a member tagged %s has none', (tag) => {
     const view = aView('beta', { self: aSelf('beta', { tags: { ...noTags, [tag]: true } }), config: aConfig() });
     expect(actionsOf(view, 'drop_slot')).toEqual([

@@ -72,6 +72,12 @@ describe('what is dropped on a standby that nobody follows (S4)', () => {
     expect(dropped(after(restarted, [look([orders, copy]), nobody]))).toEqual(['orders', 'sales']);
   });
 
+  test('a copy of a slot that has replaced another in status', () => {
+    const both = after(standby({}, ['orders', 'sales']), [look([orders, aLogicalSlot({ name: 'sales' })])]);
+    const replaced = after(both, [{ kind: 'keys', keys: keysWith(['orders', 'stock']) }]);
+    expect(replaced.ledger?.clusterSlots).toEqual(['orders', 'sales', 'stock']);
+  });
+
   test('what a former primary brought along', () => {
     const primary = aView('beta', {
       config: aConfig({ slots: new Map() }, { synchronizeSlotNames: [] }),

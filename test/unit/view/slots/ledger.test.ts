@@ -51,6 +51,14 @@ test('a template slot is slotkeeper’s own, also on a primary and when nothing 
   }
 });
 
+test('a dropped slot leaves the ledger at once, so that another slot of that name is not ours to drop (S4)', () => {
+  const known: LedgerSlot = { made: true, decodable: true, firstRestartLsn: null, incarnation: null, identity: null };
+  const view = aView('beta', { ledger: aLedger('beta', { slots: new Map([['orders', known]]) }) });
+  const drop = { kind: 'drop_slot', slot: 'orders', type: 'logical', role: 'standby', why: '' } as const;
+  expect(after(view, [done(drop, true)]).ledger?.slots.has('orders')).toBe(false);
+  expect(after(view, [done(drop, false)]).ledger?.slots.has('orders')).toBe(true);
+});
+
 describe('what was known of a slot', () => {
   const known = aLedger('beta', { slots: new Map([['orders', proven('orders#1')]]) });
   const seen = (identity: string | null): LedgerSlot | undefined =>

@@ -4,7 +4,7 @@ import { sentenceOf } from '../../../../src/domain/reason.ts';
 import type { Verdict } from '../../../../src/domain/slot.ts';
 import { templateName } from '../../../../src/domain/template.ts';
 import { plan } from '../../../../src/plan/plan.ts';
-import { nativeWantsSnapshot } from '../../../../src/view/slots/native.ts';
+import { nativeSlots, nativeWantsSnapshot } from '../../../../src/view/slots/native.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { aSyncedSlot, nativeKeys, nativeLook, onStandby, type NativeSituation } from '../../../support/native.ts';
 import { after, later } from '../../../support/situations.ts';
@@ -199,4 +199,10 @@ describe('a record of the running transactions', () => {
     const made = onStandby({ slots: [aSyncedSlot(), template], config: { slots: new Map() } });
     expect(plan(made).member.extras?.wantsSnapshot).toBe(false);
   });
+});
+
+test('no slot is left to PostgreSQL while the primary is on another timeline', () => {
+  const namesIn = (view: View) => nativeSlots(view, view.local.look!).map(({ name }) => name);
+  expect(namesIn(onStandby())).toEqual(['orders']);
+  expect(namesIn(onStandby({ timeline: 2 }))).toEqual([]);
 });
