@@ -47,7 +47,7 @@ import { tellTurns } from './report/changes/telling.ts';
 import { withTimeout } from './base/with-timeout.ts';
 import { callbacksOf } from './view/lead/commands.ts';
 import { partsOf } from './view/observation.ts';
-import { configOf } from './view/select.ts';
+import { configOf, isPaused } from './view/select.ts';
 
 export interface RunOptions {
   readonly agentVersion: string;
@@ -188,12 +188,12 @@ export async function runAgent(
   );
 
   manager.tell({ phase: 'ready' });
-  let isPaused = false;
+  let isLeftRunning = false;
   const leaving$ = new Subject<'shutdown' | 'agent_stopped'>();
   const onStop = (): void => {
     manager.tell({ phase: 'stopping' });
     const how = leavingOf(stop);
-    const isServerStopped = config.managed !== null && how === 'in_order' && !isPaused;
+    const isServerStopped = config.managed !== null && how === 'in_order' && !isLeftRunning;
     said$.next({ kind: 'agent_told_to_end', how, isServerStopped });
     if (how === 'in_order') leaving$.next(isServerStopped ? 'shutdown' : 'agent_stopped');
   };
@@ -203,7 +203,7 @@ export async function runAgent(
   const turns$ = agent(settings, ports, stopped(ending)).pipe(
     tap((turn) => {
       const { keys } = turn.view.consul;
-      isPaused = turn.plan.member.pause;
+      isLeftRunning = isPaused(turn.view);
       // In time for this turn's actions, which read their settings only after an await.
       cluster = configOf(turn.view)?.lead ?? cluster;
       if (config.ha === 'observe' && keys !== null && hasPatroni(keys) && !patroni.signal.aborted) {

@@ -237,7 +237,7 @@ export interface Member {
   readonly pendingRestartReason: PendingRestart;
   /** A restart that an operator has asked for at a later time; `scheduledAt` is set. */
   readonly scheduledRestart: RestartRequest | null;
-  /** The member knows that cluster management is paused. */
+  /** The member has acknowledged that cluster management is paused. */
   readonly pause: boolean;
   readonly slots: ReadonlyMap<string, SlotVerdict>;
   /** `ha: observe` without a leader, when `slots` is empty: the last verdicts on the logical slots. Absent = unknown. */

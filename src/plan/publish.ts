@@ -14,7 +14,7 @@ import { ownConsent } from '../view/lead/seen-lease.ts';
 import { statusTokens } from '../view/memory.ts';
 import { ownProgress } from '../view/progress.ts';
 import { isOutdated } from '../view/restored.ts';
-import { configOf, freshLook, holdsLeader, isPaused, ownUpstream, sessionId, timesOf } from '../view/select.ts';
+import { configOf, freshLook, holdsLeader, ownUpstream, sessionId, timesOf } from '../view/select.ts';
 import { needsFeedback } from '../view/slots/feedback.ts';
 import { lastVerdicts } from '../view/slots/last-verdicts.ts';
 import { nativeWantsSnapshot } from '../view/slots/native.ts';
@@ -28,6 +28,7 @@ import { isFormerRunOver } from './lead/former-run.ts';
 import { answeringState, memberRole, managedState } from './lead/member-state.ts';
 import { ownVote } from './lead/quorum-votes.ts';
 import { needsFinalLook, ownBid, ownCandidacy } from './lead/race.ts';
+import { acknowledgedPause } from './lead/saved-config.ts';
 import { handoverWaits } from './lead/switchover.ts';
 import { isTakenByAnother, mayPublish, severalPrimaries } from './leadership.ts';
 import { publishedConsumers, withPublishedGrowth } from './slots/consumer-reports.ts';
@@ -78,7 +79,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
     pendingRestart: view.memory.lead.configured.pendingRestart.size > 0,
     pendingRestartReason: view.memory.lead.configured.pendingRestart,
     scheduledRestart: view.memory.requests.scheduled?.request ?? null,
-    pause: isPaused(view),
+    pause: acknowledgedPause(view),
     slots: toldVerdicts(view.verdicts),
     ...(last === null ? {} : { lastSlots: toldVerdicts(last) }),
     extras: {

@@ -146,11 +146,9 @@ describe(`ha: manage on running servers without a key config, PostgreSQL ${major
     await put(cluster(), orders, logical);
     await untilReady(cluster(), ['orders'], ['beta'], 'alpha');
     await slotkeeper(alpha(), 'pause', '--wait');
-    for (const { agent, server } of cluster().members.values()) {
-      const saved = () => readFile(`${server.dataDir}/patroni.dynamic.json`, 'utf8');
-      await expect.poll(saved, { timeout: timeoutMs }).toContain('"pause"');
-      await agent.stop();
-    }
+    for (const { server } of cluster().members.values())
+      expect(await readFile(`${server.dataDir}/patroni.dynamic.json`, 'utf8')).toContain('"pause"');
+    for (const { agent } of cluster().members.values()) await agent.stop();
     await kv(cluster(), 'DELETE', '?recurse');
     await cluster().startAgents();
     expect(await verdictOn(cluster(), orders)).toMatchObject({ state: 'accepted' });

@@ -2,22 +2,39 @@ import { isCurrentIn, isEmptied, isOnDefaults } from '../../cluster/config.ts';
 import { scopeToNote } from '../../view/lead/takeover.ts';
 import { savedTextOf, splitSavedText } from '../../view/lost-slot-keys.ts';
 import { isOutdated } from '../../view/restored.ts';
-import { freshLook } from '../../view/select.ts';
+import { freshLook, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act } from '../intent.ts';
+import { ongoingFailures } from '../may-start.ts';
 import { refusalOf } from '../refusal.ts';
 import { isInitializing } from './upstream.ts';
 
 /** Every member saves the last valid cluster configuration next to its data. */
 export function planSavedConfig(view: View): readonly Intent[] {
+  const text = view.running.has('server') ? null : unsavedConfig(view);
+  return text === null ? [] : [act({ kind: 'save_config', text })];
+}
+
+/**
+ * `pause` for the member key, which `pause --wait` and `resume --wait` read. A change is in effect at once, but is published only
+ * after the attempt to save it. Otherwise it would be undone if the agents stopped and Consul lost its keys.
+ */
+export function acknowledgedPause(view: View): boolean {
+  const isSaving =
+    view.self.ha === 'manage' && unsavedConfig(view) !== null && !ongoingFailures(view).has('save_config');
+  return isSaving ? view.consul.keys?.members.get(view.self.name)?.value?.pause === true : isPaused(view);
+}
+
+/** The text to save; null = it is saved, or cannot be saved on this member now. */
+function unsavedConfig(view: View): string | null {
   const { keys } = view.consul;
   const { savedConfig } = view.memory.lead.data;
   const document = view.configText ?? (isCurrentIn(keys, view.config) ? (keys?.configText ?? null) : null);
   // Before the keys are read, the saved slot keys are all that is known of them.
   const text = document === null || view.savedSlotKeys !== undefined ? null : savedTextOf(document, keys);
-  if (freshLook(view.local) === null || refusalOf(view) !== null || view.running.has('server')) return [];
-  return text === null || savedConfig === null || savedConfig.text === text ? [] : [act({ kind: 'save_config', text })];
+  if (freshLook(view.local) === null || refusalOf(view) !== null) return null;
+  return savedConfig === null || savedConfig.text === text ? null : text;
 }
 
 /**

@@ -1,9 +1,12 @@
 import { describe, expect, test } from 'vitest';
+import type { Action } from '../../../../src/domain/action.ts';
 import type { DynamicConfig } from '../../../../src/domain/config.ts';
+import { plan } from '../../../../src/plan/plan.ts';
 import { withConfigInForce } from '../../../../src/view/last-good-config.ts';
+import { isPaused } from '../../../../src/view/select.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { aManagedSelf, leadConfig, managed, managedKeys, term } from '../../../support/lead.ts';
-import { actionsOf, after, done, kindsOf } from '../../../support/situations.ts';
+import { actionsOf, after, done, failed, kindsOf } from '../../../support/situations.ts';
 import { aKey, sessionOf, systemIdentifier } from '../../../support/turns.ts';
 
 const text = '{"ttl":45}';
@@ -39,6 +42,41 @@ describe('the configuration beside the data', () => {
       done({ kind: 'clone', source: upstream, url: 'postgres://alpha.test', methods: [] }, null),
     ]);
     expect(over.memory.lead.data.savedConfig).toEqual({ text: null });
+  });
+});
+
+describe.each([true, false])('the change to pause: %s', (pause) => {
+  const wanted = JSON.stringify({ pause });
+  const save = { kind: 'save_config', text: wanted } as const;
+  const inForce = leadConfig({}, { pause });
+  const members = new Map(managedKeys().members);
+  const own = members.get('beta')!;
+  members.set('beta', { ...own, value: { ...own.value!, pause: !pause } });
+  const view = managed('beta', {
+    config: inForce,
+    keys: managedKeys({ config: aKey(inForce), configText: wanted, members }),
+    lead: { data: { savedConfig: { text: JSON.stringify({ pause: !pause }) } } },
+  });
+  const isAcknowledged = (now: View): boolean => plan(now).member.pause === pause;
+
+  test('takes effect at once, and is acknowledged when it is saved', () => {
+    expect(isPaused(view)).toBe(pause);
+    expect(isAcknowledged(view)).toBe(false);
+    expect(isAcknowledged(after(view, [{ kind: 'started', action: save }]))).toBe(false);
+    expect(isAcknowledged(after(view, [done(save, null)]))).toBe(true);
+  });
+
+  test('is not acknowledged while saving waits for an action on the running server', () => {
+    const action = { kind: 'checkpoint' } as Action;
+    const busy = { ...view, running: new Map([['server', { action, sinceMs: view.nowMs }]]) };
+    expect(kindsOf(busy)).not.toContain('save_config');
+    expect(isAcknowledged(busy)).toBe(false);
+  });
+
+  test('is acknowledged if saving fails, or if no server runs', () => {
+    expect(isAcknowledged(after(view, [failed(save)]))).toBe(true);
+    const contact = { kind: 'broken', sinceMs: view.nowMs, why: 'no data directory' } as const;
+    expect(isAcknowledged({ ...view, local: { ...view.local, contact, look: null } })).toBe(true);
   });
 });
 
