@@ -167,6 +167,7 @@ export async function runAgent(
   const rest = await openRest(
     {
       listen: config.restapi.listen,
+      isInherited: config.restapi.isInherited === true,
       tls: tls === null ? null : serverOptions(tls, await restMaterial.get()),
       ...requestPolicy(config),
       reload,

@@ -60,6 +60,7 @@ function restBesidePatroni(restapi: RestConfig, hints: PatroniHints, announced: 
     ...restapi,
     listen: { ...restapi.listen, port: free(hints.listenPort) },
     connectAddress,
+    isInherited: isShared && hints.isUsable,
     apiUrl: apiUrlOf(connectAddress, restapi.tls !== null),
   };
 }

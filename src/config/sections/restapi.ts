@@ -36,6 +36,8 @@ export interface RestTls {
 
 /** The agent's own HTTP server; the section `restapi`. */
 export interface RestConfig {
+  /** The section is Patroni's, so the same rules of access apply to Patroni's API. Absent = false. */
+  readonly isInherited?: boolean;
   readonly listen: HostPort;
   /** The address for other machines. */
   readonly connectAddress: HostPort;

@@ -207,8 +207,8 @@ export interface EventKinds {
   command_answered: { method: string; path: string; client: string | null; status: number };
 
   rest_listening: { url: string };
-  /** Everybody who reaches the port may change something. */
-  rest_open: { url: string };
+  /** Everybody who reaches the port may change something. `isInherited`: from Patroni's file, so the agent adds no exposure. */
+  rest_open: { url: string; isInherited?: true };
   /** The thread that talks to clients has ended; another one is started. */
   rest_interrupted: { why: string };
   rest_access_refused: { method: string; path: string; client: string | null };

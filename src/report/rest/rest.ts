@@ -17,6 +17,8 @@ import { wordsOf } from '../words/wording.ts';
 
 export interface RestOptions extends Omit<RouteOptions, 'commands'>, RequestPolicy {
   readonly listen: { readonly host: string; readonly port: number };
+  /** Patroni's API runs with the same settings. Absent = false. */
+  readonly isInherited?: boolean;
   /** As `loadTls` reads it; null = plain HTTP. */
   readonly tls: TlsOptions | null;
   /** The key `failover`, and the way for requests into the agent's loop; null = slotkeeper observes. */
@@ -113,10 +115,11 @@ export async function openRest(options: RestOptions, startFront: StartFront = st
   });
   const url = urlOf(front.port, options);
   report({ kind: 'rest_listening', url });
-  const warnIfOpen = (): void => {
-    if (isOpenToAll(policy.access, listen.host)) report({ kind: 'rest_open', url });
+  const reportIfOpen = (): void => {
+    if (isOpenToAll(policy.access, listen.host))
+      report({ kind: 'rest_open', url, ...(options.isInherited === true ? { isInherited: true } : {}) });
   };
-  warnIfOpen();
+  reportIfOpen();
   let sampledAtMs = -Infinity;
   return {
     url,
@@ -135,7 +138,7 @@ export async function openRest(options: RestOptions, startFront: StartFront = st
     },
     adopt: (wanted) => {
       policy = wanted;
-      warnIfOpen();
+      reportIfOpen();
     },
     adoptTls: (newTls) => {
       if (tls !== null) front.adopt(newTls);

@@ -186,10 +186,13 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
     info(`REST request ${method} ${path}${by(client)} returned ${status}`),
 
   rest_listening: ({ url }) => debug(`The REST interface is listening on ${url}`),
-  rest_open: ({ url }) =>
-    warn(
-      `Anyone who can reach ${url} can run commands on the database hosts by changing the cluster configuration. Hint: set restapi.authentication`,
-    ),
+  rest_open: ({ url, isInherited }) => {
+    const exposure = `Anyone who can reach ${url} can run commands on the database hosts by changing the cluster configuration`;
+    const hint = 'Hint: set restapi.authentication';
+    return isInherited === true
+      ? info(`${exposure}. The restapi section of Patroni's file leaves Patroni's API equally open. ${hint}`)
+      : warn(`${exposure}. ${hint}`);
+  },
   rest_interrupted: ({ why }) =>
     error(`The REST interface failed and is restarting; pending requests got no response: ${why}`),
   rest_access_refused: ({ method, path, client }) =>

@@ -13,6 +13,8 @@ import { run } from '../../sandbox/run.ts';
 import { fetchPatroni, type Patroni } from '../../support/patroni/fetch.ts';
 
 const waiting = { timeout: 90_000, interval: 200 };
+/** 127.0.0.1 in a spelling that the agent takes for a public address, so that the test need not open a port to other hosts. */
+const seeminglyPublic = '0x7f000001';
 let sandbox: Sandbox;
 let consul: ConsulAgent;
 let patroni: Patroni;
@@ -45,7 +47,7 @@ async function hostWith(scope: string, major: number, server?: { readonly dataDi
     JSON.stringify({
       scope,
       name: 'node1',
-      restapi: { listen: `127.0.0.1:${port}`, connect_address: `127.0.0.1:${port}` },
+      restapi: { listen: `${seeminglyPublic}:${port}`, connect_address: `127.0.0.1:${port}` },
       consul: { url: consul.url, register_service: true },
       bootstrap: {
         dcs: { ...dcs, ignore_slots: [{ type: 'logical' }], postgresql: { use_pg_rewind: true, parameters } },
@@ -112,6 +114,7 @@ describe('an agent with the file of Patroni', { timeout: 240_000 }, () => {
     await run(process.execPath, [slotkeeperScript(), 'slots', '-c', host.file]);
     const log = await agent.log();
     expect(log).toContain('Patroni detected');
+    expect(log).toContain('can run commands on the database hosts');
     expect(log.split('\n').filter((line) => /\b(?:WARN|ERROR)|"level":"(?:warn|error)"/.test(line))).toEqual([]);
   });
 

@@ -40,6 +40,17 @@ describe('an agent beside a Patroni', () => {
     const { restapi } = besidePatroni(file, announced);
     expect([restapi.listen.port, restapi.connectAddress.port]).toEqual(ports);
   });
+
+  it.each([
+    ['bootstrap: {}', null, true],
+    ['bootstrap: {}', 9000, true],
+    ['bootstrap: {}', 8008, false],
+    ['tags: {}', 9000, false],
+    ['ha: beside', null, false],
+  ])("with %s, port 9000 and Patroni at %s inherits Patroni's rules of access: %s", (lines, announced, isInherited) => {
+    const file = fileWith(`${lines}, restapi: {listen: "0.0.0.0:9000", connect_address: "db1:9000"}`);
+    expect(besidePatroni(file, announced).restapi.isInherited).toBe(isInherited);
+  });
 });
 
 describe("Patroni's cluster configuration", () => {
