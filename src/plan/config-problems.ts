@@ -46,7 +46,7 @@ function deleted(view: View): Problem {
     code: 'config_deleted',
     severity: view.config === null ? 'error' : 'warning',
     what: `the key config was deleted from Consul; ${consequence}`,
-    fix: 'write the whole configuration again with `slotkeeper edit-config --replace FILE`; to use the defaults, write {} to the key with consul kv put',
+    fix: '`slotkeeper show-config` prints the values if a running agent remembers them; save the whole configuration in a file, and write it with `slotkeeper edit-config --replace FILE`; to use the defaults, write {} to the key with consul kv put',
   };
 }
 

@@ -1,8 +1,9 @@
+import { spawnSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
 import type { KeyVerdict } from '../../src/domain/config-status.ts';
-import type { SandboxCluster } from '../sandbox/cluster.ts';
+import { slotkeeperScript, type SandboxCluster } from '../sandbox/cluster.ts';
 import {
   slotsOn,
   timeoutMs,
@@ -92,7 +93,15 @@ describe(`consul kv as the only interface, PostgreSQL ${major}`, { timeout: 2 * 
     await beta().agent.start();
     await untilProblem(beta(), 'config_deleted', /values are unknown/);
     await expect(slotkeeper(beta(), 'edit-config', '--force', '--set', 'ttl=40')).rejects.toThrow('--replace FILE');
-    expect(await put(cluster(), 'config', '{"loop_wait":2}')).toMatchObject({ state: 'accepted' });
+    // Only alpha remembers the values. The exit status stays 1, because the key is missing.
+    const args = [slotkeeperScript(), 'show-config', '-c', beta().agent.configFile];
+    const shown = spawnSync(process.execPath, args, { encoding: 'utf8' });
+    expect(shown).toMatchObject({ status: 1, stderr: expect.stringContaining('alpha remembers') as string });
+    const file = `${beta().agent.configFile}.remembered`;
+    await writeFile(file, shown.stdout);
+    await slotkeeper(beta(), 'edit-config', '--force', '--replace', file);
+    expect((await cluster().read()).configText).toBe('{"loop_wait":2}');
+    expect(await verdictOn(cluster(), 'config')).toMatchObject({ state: 'accepted' });
     await untilNoProblem(beta(), 'config_deleted');
     await untilReady(cluster(), ['orders'], ['beta'], 'alpha');
   });

@@ -196,7 +196,7 @@ function refuseLost({ isConfigLost, access }: Pick<ClusterReading, 'isConfigLost
   throw new Error(
     `Consul has no configuration for ${access.scope}, and a change would replace all of the lost one; nothing was written. With ` +
       'ha: manage or Patroni, the leader restores the key, so try again in a few seconds. Otherwise write a complete configuration with ' +
-      'slotkeeper edit-config --replace FILE',
+      'slotkeeper edit-config --replace FILE; slotkeeper show-config prints the values that a running agent remembers',
   );
 }
 

@@ -1,7 +1,9 @@
+import { shell } from '../../base/command.ts';
 import { printable } from '../../base/printable.ts';
 import { configIn, documentOf, invalidSlotsIn } from '../../cluster/config.ts';
 import { judgeSlotKeys } from '../../cluster/slot-keys.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
+import { isEmptyConfig } from '../../config/slot-removal.ts';
 import { yamlText } from '../../config/yaml/output.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { parseConfigDocument } from '../../domain/config-document.ts';
@@ -10,16 +12,20 @@ import { withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { mistakes, problemLines } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
+import { rememberedConfig, type RememberedConfig } from './remembered-config.ts';
 
 /**
  * `slotkeeper show-config`: the key `config` as YAML, or as JSON. An invalid one is shown too, with its errors on standard error.
  * Slot keys are never part of the document that is printed, so that `edit-config --replace` does not copy them into it.
  */
 export function showConfig(options: AccessOptions & { readonly json: boolean }, terminal: Terminal): Promise<ExitCode> {
-  return withCluster(options, terminal, ({ configProblems, names, keys, isNew, isConfigLost }) => {
+  return withCluster(options, terminal, async ({ access, configProblems, names, keys, isNew, isConfigLost }) => {
     if (isNew || isConfigLost) {
-      const command = isNew ? 'edit-config' : 'edit-config --replace FILE';
-      terminal.err(`slotkeeper: there is no cluster configuration (key ${names.config}); create one with ${command}`);
+      const remembered = await rememberedConfig(keys, access.rest, terminal.stop);
+      if (remembered !== null)
+        terminal.out(options.json ? JSON.stringify(remembered.document) : configText(remembered.document));
+      const advice = isNew ? 'create one with edit-config' : restoreAdvice(remembered, names.config);
+      terminal.err(printable(`slotkeeper: there is no cluster configuration (key ${names.config}); ${advice}`));
       return exitCodes.failure;
     }
     const raw = keys.config === null ? '{}' : (keys.configText ?? '');
@@ -43,6 +49,16 @@ export function showConfig(options: AccessOptions & { readonly json: boolean }, 
     const isRejected = verdicts.some(([, { state }]) => state === 'rejected');
     return wrong || isRejected ? exitCodes.badConfiguration : exitCodes.ok;
   });
+}
+
+function restoreAdvice(remembered: RememberedConfig | null, key: string): string {
+  if (remembered === null)
+    return 'no agent that answers remembers one, so write a complete one with edit-config --replace FILE';
+  // `--replace` refuses an empty document.
+  const how = isEmptyConfig(remembered.document)
+    ? `run ${shell`consul kv put ${key} ${'{}'}`.text}`
+    : 'save this output in a file, and run edit-config --replace FILE';
+  return `these are the last valid values that ${remembered.member} remembers. To restore them, ${how}`;
 }
 
 /** The agents' verdict on a version comes first, because a command knows neither their mode nor their last good values. */

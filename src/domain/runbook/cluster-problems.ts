@@ -160,7 +160,7 @@ export const configProblems = {
     means: 'The key `config` has existed, and is no longer in Consul. The defaults do not replace it.',
     byItself:
       'A running agent keeps the last valid values, and a restarted one changes no slot. With `ha: manage`, the leader restores the key from its saved copy.',
-    toDo: 'Write the whole configuration with `slotkeeper edit-config --replace FILE`. To use the defaults, write `{}` to the key with `consul kv put`.',
+    toDo: 'Before you restart any agent, run `slotkeeper show-config`, which prints the values that a running agent remembers. Save them in a file, and write it with `slotkeeper edit-config --replace FILE`. To use the defaults, write `{}` to the key with `consul kv put`.',
   },
   slot_key_invalid: {
     means:

@@ -40,8 +40,15 @@ const writeTimeoutMs = 10_000;
 export function answerConfig({ turn: { view } }: AnswerContext): Answer {
   const { keys } = view.consul;
   if (keys === null) return nothingRead();
-  if (keys.config === null)
-    return isOnDefaults(view.config) ? json(200, {}) : refusal(502, 'there is no cluster configuration in Consul');
+  if (keys.config === null) {
+    if (isOnDefaults(view.config)) return json(200, {});
+    const lastGood = parseConfigDocument(view.configText);
+    return refusal(
+      502,
+      'there is no cluster configuration in Consul',
+      lastGood === null ? {} : { last_good: lastGood },
+    );
+  }
   const read = readConfigDocument(keys.configText ?? '');
   return 'error' in read ? refusal(502, `the cluster configuration in Consul ${read.error}`) : json(200, read.document);
 }

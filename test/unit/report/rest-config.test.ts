@@ -35,6 +35,16 @@ describe('GET', () => {
     expect((await (await configured(null)).get('/config')).status).toBe(502);
     expect((await (await configured('{"ttl":')).get('/config')).status).toBe(502);
   });
+
+  test('the 502 for a deleted key carries the values that the agent remembers', async () => {
+    const rest = await startRest();
+    const view = { ...consulWithConfig(null).view(), configText: stored };
+    rest.server.show({ view, plan: plan(view) });
+    expect(await rest.get('/config')).toMatchObject({
+      status: 502,
+      body: { last_good: JSON.parse(stored) as unknown },
+    });
+  });
 });
 
 describe('PATCH', () => {
