@@ -109,7 +109,12 @@ export function invalidSlotsIn(keys: ClusterKeys | null): ReadonlySet<string> {
  * it. `isAwaited`: a leader is about to write the key, unless an agent has recorded that it has nothing to write.
  */
 export function isConfigLost(keys: ClusterKeys, isAwaited: boolean): boolean {
-  return keys.config === null && (configIn(keys) === null || (isAwaited && keys.configStatus === null));
+  if (keys.config !== null) return false;
+  // An agent may have evidence of the loss that Consul does not have.
+  const isReported = [...keys.members.values()].some(
+    ({ session, value }) => session !== null && value?.extras?.problems.includes('config_deleted') === true,
+  );
+  return isReported || configIn(keys) === null || (isAwaited && keys.configStatus === null);
 }
 
 /**

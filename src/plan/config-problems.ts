@@ -1,11 +1,16 @@
 import { listed } from '../base/listed.ts';
 import { printable } from '../base/printable.ts';
 import { invalidSlotsIn, isCurrentIn } from '../cluster/config.ts';
-import { olderMembersIn } from '../cluster/slot-keys.ts';
+import { hasSlotKey, olderMembersIn } from '../cluster/slot-keys.ts';
 import { issueText } from '../domain/config-status.ts';
 import type { Problem } from '../domain/problem.ts';
+import { isTemplateName } from '../domain/template.ts';
 import { documentVerdict, slotKeyVerdicts } from '../view/records/config-status.ts';
+import { freshLook, isTransient } from '../view/select.ts';
+import { isKeptUndeclared } from '../view/slots/retirement.ts';
 import type { View } from '../view/view.ts';
+import { mayPublish } from './leadership.ts';
+import { isMade } from './slots/retiring-slots.ts';
 
 const fix = 'correct it with `slotkeeper edit-config`';
 const mostKeysListed = 20;
@@ -21,7 +26,7 @@ export function configProblems(view: View): readonly Problem[] {
 function documentProblems(view: View): readonly Problem[] {
   const { keys } = view.consul;
   const key = keys?.config ?? null;
-  if (key === null) return documentVerdict(view)?.state === 'deleted' ? [deleted(view)] : [];
+  if (key === null) return documentVerdict(view)?.state === 'deleted' ? [deleted(view)] : lostDeclarations(view);
   if (key.problem === null) return [];
   const invalid = (severity: Problem['severity'], state: string): readonly Problem[] => {
     const what = `the cluster configuration ${state}: ${key.problem ?? ''}`;
@@ -48,6 +53,30 @@ function deleted(view: View): Problem {
     what: `the key config was deleted from Consul; ${consequence}`,
     fix: '`slotkeeper show-config` prints the values if a running agent remembers them; save the whole configuration in a file, and write it with `slotkeeper edit-config --replace FILE`; to use the defaults, write {} to the key with consul kv put',
   };
+}
+
+/**
+ * If all keys were deleted while no agent ran, only the ledger shows that slots had been declared. The defaults stay in force,
+ * because an unknown configuration would protect fewer slots.
+ */
+function lostDeclarations(view: View): readonly Problem[] {
+  const { config } = view;
+  const { keys } = view.consul;
+  const look = freshLook(view.local);
+  if (config === null || keys === null || look?.role !== 'primary' || !mayPublish(view)) return [];
+  const names = look.slots
+    .filter((slot) => isMade(view, slot) && !isTemplateName(slot.name) && !isTransient(slot))
+    .map(({ name }) => name)
+    .filter((name) => !hasSlotKey(keys, name) && isKeptUndeclared(view, config, name));
+  if (names.length === 0) return [];
+  return [
+    {
+      code: 'config_deleted',
+      severity: 'warning',
+      what: `Consul has lost the declarations of slots that slotkeeper created (${listed(names, 'and', 5)}), and possibly the rest of the configuration; the defaults apply, and of these slots only the logical ones stay protected`,
+      fix: 'write their slot keys again with consul kv put, or the whole configuration with `slotkeeper edit-config --replace FILE`; a slot that it omits is dropped after its grace period',
+    },
+  ];
 }
 
 const unknown: Problem = {

@@ -157,9 +157,10 @@ export const configProblems = {
     toDo: 'Run `slotkeeper show-config` to see the errors, and correct them with `slotkeeper edit-config`.',
   },
   config_deleted: {
-    means: 'The key `config` has existed, and is no longer in Consul. The defaults do not replace it.',
+    means:
+      'The key `config` has existed, and is no longer in Consul. Or Consul has lost all keys, including the declarations of slots that slotkeeper created.',
     byItself:
-      'A running agent keeps the last valid values, and a restarted one changes no slot. With `ha: manage`, the leader restores the key from its saved copy.',
+      'A running agent keeps the last valid values, and a restarted one changes no slot. With `ha: manage`, the leader restores the key from its saved copy. In the other modes, if all keys were lost while no agent ran, the defaults apply, and logical slots that slotkeeper created stay protected.',
     toDo: 'Before you restart any agent, run `slotkeeper show-config`, which prints the values that a running agent remembers. Save them in a file, and write it with `slotkeeper edit-config --replace FILE`. To use the defaults, write `{}` to the key with `consul kv put`.',
   },
   slot_key_invalid: {

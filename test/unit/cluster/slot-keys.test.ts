@@ -9,6 +9,7 @@ import { decodeKeys } from '../../../src/consul/codec.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { configProblems } from '../../../src/plan/config-problems.ts';
 import { planSavedConfig } from '../../../src/plan/lead/saved-config.ts';
+import { plan } from '../../../src/plan/plan.ts';
 import { retiringSlots } from '../../../src/plan/slots/retiring-slots.ts';
 import { wantedStatus } from '../../../src/plan/slots/status.ts';
 import { decodeLedger, encodeLedger } from '../../../src/postgres/files/ledger.ts';
@@ -20,7 +21,7 @@ import type { View } from '../../../src/view/view.ts';
 import { notesObservation } from '../../../src/watch/local-look.ts';
 import { managed } from '../../support/lead.ts';
 import { actionsOf, statusKey, withLook } from '../../support/situations.ts';
-import { aKey, aLedger, aLogicalSlot, aMember, sessionOf, someKeys } from '../../support/turns.ts';
+import { aKey, aLedger, aLogicalSlot, aMember, aPhysicalSlot, sessionOf, someKeys } from '../../support/turns.ts';
 import { decoded, entry, keys as names } from '../consul/entries.ts';
 
 const orders = { type: 'logical', database: 'shop', plugin: 'pgoutput' };
@@ -73,7 +74,7 @@ test('an invalid slot key does not declare a slot that status merely lists', () 
 
 describe('without the key config', () => {
   test("the defaults of the agent's mode apply if it was never written", () => {
-    const view = read(started(), {});
+    const view = read({ ...started(), ledger: aLedger('alpha') }, {});
     expect(view.config?.ttl).toBe(30);
     expect(codesOf(view)).toEqual([]);
     expect(answerOf(view)).toMatchObject({ accepted: true, keys: { config: { state: 'never_written' } } });
@@ -112,6 +113,23 @@ describe('without the key config', () => {
     expect(wantedStatus(view)?.extras?.logical.has('orders')).toBe(true);
   });
 
+  test('such a slot is reported, and commands refuse the partial change that would retire it', () => {
+    const view = read(started(), unwritten, { status: null });
+    expect(configProblems(view)).toMatchObject([
+      { code: 'config_deleted', severity: 'warning', what: expect.stringContaining('orders') as string },
+    ]);
+    const members = new Map([['alpha', aKey(plan(view).member, { session: sessionOf('alpha') })]]);
+    expect(isConfigLost(keysWith(unwritten, { members }), false)).toBe(true);
+    expect(codesOf(read(view, { ...unwritten, [path]: value }))).toEqual([]);
+    expect(codesOf(read(view, { config: '{}' }))).toEqual([]);
+  });
+
+  test('a physical slot that slotkeeper made is reported too', () => {
+    const { ledger, consul } = started();
+    const view = withLook('alpha', { slots: [aPhysicalSlot({ name: 'orders' })] }, { config: null, ledger, consul });
+    expect(codesOf(read({ ...view, consul }, unwritten, { status: null }))).toEqual(['config_deleted']);
+  });
+
   test('an invalid first version leaves the defaults and the slot keys in force', () => {
     const view = read(read(started(), { [path]: value }), { [path]: value, config: '{' });
     expect(view.config?.slots.get('orders')).toEqual(orders);
@@ -140,6 +158,7 @@ describe('a slot key', () => {
   test('starts the grace period when it is deleted', () => {
     const view = read(read(started(), { ...unwritten, [path]: value }, published), unwritten, published);
     expect(retiringSlots(view).get('orders')?.ended).toBeNull();
+    expect(codesOf(view)).toEqual([]);
   });
 
   test.each([
@@ -165,7 +184,7 @@ describe('a slot key', () => {
   test.each(['config/slot/orders', 'config/slots', 'config/ttl', 'config/slots/orders/plugin', 'config/slots/Orders'])(
     'at %s is reported',
     (wrong) => {
-      const view = read(started(), { [wrong]: value });
+      const view = read(started(), { config: '{}', [wrong]: value });
       expect(view.config?.slots.size).toBe(0);
       expect(configProblems(view)).toMatchObject([{ code: 'slot_key_invalid', subject: wrong, severity: 'error' }]);
     },
@@ -262,6 +281,14 @@ describe('a slot key that Consul has lost', () => {
     const restored = read(view, { ...before, [path]: value });
     expect(lostIn(restored)).toEqual([]);
     expect(read(restored, before).config?.slots.size).toBe(0);
+  });
+
+  test('together with the key config can be deleted alone once it is back', () => {
+    const others = { ...unwritten, 'config/slots/other': value };
+    const view = read(read(started(), { ...others, config: '{}', [path]: value }), others);
+    expect(lostIn(view)).toEqual([path]);
+    const deleted = read(read(view, { ...others, [path]: value }), others);
+    expect([...deleted.config!.slots.keys()]).toEqual(['other']);
   });
 
   test('while the agents were stopped comes back from the data directory with ha: manage', () => {
