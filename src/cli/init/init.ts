@@ -19,7 +19,15 @@ import { clustersIn, consulClient, consulOf, hostName, ownAddresses } from './ho
 import { presentFile, refuseUnwritable, writeConfigFile } from './place.ts';
 import { consulAgain, droppedSettings, findServerAgain, previousConfig } from './previous.ts';
 import { summaryLines } from './summary.ts';
-import { askForToken, isWriteDenied, standardInput, tokenFileFor, tokenFromInput, tokenIn } from './token.ts';
+import {
+  askForToken,
+  isWriteDenied,
+  standardInput,
+  tokenFileFor,
+  tokenFromInput,
+  tokenIn,
+  tokenInstructions,
+} from './token.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 /**
@@ -41,7 +49,8 @@ export async function init(options: InitOptions, terminal: Terminal): Promise<Ex
     if (piped !== null && piped !== (config.consul.token ?? (await tokenIn(config.consul.tokenFile))))
       throw new Error(`${configFile} already exists with a different token; use --force to overwrite it`);
     terminal.out(`${configFile} already exists, and was not changed.`);
-    return conclude(config, configFile, terminal);
+    const giveToken = `Then save the token's SecretID in a file, and name that file as consul.token_file in ${configFile}.`;
+    return conclude(config, configFile, giveToken, terminal);
   }
   await refuseUnwritable(configFile);
   const previous = before === null ? null : await previousConfig(configFile, terminal.stop);
@@ -62,21 +71,18 @@ export async function init(options: InitOptions, terminal: Terminal): Promise<Ex
   await writeConfigFile(configFile, text, found.server.account);
   terminal.out(`\nWrote ${configFile}${ownToken === null ? '' : `, and the token to ${tokenFileFor(configFile)}`}.`);
   const dropped = droppedSettings(before ?? '', text);
-  const isTokenLacking =
-    tokenFile === null &&
-    (consul.token !== null || (await isWriteDenied(consul, { namespace, scope: answers.scope }, terminal.stop)));
   for (const note of [
     ...notes,
-    ...(isTokenLacking ? [consul.token === null ? noToken : tokenNotSaved] : []),
+    ...(tokenFile === null && consul.token !== null ? [tokenNotSaved] : []),
     ...(dropped.length === 0 ? [] : [`these settings are no longer in the file: ${dropped.join(', ')}`]),
   ])
     terminal.out(printable(`  ! ${note}`));
-  return conclude(await agentConfig({ configFile, ha: null }, { env: {}, stop: terminal.stop }), configFile, terminal);
+  const written = await agentConfig({ configFile, ha: null }, { env: {}, stop: terminal.stop });
+  const again = shell`slotkeeper init ${configFile} --yes --force --token-file -`.text;
+  return conclude(written, configFile, `Then enter the token's SecretID into this command:\n  ${again}`, terminal);
 }
 
-const noToken = 'Consul requires an ACL token; give the agent one with --token-file and --force';
-const tokenNotSaved =
-  'the token in CONSUL_HTTP_TOKEN is yours and is not saved; give the agent its own with --token-file and --force';
+const tokenNotSaved = 'the token in CONSUL_HTTP_TOKEN was not saved, because the agent should have a token of its own';
 
 /** How `init` reaches Consul. `ownToken`: the agent's token, if it is in no file yet. */
 async function consulAccess(
@@ -145,8 +151,13 @@ function refuseOthers(config: AgentConfig, options: InitOptions): void {
   );
 }
 
-/** What is still missing, and the command that comes next. */
-async function conclude(config: AgentConfig, configFile: string, terminal: Terminal): Promise<ExitCode> {
+/** What is still missing, and the command that comes next. `giveToken`: how to add a token, if one is needed. */
+async function conclude(
+  config: AgentConfig,
+  configFile: string,
+  giveToken: string,
+  terminal: Terminal,
+): Promise<ExitCode> {
   const findings = await diagnose(config, terminal.stop).catch((error: unknown) => {
     terminal.err(`could not run slotkeeper doctor: ${describeError(error)}`);
     return [];
@@ -158,12 +169,22 @@ async function conclude(config: AgentConfig, configFile: string, terminal: Termi
   const isExpected = (one: Finding): boolean =>
     !runs &&
     ((isOwn(one) && one.subject === 'agent') || one.subject === 'failover' || (isPrimary && one.subject === 'leader'));
-  const open = findings.filter((one) => one.state !== 'ok' && !isExpected(one));
+  const { consul } = config;
+  const needsToken =
+    consul.token === null && consul.tokenFile === null && (await isWriteDenied(consul, config, terminal.stop));
+  // These findings advise changes to a token that does not exist.
+  const isAboutToken = ({ subject }: Finding): boolean =>
+    needsToken && ['Consul token', 'Consul session'].includes(subject);
+  const open = findings.filter((one) => one.state !== 'ok' && !isExpected(one) && !isAboutToken(one));
   if (open.length > 0) {
     terminal.out('\nResult of slotkeeper doctor:');
     for (const line of findingLines(open, config.scope, config.name, terminal)) terminal.out(line);
   }
-  terminal.out(`\nNext: ${runs ? shell`slotkeeper slots -c ${configFile}`.text : startCommand(config, configFile)}`);
+  if (needsToken) {
+    terminal.out(`\nThe agent cannot work yet: ${configFile} has no Consul token.`);
+    for (const line of [...tokenInstructions(config), giveToken]) terminal.out(line);
+  } else
+    terminal.out(`\nNext: ${runs ? shell`slotkeeper slots -c ${configFile}`.text : startCommand(config, configFile)}`);
   return exitCodes.ok;
 }
 

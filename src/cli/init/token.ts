@@ -59,11 +59,10 @@ export async function askForToken(
   terminal: Terminal,
   ask: Ask,
 ): Promise<string | null> {
-  terminal.out("Consul requires an ACL token. To create one for the cluster's agents, run with a management token:");
-  for (const command of tokenCommands(use)) terminal.out(`  ${command}`);
+  for (const line of tokenInstructions(use)) terminal.out(line);
   const isRefused = use.scope === null ? isUnknown : isWriteDenied;
   for (;;) {
-    const token = (await ask('Consul token (its SecretID; empty: none for now): ', 'secret')).trim();
+    const token = (await ask('Consul token (its SecretID, or Enter to add it later): ', 'secret')).trim();
     if (token === '') return null;
     if (!isToken(token)) terminal.err(`  ${tokenForm}`);
     else if (await isRefused({ ...consul, token }, use, terminal.stop))
@@ -84,14 +83,16 @@ async function isUnknown(consul: ConsulConfig, { namespace }: TokenUse, signal: 
     .finally(() => client.close());
 }
 
-function tokenCommands({ namespace, scope }: TokenUse): readonly string[] {
+/** How to create the agents' token. */
+export function tokenInstructions({ namespace, scope }: TokenUse): readonly string[] {
   const name = scope ?? 'CLUSTER';
   // Policy names allow fewer characters than scopes.
   const policy = `slotkeeper-${name.replaceAll(/[^\w-]/g, '-')}`;
   const place = namespace === 'service' ? '' : shell` --namespace ${namespace}`.text;
   return [
-    `${shell`slotkeeper policy agent --scope ${name}`.text}${place} | ${shell`consul acl policy create -name ${policy} -rules -`.text}`,
-    shell`consul acl token create -policy-name ${policy}`.text,
+    "Consul requires an ACL token. To create one for the cluster's agents, run with a management token:",
+    `  ${shell`slotkeeper policy agent --scope ${name}`.text}${place} | ${shell`consul acl policy create -name ${policy} -rules -`.text}`,
+    `  ${shell`consul acl token create -policy-name ${policy}`.text}`,
   ];
 }
 

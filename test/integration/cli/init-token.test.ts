@@ -91,7 +91,15 @@ test('before the scope is known, it refuses only a token that does not exist', a
 test('a script is told that a token is missing, and passes it on standard input', async () => {
   const file = fileOf('script.yml');
   const init = ['init', '--yes', '--scope', 'shop', ...place()];
-  expect(await scripted(file, init)).toContain('Consul requires an ACL token');
+  const [first, again] = [await scripted(file, init), await scripted(file, init)];
+  for (const said of [first, again]) {
+    expect(said).toContain('Consul requires an ACL token');
+    expect(said).toContain('consul acl token create -policy-name slotkeeper-shop');
+    expect(said).not.toMatch(/the agent's token|grant the token|Next: .*slotkeeper agent/);
+  }
+  expect(first).toContain(`slotkeeper init ${file} --yes --force --token-file -`);
+  // An existing file may have been written by hand, or be Patroni's.
+  expect(again).not.toContain('--force');
   expect(await scripted(file, [...init, '--token-file', '-'], '')).toContain('one line of printable ASCII');
   expect(await scripted(file, [...init, '--token-file', '-'], token)).toContain('with a different token; use --force');
   const said = await scripted(file, [...init, '--force', '--token-file', '-'], `${token}\n`);
