@@ -57,7 +57,7 @@ function reasonFor(
     return hasPatronisKeys && scope.hadAgentsBeside && conf !== 'other' ? 'keys' : null;
   if (conf === 'patroni') return 'conf';
   if (hasPatronisKeys && conf === 'unknown') return 'keys';
-  // Whoever starts the server settles it.
+  // The mode is decided once the server runs, because its configuration then shows whether Patroni started it.
   return ha === null && !isRunning && (isUsable || hasPatronisKeys) ? 'undecided' : null;
 }
 

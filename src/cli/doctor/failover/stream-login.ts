@@ -31,7 +31,7 @@ const defaultFiles: Readonly<Record<string, string>> = {
   sslkey: 'postgresql.key',
 };
 
-/** Takes libpq's defaults from the server's account, not from whoever runs `doctor`. Throws if the login cannot be imitated. */
+/** Takes libpq's defaults from the server's account, not from the user who runs `doctor`. Throws if the login cannot be imitated. */
 export function streamLoginOf(conninfo: string, account: Account, dataDir: string): StreamLogin {
   const settings = settingsOf(conninfo);
   if (settings === undefined) throw new Error('primary_conninfo cannot be parsed');
