@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { signalProcess } from '../sandbox/system.ts';
 import { editFile } from '../support/member-file.ts';
+import { untilReady } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
 import { passingInstances, serviceChecks } from '../support/services.ts';
 
@@ -32,10 +33,17 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await editFile(cluster().member('gamma'), ({ consul }) => {
       Object.assign(consul, { service_max_lag: 16 * 2 ** 20, service_check_interval: '1s' });
     });
-    await cluster().configure(settings);
-    await cluster().startAgents();
-    await untilChecks(all, 'passing', '');
     await cluster().configure({ ...settings, slots: { orders: slot } });
+    await cluster().startAgents('alpha');
+    await expect.poll(async () => (await cluster().read()).status?.value?.slots.has('orders'), waiting).toBe(true);
+    // WAL without changes for the slot makes its advance slow, so that the agent sees the slot in use meanwhile.
+    const { server } = cluster().member('alpha');
+    await server.query('create table filler as select generate_series(1, 1000000)', [], 'template1');
+    // The slot is older than anything that a standby can copy it from, so it must be advanced for each of them.
+    for (const standby of ['beta', 'gamma']) {
+      await cluster().startAgents(standby);
+      await untilReady(cluster(), ['orders'], [standby], 'alpha');
+    }
     await untilChecks(all, 'passing', 'slot orders survives');
     await cluster().configure({ ...settings, slots: { orders: slot, audit: slot } });
     await untilChecks(all, 'passing', 'both slots survive');

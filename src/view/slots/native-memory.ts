@@ -55,17 +55,15 @@ export function nativeAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
       return { ...native, idle: new Map(native.idle).set(action.slot, { ...slot, isDrained: result === true }) };
     }
     case 'move_idle_slot': {
+      const isUnread = native.unread.has(action.slot) && typeof result === 'bigint';
+      const unread = isUnread ? new Map(native.unread).set(action.slot, result) : native.unread;
       const slot = native.idle.get(action.slot);
-      if (slot === undefined) return native;
+      // The move itself makes the slot active, so a poll during it finds that the slot is not idle.
+      if (slot === undefined) return { ...native, unread };
       const { waiting } = action;
       const count = attemptsFor(waiting, slot.tried) + 1;
       const tried = { count, atMs: view.nowMs, moved: result !== null, waiting };
-      const isUnread = native.unread.has(action.slot) && typeof result === 'bigint';
-      return {
-        ...native,
-        idle: new Map(native.idle).set(action.slot, { ...slot, tried }),
-        unread: isUnread ? new Map(native.unread).set(action.slot, result) : native.unread,
-      };
+      return { ...native, unread, idle: new Map(native.idle).set(action.slot, { ...slot, tried }) };
     }
     default:
       return native;

@@ -112,6 +112,21 @@ describe('an idle slot that a standby waits for', () => {
     expect(moves(later(seen({ confirmedFlushLsn: 0x3001n }), 1_000))).toBe(false);
   });
 
+  test('still has no consumer after a poll has seen it in use by the move itself', () => {
+    const create = { slot: 'orders', database: 'shop', plugin: 'pgoutput', failover: true } as const;
+    const made = after(onPrimary({ ...idle, failoverSlots: {} }), [
+      done({ kind: 'create_logical_slot', ...create }, 0x3000n),
+    ]);
+    const action = { ...move, from: 0x3000n };
+    const moving = withSlot(after(withSlot(made, {}), [{ kind: 'started', action }]), { active: true });
+    const nextMoves = (result: Lsn | null, confirmedFlushLsn: Lsn) =>
+      actionsOf(later(withSlot(after(moving, [done(action, result)]), { confirmedFlushLsn }), 1_000), 'move_idle_slot');
+    expect(nextMoves(0x4000n, 0x4000n)).toEqual([{ ...move, from: 0x4000n }]);
+    // A consumer has read it after the move, or instead of it.
+    expect(nextMoves(0x4000n, 0x4001n)).toEqual([]);
+    expect(nextMoves(null, 0x4000n)).toEqual([]);
+  });
+
   test('is moved once it has been idle for a second', () => {
     const view = onPrimary(idle);
     expect(moves(view)).toBe(false);
