@@ -1,4 +1,5 @@
 import { configIn } from '../../cluster/config.ts';
+import { impliedVerdict } from '../../cluster/implied-verdict.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import { adviceOn, codeOf } from '../../domain/reason.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
@@ -62,7 +63,9 @@ export function slotRows(keys: ClusterKeys): readonly SlotRow[] {
         const verdict = lost !== null ? 'lost' : published === null ? 'not_ready' : 'primary';
         return { slot, type, member, role, ...nothing, verdict, position: published, reason };
       }
-      return { slot, type, member, role, ...toldOf(told, published) };
+      const implied = told === null ? impliedVerdict(keys, member, slot) : null;
+      const known = implied === null ? told : { verdict: implied, position: null };
+      return { slot, type, member, role, ...toldOf(known, published) };
     });
   });
 }
@@ -70,7 +73,7 @@ export function slotRows(keys: ClusterKeys): readonly SlotRow[] {
 const nothing = { position: null, lag_bytes: null, method: null, code: null };
 
 function toldOf(
-  told: SlotVerdict | null,
+  told: Pick<SlotVerdict, 'verdict' | 'position' | 'method'> | null,
   published: Lsn | null,
 ): Pick<SlotRow, 'verdict' | 'position' | 'lag_bytes' | 'method' | 'code' | 'reason'> {
   if (told === null) return { ...nothing, verdict: 'unknown', reason: 'the member does not report it' };

@@ -1,4 +1,5 @@
 import { sizeText } from '../../base/size.ts';
+import { impliedVerdict } from '../../cluster/implied-verdict.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { outlookOf, type SlotOutlook } from '../../cluster/outlook.ts';
 import { verdictWords } from '../../domain/check.ts';
@@ -87,8 +88,9 @@ function cellOf(keys: ClusterKeys, member: string, { slot, members }: SlotSummar
   }
   if (lost !== null)
     return { ...nothing, kind: 'lost', reason: { code: 'changes_lost', why: lost.why, from: lost.from } };
-  if (row === undefined) return { ...nothing, kind: 'unknown', reason: expected?.reason ?? null };
-  const { verdict, lagBytes } = row;
+  const verdict = row?.verdict ?? impliedVerdict(keys, member, slot);
+  if (verdict === null) return { ...nothing, kind: 'unknown', reason: expected?.reason ?? null };
+  const lagBytes = row?.lagBytes ?? null;
   const kind = member === leaderName(keys) && verdict.kind === 'ready' ? 'primary' : verdict.kind;
   const reason = verdict.kind === 'ready' ? null : verdict.reason;
   return { ...nothing, kind, reason, lagBytes: lagBytes === null ? null : Number(lagBytes) };

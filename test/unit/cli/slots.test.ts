@@ -3,9 +3,17 @@ import { toJson } from '../../../src/cli/terminal/json.ts';
 import { slotHistoryLines } from '../../../src/cli/slots/slot-history.ts';
 import { slotRows } from '../../../src/cli/slots/slot-rows.ts';
 import { gateLines, lostLines, slotLines, slotsDocument, templateLines } from '../../../src/cli/slots/slots.ts';
-import { noKeys, type ClusterKeys, type GateReport, type SlotHistoryEntry } from '../../../src/domain/cluster.ts';
+import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
+import {
+  noKeys,
+  type ClusterKeys,
+  type GateReport,
+  type Member,
+  type SlotHistoryEntry,
+} from '../../../src/domain/cluster.ts';
+import { noTags } from '../../../src/domain/config.ts';
 import { templateRows } from '../../../src/report/summaries/explain.ts';
-import { aMember, because } from '../../support/turns.ts';
+import { aLogicalReport, aMember, because } from '../../support/turns.ts';
 import { key, keys, megabyte, plain, verdicts } from './some-cluster.ts';
 
 describe('slots', () => {
@@ -23,12 +31,41 @@ describe('slots', () => {
       ['audit', 'pg2', 'ready', 'template', null, ''],
       ['audit', 'pg3', 'unknown', null, null, 'the member does not report it'],
       ['gone', 'pg1', 'lost', null, null, 'it was dropped'],
-      ['gone', 'pg2', 'unknown', null, null, 'the member does not report it'],
+      ['gone', 'pg2', 'lost', null, null, expect.stringContaining('it was dropped')],
       ['gone', 'pg3', 'unknown', null, null, 'the member does not report it'],
       ['orders', 'pg1', 'primary', null, null, ''],
       ['orders', 'pg2', 'not_ready', 'template', 1_048_576, 'waits for a restart'],
       ['orders', 'pg3', 'unknown', null, null, 'the member does not report it'],
     ]);
+  });
+
+  describe('on a standby that has nothing to report about a declared slot', () => {
+    const config = key(decodeDynamicConfig('{"slots": {"new": {"database": "shop", "plugin": "pgoutput"}}}').config);
+    const rowOf = (slot: string, name: string, change: Partial<Member>) => {
+      const before = keys.members.get(name)!;
+      const members = new Map(keys.members).set(name, { ...before, value: { ...before.value!, ...change } });
+      const { value } = keys.status!;
+      const logical = new Map([['orders', aLogicalReport()]]);
+      const status = key({ ...value!, extras: { ...value!.extras!, logical } });
+      return slotRows({ ...keys, config, members, status }).find((row) => row.slot === slot && row.member === 'pg2');
+    };
+
+    it('says that the slot is not created yet', () => {
+      expect(rowOf('new', 'pg1', {})).toMatchObject({ verdict: 'not_ready', code: 'not_created' });
+    });
+
+    it('says what the primary waits for', () => {
+      const reason = { code: 'awaits_publications', database: 'shop', publications: ['p'] } as const;
+      const slots = verdicts(['new', { kind: 'not_ready', reason }, null]);
+      expect(rowOf('new', 'pg1', { slots })).toMatchObject({ verdict: 'not_ready', code: 'awaits_publications' });
+    });
+
+    it('names the tag that keeps slots away, and otherwise does not guess', () => {
+      const slots = verdicts();
+      const tags = { ...noTags, nofailover: true };
+      expect(rowOf('orders', 'pg2', { slots, tags })).toMatchObject({ verdict: 'not_ready', code: 'tagged' });
+      expect(rowOf('orders', 'pg2', { slots })).toMatchObject({ verdict: 'unknown' });
+    });
   });
 
   it('does not call a slot absent from the primary when the status is unreadable', () => {
@@ -49,7 +86,7 @@ describe('slots', () => {
   it('prints positions as PostgreSQL does', () => {
     const line = slotLines(slotRows(keys), plain).find((it) => it.includes('waits'));
     expect(line).toBe(
-      '| orders | logical | pg2    | not ready | template | 0/1C00000 |      1048576 | waits for a restart           |',
+      '| orders | logical | pg2    | not ready | template | 0/1C00000 |      1048576 | waits for a restart                 |',
     );
     expect(toJson(slotRows(keys))).toContain('"position": "0/1C00000"');
   });

@@ -205,6 +205,17 @@ describe('slots on members', () => {
       ['orders', 'primary', 'ready', 'ready'],
     ]);
   });
+
+  test('a slot that the primary has not created is not ready on the standbys, rather than unknown', () => {
+    const seen = seenIn('healthy');
+    const keys = seen.consul.keys!;
+    const leader = keys.members.get('node1')!;
+    const verdict = { kind: 'not_ready', reason: { code: 'not_created' } } as const;
+    const slots = new Map(leader.value!.slots).set('new', { slot: 'new', type: 'logical', verdict, position: null });
+    const members = new Map(keys.members).set('node1', { ...leader, value: { ...leader.value!, slots } });
+    const [row] = matrixOf({ ...seen, consul: { ...seen.consul, keys: { ...keys, members } } });
+    expect(row?.cells.map(({ kind }) => kind)).toEqual(['not_ready', 'not_ready', 'not_ready']);
+  });
 });
 
 test('nothing is claimed of the slots on a member that is not there', () => {
