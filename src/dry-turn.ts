@@ -5,14 +5,17 @@ import type { AgentConfig } from './config/agent.ts';
 import { decodeKeys } from './consul/codec.ts';
 import type { ServiceSpec } from './consul/port.ts';
 import { credentialProblems } from './credentials/problems.ts';
+import type { ClusterKeys } from './domain/cluster.ts';
 import type { Problem } from './domain/problem.ts';
+import type { SlotVerdict } from './domain/slot.ts';
 import type { Turn } from './plan/plan.ts';
 import { plan } from './plan/plan.ts';
-import { agentSettings, openPorts } from './ports.ts';
+import { agentSettings, openPorts, type RealPorts } from './ports.ts';
 import { nullWhenNewer } from './postgres/files/stored-file.ts';
 import { ServerError } from './postgres/port.ts';
 import { fold, initialView } from './view/fold.ts';
 import type { Observation } from './view/observation.ts';
+import { publishedWithinMs } from './view/slots/native.ts';
 import type { View } from './view/view.ts';
 import { notesObservation } from './watch/local-look.ts';
 import { newerFilesNews } from './watch/newer-files.ts';
@@ -36,8 +39,8 @@ export async function dryTurn(
   agentVersion: string,
   session: 'assumed' | 'tried',
   signal: AbortSignal,
+  ports: RealPorts = openPorts(config),
 ): Promise<Turn> {
-  const ports = openPorts(config);
   const { consul, server, managed, clock } = ports;
   const settings = agentSettings(config, agentVersion);
   const { self, keys: names, decodeConfig } = settings;
@@ -46,10 +49,13 @@ export async function dryTurn(
   const learn = (learnt: Learnt): void => {
     view = fold(view, { ...learnt, ...now() }, decodeConfig);
   };
-  try {
-    const read = await consul.readPrefix(names.prefix, { index: 0, waitMs: 0, signal });
-    const { keys } = decodeKeys(names, read, decodeConfig);
+  const readKeys = async (index: number, waitMs: number): Promise<ClusterKeys> => {
+    const { keys } = decodeKeys(names, await consul.readPrefix(names.prefix, { index, waitMs, signal }), decodeConfig);
     learn({ kind: 'keys', keys });
+    return keys;
+  };
+  try {
+    let keys = await readKeys(0, 0);
     // Where the notes cannot be read, a missing or invalid configuration stays unknown.
     const notes = await managed?.recall(signal).catch(() => null);
     if (notes != null) learn(notesObservation(notes, decodeConfig));
@@ -73,6 +79,11 @@ export async function dryTurn(
         learn({ kind: 'disk', startedAtMs: clock.monotonicMs(), disk: await managed.inspect(signal) });
       }
     }
+    // Copies have advanced since the keys were read, and PostgreSQL synchronises positions before they are published. So a copy
+    // is ahead only if the published position does not reach it.
+    const untilMs = view.nowMs + publishedWithinMs;
+    while (view.verdicts.some(isPastPublished) && view.nowMs < untilMs)
+      keys = await readKeys(keys.index, Math.ceil(untilMs - view.nowMs));
     for (const news of newerFilesNews([], (await server.newerFiles?.()) ?? [])) learn(news);
     const credentials = agentCredentials(() => config, { ports });
     await credentials.refresh();
@@ -82,6 +93,10 @@ export async function dryTurn(
   } finally {
     await server.close();
   }
+}
+
+function isPastPublished({ verdict }: SlotVerdict): boolean {
+  return verdict.kind === 'ahead' || (verdict.kind === 'not_ready' && verdict.reason.code === 'published_behind');
 }
 
 /** The services that the agent would register in this turn. Nothing is sent to Consul. */

@@ -1,4 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { agentConfig } from '../../src/cli/agent.ts';
+import { localFindings } from '../../src/cli/doctor/checkup.ts';
+import { dryTurn } from '../../src/dry-turn.ts';
+import { openPorts } from '../../src/ports.ts';
 import { signalProcess } from '../sandbox/system.ts';
 import { editFile } from '../support/member-file.ts';
 import { untilReady } from '../support/cluster-state.ts';
@@ -50,6 +54,22 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await expect
       .poll(async () => (await serviceChecks(cluster().consul, 'test')).map(({ Output }) => Output).join(), waiting)
       .not.toContain('slot orders survives');
+  });
+
+  test('is not contradicted by doctor when a copy advances between its reads of Consul and of the server', async () => {
+    const [primary, { agent, server: standby }] = [cluster().member('alpha').server, cluster().member('beta')];
+    const stop = new AbortController().signal;
+    const config = await agentConfig({ configFile: agent.configFile, ha: null }, { env: {}, stop });
+    const ports = openPorts(config);
+    const position = `select confirmed_flush_lsn from pg_replication_slots where slot_name = 'orders'`;
+    const look: typeof ports.server.look = async (...args) => {
+      await primary.query(`select pg_logical_emit_message(true, 'test', 'x')`);
+      await primary.query(`select from pg_logical_slot_get_changes('orders', null, null)`);
+      await expect.poll(() => standby.query(position), waiting).toEqual(await primary.query(position));
+      return ports.server.look(...args);
+    };
+    const turn = await dryTurn(config, '0.0.0', 'assumed', stop, { ...ports, server: { ...ports.server, look } });
+    expect(localFindings(turn).find(({ subject }) => subject === 'slots')?.found).toBe('2 of 2 slots ready');
   });
 
   test('warns of a rejected configuration and of a slot in its grace period, without a change of routing', async () => {

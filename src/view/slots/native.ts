@@ -30,7 +30,7 @@ export type NativeSetting = (typeof nativeSettings)[number];
 /** How long this standby asks for a record of the running transactions after a change that such a record could help. */
 const snapshotForMs = 5_000;
 /** Positions are published up to two seconds late, so a slot is really ahead only when it stays ahead for longer. */
-const publishedWithinMs = 3_000;
+export const publishedWithinMs = 3_000;
 
 /** The settings that are missing here for PostgreSQL's own synchronisation. */
 export function missingNativeSettings({ settings }: ServerLook): readonly NativeSetting[] {
