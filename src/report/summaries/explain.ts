@@ -135,10 +135,15 @@ export function describePromotion(entry: SlotHistoryEntry): string {
   const logical = slots.filter(({ type }) => type === 'logical');
   const ready = logical.filter(({ verdict }) => verdict.kind === 'ready').length;
   const unknown = unknownSlots({ undone, unverified }).size;
-  const doubt = unknown === 0 ? '' : `; the consumers of ${unknown} may hold changes that the cluster lost`;
+  const inDoubt = `${unknown} ${unknown === 1 ? 'slot' : 'slots'}`;
+  const doubt = unknown === 0 ? '' : `; the consumers of ${inDoubt} may hold changes that the cluster lost`;
   const noGap = unknown + possibleGaps(entry).length === 0 ? 'no gap' : 'no known gap';
   const none = unknown + undone.length === 0 ? 'nothing lost' : noGap;
   const lost = gaps.length === 0 ? none : `lost: ${gaps.map(({ slot }) => slot).join(', ')}`;
   const vain = undone.length === 0 ? '' : `, consumers hold lost changes: ${undone.map(({ slot }) => slot).join(', ')}`;
-  return `${ready} of ${logical.length} slots were ready, ${lost}${vain}${doubt}`;
+  const effects = `${lost}${vain}${doubt}`;
+  if (logical.length > 0) return `${ready} of ${logical.length} slots were ready, ${effects}`;
+  // The server had no copies, or no agent saw the promotion.
+  if (gaps.length + undone.length + unknown === 0) return 'No logical slot was affected';
+  return effects.charAt(0).toUpperCase() + effects.slice(1);
 }

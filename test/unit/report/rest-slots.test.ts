@@ -69,10 +69,24 @@ test('?history says what consumers have read of a former primary in vain', async
   rest.server.show(turnWith(someKeys({ slotHistory: aKey([entry]) })));
   expect((await rest.get('/slots?history')).body['history']).toMatchObject([
     {
-      summary: '0 of 0 slots were ready, no gap, consumers hold lost changes: orders',
+      summary: 'No gap, consumers hold lost changes: orders',
       undone: [{ slot: 'orders', from: '0/3000', to: '0/3100', bytes: 256 }],
     },
   ]);
+});
+
+test.each([
+  [{}, 'No logical slot was affected'],
+  [{ gaps: [{ slot: 'own', from: 0x3000n, to: null, why: 'it was not protected' }] }, 'Lost: own'],
+  [
+    { unverified: { timeline: 1, slots: ['orders'] } },
+    'No known gap; the consumers of 1 slot may hold changes that the cluster lost',
+  ],
+])('?history does not count ready slots where none were recorded: %#', async (more, summary) => {
+  const rest = await startRest();
+  const entry = { timeline: 2, leader: 'beta', timestamp: '2026-01-02T03:04:05.000Z', slots: [], gaps: [], ...more };
+  rest.server.show(turnWith(someKeys({ slotHistory: aKey([entry]) })));
+  expect((await rest.get('/slots?history')).body['history']).toMatchObject([{ summary }]);
 });
 
 test('?history adds what each promotion did', async () => {
