@@ -20,7 +20,14 @@ const orders: Readonly<Record<string, (fields: Fields) => Order>> = {
   reinitialize: () => ({ ...command('reinitialize'), isForOne: true }),
   pause: () => change({ pause: true }),
   resume: () => change({ pause: null }),
-  declare: ({ slot = '', database, plugin }) => change({ slots: { [slot]: { type: 'logical', database, plugin } } }),
+  declare: ({ slot = '', database, plugin, publications: typed = '' }) => {
+    const publications = typed
+      .split(',')
+      .map((name) => name.trim())
+      .filter((name) => name !== '');
+    const declaration = { type: 'logical', database, plugin, ...(publications.length === 0 ? {} : { publications }) };
+    return change({ slots: { [slot]: declaration } });
+  },
   forget: ({ slot = '' }) => change({ slots: { [slot]: null } }),
 };
 

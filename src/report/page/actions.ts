@@ -113,7 +113,11 @@ function slotActions(keys: ClusterKeys): readonly Action[] {
         >Name <input name="slot" required pattern="[a-z0-9_]{1,63}" title="a to z, 0 to 9 and _"
       /></label>
       <label>Database <input name="database" required /></label>
-      <label>Output plugin <input name="plugin" required value="pgoutput" /></label>`,
+      <label>Output plugin <input name="plugin" required value="pgoutput" /></label>
+      <label
+        >Publications <input name="publications" />
+        <small>For pgoutput, separated by commas. The slot is created once they exist.</small></label
+      >`,
   };
   const forget: Action = {
     ...{ name: 'forget', label: 'Remove a slot…' },

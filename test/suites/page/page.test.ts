@@ -113,6 +113,30 @@ test('sends what was meant: one member’s restart to that member, and one setti
   expect(restarted.sent.headers()['slotkeeper-member']).toBe('node2');
 });
 
+test('declares a slot with its publications, whose names stay text', async () => {
+  const { page } = await look(states.healthy);
+  await page.getByRole('button', { name: 'Declare a slot…' }).click();
+  const form = page.locator('#do-declare form');
+  await form.getByLabel('Name', { exact: true }).fill('billing');
+  await form.getByLabel('Database').fill('shop');
+  await form.getByLabel('User').fill('ops');
+  await form.getByLabel('Password').fill('at night');
+  const declaredWith = async (publications: string): Promise<unknown> => {
+    await form.getByLabel('Publications').fill(publications, { timeout: 5_000 });
+    await form.getByLabel('to confirm').fill('shop');
+    const answer = page.waitForResponse((response) => response.request().method() === 'PATCH');
+    await form.locator('[type=submit]').click();
+    const sent: unknown = (await answer).request().postDataJSON();
+    await expect.poll(() => form.getByLabel('to confirm').inputValue()).toBe('');
+    return sent;
+  };
+  const billing = { type: 'logical', database: 'shop', plugin: 'pgoutput' };
+  expect(await declaredWith(' ')).toEqual({ slots: { billing } });
+  expect(await declaredWith('2024, null , <b>Paid Orders</b>,')).toEqual({
+    slots: { billing: { ...billing, publications: ['2024', 'null', '<b>Paid Orders</b>'] } },
+  });
+});
+
 test('says that it is old when the agent does not answer any more', async () => {
   const { page, served } = await look(states.healthy);
   await expectText(page.locator('#outlook'), /^If the/);
