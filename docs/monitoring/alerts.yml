@@ -91,7 +91,7 @@ groups:
           severity: critical
         annotations:
           summary: The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has lost changes
-          description: Stop the consumer and run `slotkeeper recreate-slot <slot>`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is not needed, remove any declaration of it; the loss is then reported for 24 hours. To end that sooner, recreate the slot first, and then remove it or drop it on the primary.
+          description: "Stop the consumer and run `slotkeeper recreate-slot <slot>`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, run `slotkeeper recreate-slot <slot> --database postgres --plugin pgoutput`, then run `SELECT pg_drop_replication_slot('<slot>')` on the primary."
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#changes_lost'
       - alert: SlotkeeperSlotWithoutStandby
         expr: max by (scope, slot) (slotkeeper_slot_verdict{type="logical", verdict="ready"} and on (scope, name) patroni_replica == 1) == 0

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { assess } from '../../src/cluster/assessment.ts';
 import { slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { passingInstances, serviceChecks } from '../support/services.ts';
@@ -43,28 +44,41 @@ describe.each(['observe', 'manage'] as const)('Consul services with ha: %s', (ha
   });
 });
 
-describe('a lost slot that was never declared', () => {
+describe('a lost slot that is no longer needed', () => {
   const cluster = useCluster({
     members: [{ name: 'alpha', upstream: null }],
     major: 17,
     settings: { max_slot_wal_keep_size: '1MB', wal_keep_size: 0 },
   });
 
-  test('is no longer reported once it was recreated and dropped, as the hint says', async () => {
+  test.each([
+    ['search', false],
+    ['orders', true],
+  ])('%s is no longer reported after the steps in the hint (declared: %s)', async (slot, isDeclared) => {
     const alpha = cluster().member('alpha');
     const published = async () => (await cluster().read()).status?.value?.extras;
-    await alpha.server.query(`select pg_create_logical_replication_slot('search', 'test_decoding')`);
-    await cluster().startAgents();
-    await expect.poll(async () => (await published())?.logical.has('search'), waiting).toBe(true);
+    if (isDeclared) await cluster().configure(dynamicConfig);
+    else {
+      await alpha.server.query(`select pg_create_logical_replication_slot($1, 'test_decoding')`, [slot]);
+      await cluster().startAgents();
+    }
+    await expect.poll(async () => (await published())?.logical.has(slot), waiting).toBe(true);
     const isLostAfterMoreWal = async () => {
       await alpha.server.query(`select pg_logical_emit_message(true, 'test', 'x'), pg_switch_wal()`);
       await alpha.server.query('checkpoint');
-      return (await published())?.lost.has('search');
+      return (await published())?.lost.has(slot);
     };
     await expect.poll(isLostAfterMoreWal, { ...waiting, interval: 500 }).toBe(true);
-    await slotkeeper(alpha, 'recreate-slot', 'search', '--force');
-    await alpha.server.query(`select pg_drop_replication_slot('search')`);
+
+    const concerns = async () => assess(await cluster().read()).concerns.filter(({ names }) => names?.includes(slot));
+    const hint = (await concerns()).find(({ subject }) => subject === 'lost slot')?.fix ?? '';
+    const [, command = '', statement = ''] = /no longer needed.*`slotkeeper (.+?)`.*`(SELECT .+?)`/.exec(hint) ?? [];
+    expect(command, hint).toContain(slot);
+    if (isDeclared) await slotkeeper(alpha, 'edit-config', '--force', '--set', `slots.${slot}=null`);
+    await slotkeeper(alpha, ...command.split(' '), '--force');
+    await alpha.server.query(statement);
     await expect.poll(async () => (await published())?.logical.size, waiting).toBe(0);
     expect((await published())?.lost.size).toBe(0);
+    await expect.poll(concerns, waiting).toEqual([]);
   });
 });
