@@ -23,7 +23,6 @@ describe(`slots of a hand-made cluster, PostgreSQL ${major}`, { timeout: 3 * tim
     const drop = `select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = 'beta' and not active`;
     await eventually(async () => (await alpha.server.query(drop)).length > 0, { what: 'beta to change its slot' });
     await alpha.server.query(`select pg_create_physical_replication_slot('barman', true)`);
-    // A standby whose agent starts after the slot was created would have to wait for its consumer.
     await cluster().startAgents();
     await untilAllRun(cluster());
     await cluster().configure({
