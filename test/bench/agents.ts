@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { Consumer } from '../demo/consumer.ts';
 import { Writer } from '../demo/writer.ts';
 import { leaderName } from '../../src/domain/cluster.ts';
@@ -7,11 +6,11 @@ import type { Sandbox } from '../sandbox/processes.ts';
 import { templatesSince } from '../../src/view/slots/method.ts';
 import { untilAllRun } from '../support/cluster-state.ts';
 import { eventually } from '../support/eventually.ts';
-import { costOf, type Cost } from './cost.ts';
+import { seriesOf, type Series } from '../support/figures/statistics.ts';
+import { measureCost, type Cost, type IdleAndLoad } from './cost.ts';
 import { outagesAtOnce, watchOutages } from './downtime.ts';
 import { measureLatency, type Latency } from './latency.ts';
 import { measureSlotsUnderLoad } from './slots-under-load.ts';
-import { describeSeries, type Series } from './statistics.ts';
 
 const configSamples = 3;
 const timeoutMs = 60_000;
@@ -22,7 +21,7 @@ export interface AgentSeries extends Latency {
   readonly slotUnderLoadMs: Series;
   /** Where a slot costs each standby a restart: how long one takes no connections, and how often two were down at once. */
   readonly downtime: { readonly eachMs: Series; readonly atOnce: number } | null;
-  readonly cost: { readonly idle: Cost; readonly load: Cost } | null;
+  readonly cost: IdleAndLoad<Cost> | null;
 }
 
 export interface AgentBench {
@@ -68,14 +67,18 @@ export async function measureAgents(sandbox: Sandbox, bench: AgentBench): Promis
   const downtime =
     watch === null
       ? null
-      : { eachMs: describeSeries(outages.map(({ fromMs, toMs }) => toMs - fromMs)), atOnce: outagesAtOnce(outages) };
+      : { eachMs: seriesOf(outages.map(({ fromMs, toMs }) => toMs - fromMs)), atOnce: outagesAtOnce(outages) };
 
   say(`PostgreSQL ${major}: from a confirmation to the same position on each standby`);
   const latency = await measureLatency('slot1', primary, standbys);
-  const cost = bench.withCost === 'cost' ? await measureCost(cluster, say) : null;
+  const findPrimary = (): Promise<string> => Promise.resolve(primary.connUrl());
+  const consumer = new Consumer({ slot: 'slot2', publication: 'bench', findPrimary });
+  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 50, firstRow: 1_000_000 });
+  if (bench.withCost === 'cost') say('what it costs, a minute idle and a minute under load');
+  const cost = bench.withCost === 'cost' ? await measureCost({ cluster, writer, consumer }) : null;
   return {
-    configToReadyMs: describeSeries(configToReadyMs),
-    slotUnderLoadMs: describeSeries(slotUnderLoadMs),
+    configToReadyMs: seriesOf(configToReadyMs),
+    slotUnderLoadMs: seriesOf(slotUnderLoadMs),
     ...latency,
     downtime,
     cost,
@@ -103,22 +106,6 @@ async function measureConfigured(cluster: SandboxCluster): Promise<readonly numb
     tookMs.push(performance.now() - startedAtMs);
   }
   return tookMs;
-}
-
-async function measureCost(cluster: SandboxCluster, say: (line: string) => void): Promise<AgentSeries['cost']> {
-  say('what it costs, a minute idle and a minute under load');
-  await delay(15_000);
-  const idle = await costOf(cluster);
-  const findPrimary = (): Promise<string> => Promise.resolve(cluster.member('node1').server.connUrl());
-  const consumer = new Consumer({ slot: 'slot2', publication: 'bench', findPrimary });
-  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 50, firstRow: 1_000_000 });
-  consumer.start();
-  writer.start();
-  await until('the consumer has rows', () => Promise.resolve(consumer.distinct > 500));
-  const load = await costOf(cluster);
-  await writer.stop();
-  await consumer.stop();
-  return { idle, load };
 }
 
 async function isReady(cluster: SandboxCluster, slot: string): Promise<boolean> {

@@ -1,20 +1,17 @@
 import { loadavg } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Consumer } from '../demo/consumer.ts';
-import { longestGapMs, Writer } from '../demo/writer.ts';
-import { startCluster, type SandboxCluster, type SandboxMember } from '../sandbox/cluster.ts';
+import type { Consumer } from '../demo/consumer.ts';
+import { longestGapMs, type Writer } from '../demo/writer.ts';
+import type { SandboxCluster, SandboxMember } from '../sandbox/cluster.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
 import { childrenOf, signalProcess } from '../sandbox/system.ts';
-import { untilReady } from '../support/cluster-state.ts';
 import { eventually } from '../support/eventually.ts';
-import { primaryByRest, untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
-import { describeSeries, type Series } from './statistics.ts';
+import { seriesOf, type Series } from '../support/figures/statistics.ts';
+import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
+import { startOrders, untilProtected } from './orders-cluster.ts';
 
 const ttlSeconds = 30;
-const rowsPerSecond = 100;
 const timeoutMs = 120_000;
-const slot = 'orders';
-const table = 'orders';
 
 /** Kill to the first write that is accepted, and for a switchover the time without one; in milliseconds. */
 export interface FailoverSeries {
@@ -46,25 +43,9 @@ export interface FailoverBench {
  */
 export async function measureFailovers(sandbox: Sandbox, bench: FailoverBench): Promise<FailoverSeries> {
   const { major, say } = bench;
-  const cluster = await startCluster(sandbox, {
-    scope: 'failovers',
-    ha: 'manage',
-    major,
-    consulClients: true,
-    members: ['node1', 'node2', 'node3'].map((name) => ({ name, upstream: null })),
-    dynamicConfig: {
-      ttl: ttlSeconds,
-      synchronous_mode: true,
-      slots: { [slot]: { type: 'logical', database: 'postgres', plugin: 'pgoutput' } },
-    },
-  });
-  for (const { agent } of cluster.members.values()) await agent.start();
-  const { server } = cluster.member(await untilWhole(cluster));
-  await server.query(`CREATE TABLE ${table} (id bigint PRIMARY KEY)`);
-  await server.query(`CREATE PUBLICATION bench FOR TABLE ${table}`);
-  const findPrimary = (): Promise<string | null> => primaryByRest(cluster);
-  const writer = new Writer({ findPrimary, table, rowsPerSecond });
-  const consumer = new Consumer({ slot, publication: 'bench', findPrimary });
+  const dcs = { ttl: ttlSeconds, synchronous_mode: true };
+  const options = { major, dcs, rowsPerSecond: 100, consulClients: true } as const;
+  const { cluster, writer, consumer } = await startOrders(sandbox, options);
   writer.start();
   consumer.start();
   const loads: number[] = [];
@@ -76,7 +57,7 @@ export async function measureFailovers(sandbox: Sandbox, bench: FailoverBench): 
       values.push(await sampleOf(leader));
       say(`PostgreSQL ${major}: ${what}, ${sample} of ${bench.samples}: ${Math.round(values.at(-1) ?? Number.NaN)} ms`);
     }
-    return describeSeries(values);
+    return seriesOf(values);
   };
   const killed = (victims: (member: SandboxMember) => Promise<void>) => (name: string) =>
     untilWrittenAfter(cluster.member(name), victims, writer);
@@ -100,7 +81,7 @@ export async function measureFailovers(sandbox: Sandbox, bench: FailoverBench): 
       acknowledged: writer.acknowledged.size,
       lost,
       missed: await missedRows(writer, consumer),
-      load: describeSeries(loads),
+      load: seriesOf(loads),
     };
   } finally {
     await Promise.all([writer.stop(), consumer.stop()]);
@@ -113,10 +94,8 @@ async function untilAtRest(cluster: SandboxCluster): Promise<string> {
     if (consul.pid === undefined) await consul.start();
     if (!agent.process().running) await agent.start();
   }
-  const leader = await untilWhole(cluster);
+  const leader = await untilProtected(cluster);
   await untilStandbysAreSynchronous(cluster);
-  const standbys = [...cluster.members.keys()].filter((name) => name !== leader);
-  await untilReady(cluster, [slot], standbys, leader);
   // at any moment of what goes on every second, renewals for one
   await delay(1_000 + 1_000 * Math.random());
   return leader;
@@ -166,7 +145,7 @@ async function switchOver(cluster: SandboxCluster, leader: string, writer: Write
 }
 
 async function lostRows({ server }: SandboxMember, writer: Writer): Promise<number> {
-  const rows = await server.query<{ id: string }>(`SELECT id::text FROM ${table}`);
+  const rows = await server.query<{ id: string }>('SELECT id::text FROM orders');
   const kept = new Set(rows.map(({ id }) => Number(id)));
   return [...writer.acknowledged.keys()].filter((row) => !kept.has(row)).length;
 }

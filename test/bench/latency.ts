@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { parseLsn, type Lsn } from '../../src/domain/lsn.ts';
 import type { PostgresServer } from '../sandbox/postgres-server.ts';
-import { describeSeries, type Series } from './statistics.ts';
+import { seriesOf, type Series } from '../support/figures/statistics.ts';
 
 const movingSamples = 60;
 const quietSamples = 10;
@@ -41,7 +41,7 @@ export async function measureLatency(
       await delay(6_500 + 1_000 * Math.random());
       quiet.push(...(await confirm(slot, first, others)));
     }
-    return { syncMovingMs: describeSeries(moving), syncFromQuietMs: describeSeries(quiet) };
+    return { syncMovingMs: seriesOf(moving), syncFromQuietMs: seriesOf(quiet) };
   } finally {
     for (const client of clients) await client.end();
   }

@@ -1,27 +1,21 @@
-// npm run bench [-- --parts slots,failovers,cost --versions 15,17 --failovers 20 --json]: how quickly slots get onto standbys and
-// follow there, what that costs, and beside it, from PostgreSQL 17 on, PostgreSQL's own slot synchronisation; and for how
-// long nobody accepts a write when a leader's server, its agent too, or its whole host is gone, and in a switchover; and what
-// agents that lead a cluster cost their hosts.
-// --parts scale [--slots 1,100,1000 --managers current,8279f3e:1,patroni --seconds 60]: the cost of many slots, on the first
-// of --versions. A manager is this build, a commit, or Patroni; `:N` runs it with N slots instead of --slots.
-// Everything on this machine, one after the other; also in bench-report.json.
+// npm run bench [-- --parts slots,failovers,cost,scale]. docs/benchmarks.md describes the parts and their options.
+// Each measurement has the machine to itself.
 
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
 import { missingToManage } from '../sandbox/binaries.ts';
 import { findPostgres, oldestMajor } from '../sandbox/locate.ts';
-import { Sandbox } from '../sandbox/processes.ts';
 import { nativeSince } from '../../src/view/slots/method.ts';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
 import { agentOf } from '../suites/upgrade/agent-of.ts';
+import { inSandbox } from '../support/figures/jobs.ts';
+import { round } from '../support/figures/statistics.ts';
 import { measureAgents } from './agents.ts';
-import { failoverLines, type FailoverReport } from './failover-report.ts';
+import { measureManagedCost } from './cost.ts';
 import { measureFailovers } from './failovers.ts';
-import { managedCostLines, type ManagedCosts, measureManagedCost } from './managed-cost.ts';
 import { measureNative } from './native.ts';
-import { reportLines, type VersionReport } from './report.ts';
+import { costReport, failoversReport, scaleReport, slotsReport, type ScaleRun } from './report.ts';
 import type { Keeper } from './scale-pair.ts';
-import { scaleHeading, scaleLine } from './scale-report.ts';
 import { measureScale } from './scale.ts';
 
 const { values } = parseArgs({
@@ -39,18 +33,10 @@ const parts = values.parts.split(',');
 if (parts.some((part) => !['slots', 'failovers', 'cost', 'scale'].includes(part))) {
   throw new Error(`--parts is ${JSON.stringify(values.parts)}; it lists slots, failovers, cost and scale`);
 }
-const majors = values.versions.split(',').map(Number);
-if (majors.some((major) => !Number.isInteger(major) || major < oldestMajor)) {
-  throw new Error(`--versions is ${JSON.stringify(values.versions)}; it lists majors from ${oldestMajor} on`);
-}
-const samples = Number(values.failovers);
-if (!Number.isInteger(samples) || samples < 1) {
-  throw new Error(`--failovers is ${JSON.stringify(values.failovers)}; it is how often each is measured, 1 at least`);
-}
-
-const slotCounts = values.slots.split(',').map(Number);
-if (slotCounts.some((count) => !Number.isInteger(count) || count < 1))
-  throw new Error(`--slots is ${JSON.stringify(values.slots)}; it lists numbers of slots, each at least 1`);
+const majors = integers('versions', oldestMajor);
+const samples = integer('failovers', 1);
+const slotCounts = integers('slots', 1);
+const seconds = integer('seconds', 10);
 const managers = values.managers.split(',').map((text) => {
   const [, manager, count] = /^([^:]+)(?::([1-9]\d*))?$/.exec(text) ?? [];
   if (manager === undefined)
@@ -59,94 +45,86 @@ const managers = values.managers.split(',').map((text) => {
     );
   return { manager, counts: count === undefined ? slotCounts : [Number(count)] };
 });
-const seconds = Number(values.seconds);
-if (!Number.isInteger(seconds) || seconds < 10)
-  throw new Error(`--seconds is ${JSON.stringify(values.seconds)}; it must be a whole number, at least 10`);
 
 const say = (line: string): void => console.error(line);
-const print = (lines: readonly string[]): void => {
-  if (!values.json) for (const line of [...lines, '']) console.log(line);
+const print = (text: string): void => {
+  if (!values.json) console.log(`${text}\n`);
 };
 
 const versions = parts.includes('slots') ? await measureSlots() : [];
-const failovers = parts.includes('failovers') ? await measureLeading() : null;
-const cost = parts.includes('cost') ? await measureLeadersCost() : null;
-const scale = parts.includes('scale') ? await measureManySlots() : [];
+const failovers = await withManaged('failovers', async (major) => {
+  const measured = await inSandbox(say, (sandbox) => measureFailovers(sandbox, { major, samples, say }));
+  print(failoversReport(major, measured));
+  if (measured.lost + measured.missed > 0) process.exitCode = 1;
+  return { postgres: major, ...measured };
+});
+const cost = await withManaged('cost', async (major) => {
+  const costs = await inSandbox(say, (sandbox) => measureManagedCost(sandbox, major));
+  print(costReport(major, costs));
+  return costs;
+});
+const scale = (await withManaged('scale', measureManySlots)) ?? [];
 const report = { versions, failovers, cost, scale };
-await writeFile('bench-report.json', `${JSON.stringify(report, null, 2)}\n`);
-if (values.json) console.log(JSON.stringify(report));
-if (failovers !== null && failovers.lost + failovers.missed > 0) process.exitCode = 1;
+const rounded = (_: string, value: unknown): unknown => (typeof value === 'number' ? round(value, 2) : value);
+await writeFile('bench-report.json', `${JSON.stringify(report, rounded, 2)}\n`);
+if (values.json) console.log(JSON.stringify(report, rounded));
 
-async function measureSlots(): Promise<readonly VersionReport[]> {
+function integer(name: 'versions' | 'failovers' | 'slots' | 'seconds', least: number, text = values[name]): number {
+  if (Number.isInteger(Number(text)) && Number(text) >= least) return Number(text);
+  throw new Error(`--${name} has ${JSON.stringify(text)}; allowed is an integer of at least ${least}`);
+}
+
+function integers(name: 'versions' | 'slots', least: number): number[] {
+  return values[name].split(',').map((text) => integer(name, least, text));
+}
+
+async function measureSlots(): Promise<readonly object[]> {
   /** PostgreSQL's own default, which the sandbox shortens. */
   const settings = { wal_retrieve_retry_interval: '5s' };
-  const reports: VersionReport[] = [];
+  const reports: object[] = [];
   for (const [index, postgres] of majors.entries()) {
-    const slotkeeper = await inSandbox((sandbox) =>
+    const slotkeeper = await inSandbox(say, (sandbox) =>
       measureAgents(sandbox, { major: postgres, settings, withCost: index === 0 ? 'cost' : 'no cost', say }),
     );
     if (postgres >= nativeSince) say(`PostgreSQL ${postgres}: the same by PostgreSQL's own synchronisation`);
     const native =
-      postgres < nativeSince ? null : await inSandbox((sandbox) => measureNative(sandbox, postgres, settings));
+      postgres < nativeSince ? null : await inSandbox(say, (sandbox) => measureNative(sandbox, postgres, settings));
     reports.push({ postgres, slotkeeper, native });
-    print(reportLines({ postgres, slotkeeper, native }));
+    print(slotsReport(postgres, slotkeeper, native));
   }
   return reports;
 }
 
-/** The first version that is complete: without `pg_basebackup` there is no standby, without `pg_rewind` no way back. */
-async function versionToLead(): Promise<number | null> {
-  for (const postgres of majors) {
-    const missing = missingToManage((await findPostgres(postgres, say)).binDir);
-    if (missing.length === 0) return postgres;
-    say(`PostgreSQL ${postgres} has no ${missing.join(', no ')}: slotkeeper can not lead with it`);
+/** Runs a selected part with the first version that has the programs for `ha: manage`, such as `pg_rewind`. */
+async function withManaged<T>(part: string, measure: (major: number) => Promise<T>): Promise<T | null> {
+  if (!parts.includes(part)) return null;
+  for (const major of majors) {
+    const missing = missingToManage((await findPostgres(major, say)).binDir);
+    if (missing.length === 0) return measure(major);
+    say(`PostgreSQL ${major} has no ${missing.join(', no ')}: slotkeeper cannot manage it`);
   }
   return null;
 }
 
-async function measureLeading(): Promise<FailoverReport | null> {
-  const postgres = await versionToLead();
-  if (postgres === null) return null;
-  const measured = await inSandbox((sandbox) => measureFailovers(sandbox, { major: postgres, samples, say }));
-  print(failoverLines({ postgres, ...measured }));
-  return { postgres, ...measured };
-}
-
-async function measureLeadersCost(): Promise<ManagedCosts | null> {
-  const major = await versionToLead();
-  if (major === null) return null;
-  const costs = await inSandbox((sandbox) => measureManagedCost(sandbox, { major, say }));
-  print(managedCostLines(major, costs));
-  return costs;
-}
-
-async function measureManySlots(): Promise<readonly object[]> {
-  const major = await versionToLead();
-  if (major === null) return [];
-  const reports: object[] = [];
-  if (!values.json) console.log(`PostgreSQL ${major}; CPU time in seconds per minute\n${scaleHeading}`);
-  for (const { manager, counts } of managers) {
-    const program = manager === 'patroni' ? null : manager === 'current' ? slotkeeperScript() : await agentOf(manager);
-    const keeper: Keeper = program === null ? { kind: 'patroni' } : { kind: 'slotkeeper', program };
-    for (const slots of counts) {
-      const endsWithFailover = manager === 'current' && slots === Math.max(...counts);
-      const result = await inSandbox((sandbox) =>
-        measureScale(sandbox, { major, slots, keeper, seconds, probesStalls: true, endsWithFailover }),
-      );
-      if (!values.json) console.log(scaleLine(manager, slots, result));
-      if (manager === 'current' && ('failure' in result || !result.isWarm)) process.exitCode = 1;
-      reports.push({ postgres: major, manager, slots, ...result });
-    }
-  }
-  return reports;
-}
-
-/** Each measurement has the machine to itself. */
-async function inSandbox<T>(work: (sandbox: Sandbox) => Promise<T>): Promise<T> {
-  const sandbox = await Sandbox.open({ progress: say });
+async function measureManySlots(major: number): Promise<readonly ScaleRun[]> {
+  const runs: ScaleRun[] = [];
   try {
-    return await work(sandbox);
+    for (const { manager, counts } of managers) {
+      const program =
+        manager === 'patroni' ? null : manager === 'current' ? slotkeeperScript() : await agentOf(manager);
+      const keeper: Keeper = program === null ? { kind: 'patroni' } : { kind: 'slotkeeper', program };
+      for (const slots of counts) {
+        const endsWithFailover = manager === 'current' && slots === Math.max(...counts);
+        const result = await inSandbox(say, (sandbox) =>
+          measureScale(sandbox, { major, slots, keeper, seconds, probesStalls: true, endsWithFailover }),
+        );
+        if (manager === 'current' && ('failure' in result || !result.isWarm)) process.exitCode = 1;
+        runs.push({ postgres: major, manager, slots, ...result });
+      }
+    }
+    return runs;
   } finally {
-    await sandbox.close();
+    // A manager that cannot start must not cost the figures of the others.
+    print(scaleReport(major, runs));
   }
 }

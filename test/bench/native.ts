@@ -3,9 +3,9 @@ import type { StandbyOptions } from '../sandbox/postgres-options.ts';
 import { startPrimary, startStandby, type PostgresServer } from '../sandbox/postgres-server.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
 import { eventually } from '../support/eventually.ts';
+import { seriesOf, type Series } from '../support/figures/statistics.ts';
 import { measureLatency, type Latency } from './latency.ts';
 import { measureSlotsUnderLoad } from './slots-under-load.ts';
-import { describeSeries, type Series } from './statistics.ts';
 
 export interface NativeSeries extends Latency {
   readonly slotUnderLoadMs: Series;
@@ -33,7 +33,7 @@ export async function measureNative(
     const ready = await Promise.all(standbys.map((standby) => isSynced(standby, slot)));
     return ready.every(Boolean);
   };
-  const slotUnderLoadMs = describeSeries(await measureSlotsUnderLoad({ primary, make, isReady }));
+  const slotUnderLoadMs = seriesOf(await measureSlotsUnderLoad({ primary, make, isReady }));
   await make('steady');
   // One that is not moved stays temporary (FACTS 3).
   await eventually(

@@ -1,12 +1,12 @@
 import type { PostgresServer } from '../sandbox/postgres-server.ts';
 import { childrenOf, isRunning } from '../sandbox/system.ts';
+import { memoryMiB, timesOf } from '../support/figures/usage.ts';
 import { countRaftEntries } from './consul-writes.ts';
-import { cpuSecondsWithEnded, usageOf } from './process-usage.ts';
 import type { Pair } from './scale-pair.ts';
 
 /** Counters since the start; CPU time is in seconds. Those of agents and Consul are 0 where there are none. */
 export type PairUsage = Readonly<
-  Record<'primaryServer' | 'standbyServer' | 'leaderAgent' | 'standbyAgent' | 'raftEntries' | 'atMs', number>
+  Record<'primaryServer' | 'standbyServer' | 'leaderAgent' | 'standbyAgent' | 'raftEntries', number>
 >;
 
 /** `samplerPid` is the benchmark's own backend on the standby, which is left out. */
@@ -18,14 +18,13 @@ export async function usageOfPair(pair: Pair, samplerPid: number): Promise<PairU
     leaderAgent: cpuSecondsWithEnded(leader),
     standbyAgent: cpuSecondsWithEnded(standby),
     raftEntries: pair.managed === null ? 0 : await countRaftEntries(pair.managed.cluster),
-    atMs: performance.now(),
   };
 }
 
 /** The resident memory of the leader's agent and of the standby's. */
 export async function agentsRssMiB(pair: Pair): Promise<readonly [leader: number, standby: number]> {
   const sum = (pids: readonly number[]): number =>
-    pids.filter(isRunning).reduce((total, pid) => total + usageOf(pid).rssMiB, 0);
+    pids.filter(isRunning).reduce((total, pid) => total + memoryMiB(pid, 'Rss'), 0);
   const [leader, standby] = await agentProcesses(pair);
   return [sum(leader), sum(standby)];
 }
@@ -44,4 +43,8 @@ async function serverCpuSeconds(server: PostgresServer, without: number): Promis
   const postmaster = await server.postmasterPid();
   if (postmaster === undefined) throw new Error(`${server.name} is not running`);
   return cpuSecondsWithEnded([...(await childrenOf(postmaster)), postmaster].filter((pid) => pid !== without));
+}
+
+function cpuSecondsWithEnded(pids: readonly number[]): number {
+  return pids.map((pid) => timesOf(pid)).reduce((sum, one) => sum + one.cpuSeconds + one.childrenCpuSeconds, 0);
 }

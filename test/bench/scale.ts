@@ -3,13 +3,14 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { describeError } from '../../src/base/errors.ts';
 import type { PostgresServer } from '../sandbox/postgres-server.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
+import { round, seriesOf } from '../support/figures/statistics.ts';
+import { perMinute } from '../support/figures/usage.ts';
 import { slotNames } from '../support/many-slots.ts';
 import { type Move, moveSlots, watchCopies } from './moving-slots.ts';
 import { failOverWithSlots } from './scale-failover.ts';
 import { createSlots, type Keeper, type Pair, type PairOptions, startPair, untilSynchronous } from './scale-pair.ts';
-import { agentsRssMiB, type PairUsage, usageOfPair } from './scale-usage.ts';
+import { agentsRssMiB, usageOfPair } from './scale-usage.ts';
 import { stallProbe } from './stall-probe.ts';
-import { describeSeries, round } from './statistics.ts';
 import { measureNewSlot, untilCopied } from './usable-copies.ts';
 
 export interface ScaleBench extends Partial<Pick<PairOptions, 'synchronous' | 'dcs'>> {
@@ -58,10 +59,12 @@ export interface ScaleCost {
 export type ScaleResult = ScaleCost | { readonly failure: string; readonly isSetupTimeout?: true };
 
 const mostDatabases = 20;
+export const defaultTimeoutMs = 240_000;
 
 /** A primary and one standby, with slots that all move every two seconds. */
 export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise<ScaleResult> {
-  const { major, slots, seconds, synchronous = false, dcs = {}, timeoutMs = 240_000, setupTimeoutMs = 480_000 } = bench;
+  const { major, slots, seconds, synchronous = false, dcs = {} } = bench;
+  const { timeoutMs = defaultTimeoutMs, setupTimeoutMs = 2 * defaultTimeoutMs } = bench;
   const probe =
     bench.keeper.kind === 'slotkeeper' && bench.probesStalls === true
       ? await stallProbe(await sandbox.makeFolder('probe', 'self'), bench.keeper.program, seconds * 500)
@@ -125,15 +128,15 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
     await warmUp;
 
     sandbox.progress('measuring lag and cost');
-    const before = await usageOfPair(pair, samplerPid);
-    await delay(seconds * 1_000);
-    const after = await usageOfPair(pair, samplerPid);
-    const perMinute = (part: keyof PairUsage): number =>
-      round(((after[part] - before[part]) * 60_000) / (after.atMs - before.atMs), 2);
+    const fromMs = performance.now();
+    const rates = await perMinute(
+      () => usageOfPair(pair, samplerPid),
+      () => delay(seconds * 1_000),
+    );
+    const measured = moves.filter(({ atMs }) => atMs >= fromMs);
     const [leaderRssMiB, rssMiB] = await agentsRssMiB(pair);
     const load = round(loadavg()[0] ?? NaN);
     const stallMs = managed === null ? undefined : await probe?.measure(managed.members[1].agent);
-    const measured = moves.filter(({ atMs }) => atMs >= before.atMs && atMs <= after.atMs);
     await within(timeoutMs, () => measured.every(({ copiedAtMs }) => copiedAtMs !== null));
     const lagsMs = measured.map(({ atMs, copiedAtMs }) => (copiedAtMs === null ? null : Math.round(copiedAtMs - atMs)));
     stopWatching.abort();
@@ -141,14 +144,14 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
     const cost = {
       setupSeconds,
       isWarm,
-      lagMedianMs: Math.round(describeSeries(lagsMs.map((ms) => ms ?? timeoutMs)).median),
+      lagMedianMs: Math.round(seriesOf(lagsMs.map((ms) => ms ?? timeoutMs)).median),
       lagsMs,
       newSlotsMs: await measureNewSlots(pair, bench, databases[0]!, timeoutMs),
-      agentCpu: perMinute('standbyAgent'),
-      serverCpu: perMinute('standbyServer'),
-      leaderCpu: perMinute('leaderAgent'),
-      primaryCpu: perMinute('primaryServer'),
-      raftEntriesPerMinute: perMinute('raftEntries'),
+      agentCpu: round(rates.standbyAgent, 2),
+      serverCpu: round(rates.standbyServer, 2),
+      leaderCpu: round(rates.leaderAgent, 2),
+      primaryCpu: round(rates.primaryServer, 2),
+      raftEntriesPerMinute: round(rates.raftEntries, 2),
       stallMs: stallMs === undefined ? null : Math.round(stallMs),
       rssMiB: Math.round(rssMiB),
       leaderRssMiB: Math.round(leaderRssMiB),

@@ -13,7 +13,7 @@ test('the comparison counts rows through a real crash, and does not measure it a
   const read = (name: string): Promise<string> => readFile(join(folder, name), 'utf8');
 
   expect(await run(), await read('table.md')).toBe(0);
-  const table = await read('table.md');
+  const table = (await read('table.md')).replaceAll(/ +/g, ' ');
   const cells = [...table.matchAll(/^\| (?:server and agent killed|acknowledged rows lost).* \| (.+) \|$/gm)];
   // The time without writes, and the rows repeated, missing and lost.
   expect(

@@ -38,17 +38,17 @@ const results = [
 ];
 
 describe('the table', () => {
-  const lines = comparisonTable(results).split('\n');
+  const lines = comparisonTable(results).replaceAll(/ +/g, ' ').split('\n');
 
   test('has the median and the range, and tells failed, not run and not applicable apart', () => {
-    expect(lines).toContain('| switchover | 0.31 (0.20 to 1.2) | – | 10.0; 1 failed | not run | – |');
+    expect(lines).toContain('| switchover | 0.31 (0.20 to 1.2, n=3) | – | 10.0; 1 failed | not run | – |');
     expect(lines).toContain('| 1,000 slots | 1,250 | – | failed | not run | – |');
     expect(lines).toContain('- Failed: Patroni, `switchover`: no healthy cluster within 240 s.');
   });
 
   test('never shows a timeout as a measured time', () => {
     expect(lines).toContain(
-      '| 1,000 slots | 2.0 (1.0 to over 60) | – | failed | not run | over 40 (20.0 to over 60) |',
+      '| 1,000 slots | 2.0 (1.0 to over 60, n=3) | – | failed | not run | over 40 (20.0 to over 60, n=2) |',
     );
     expect(lines).toContain('| 1,000 slots | not run | – | over 60 | not run | not run |');
   });
@@ -64,7 +64,7 @@ describe('the table', () => {
         '- Hardware: 2 cores.',
         '- native, `slots:1000`: it was cold.',
         '- Versions: PostgreSQL 18.1.',
-        '- Load average: 0.50 with one cluster; 4.0 with several clusters.',
+        '- Load average: 0.50 (n=7) with one cluster; 4.0 with several clusters.',
       ]),
     );
   });
@@ -161,7 +161,7 @@ test('--write-docs replaces only the marked region, and refuses a page without i
   expect(await readFile(page, 'utf8')).toContain('4,321');
   await writeDocs(folder, results);
   const after = await readFile(page, 'utf8');
-  expect(after).toContain('0.31 (0.20 to 1.2)');
+  expect(after).toContain('0.31 (0.20 to 1.2, n=3)');
   expect(after).not.toContain('4,321');
   expect(outside(after)).toBe(outside(before));
   expect(await readFile(join(folder, 'comparison.svg'), 'utf8')).toBe(comparisonChart(results));

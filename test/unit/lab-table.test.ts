@@ -19,8 +19,8 @@ test("the lab's table has the median, the range, restarts and findings", () => {
     run(30, ['n1', 'n2'], { twoPrimaries: true, failures: ['two servers wrote'] }),
     run(0.2, ['n1']),
     run(9, ['n1', 'n1']),
-  ]);
-  expect(report).toContain('| 9.0 (0.2 to 30.0); failover in 1 of 3; primary restarted in 1 | not run |');
+  ]).replaceAll(/ +/g, ' ');
+  expect(report).toContain('| 9.0 (0.20 to 30.0, n=3); failover in 1 of 3; primary restarted in 1 | not run |');
   expect(report).toContain('| two writable primaries | in 1 of 3 | in 0 of 0 |');
   expect(report).toContain('- loss: two servers wrote');
 });

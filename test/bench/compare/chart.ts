@@ -1,8 +1,10 @@
 // A dot plot with one panel for each section. The figures span four orders of magnitude, so the scales are logarithmic.
 
 import { html, type Html } from '../../../src/report/page/html.ts';
+import { seriesOf, valueOf, type Sample, type Series } from '../../support/figures/statistics.ts';
+import { formatSample } from '../../support/figures/table.ts';
 import { contenderNames, contenders, type ContenderName } from './contenders.ts';
-import { formatSample, samplesOf, spreadOf, valueOf, type Result, type Spread } from './results.ts';
+import { samplesOf, type Result } from './results.ts';
 import { resultsOf, sectionsOf, type Section } from './sections.ts';
 
 const width = 960;
@@ -91,7 +93,7 @@ const style = html`<style>
 interface Mark {
   readonly contender: ContenderName;
   /** Null if every run failed. */
-  readonly spread: Spread | null;
+  readonly spread: Series<Sample> | null;
 }
 
 interface Panel {
@@ -119,7 +121,7 @@ function drawMark({ contender, spread }: Mark, x: (value: number) => number, y: 
   const [from, at, to] =
     spread === null
       ? [plot.left, plot.left, plot.left]
-      : [x(valueOf(spread.least)), x(valueOf(spread.median)), x(valueOf(spread.most))];
+      : [x(valueOf(spread.min)), x(valueOf(spread.median)), x(valueOf(spread.max))];
   const label = spread === null ? 'failed' : formatSample(spread.median, isCount);
   return html`<g class="${markers[contender].style}">
     <path d="M${from},${y}H${to}" />
@@ -133,11 +135,12 @@ function drawPanel(results: readonly Result[], section: Section): Panel {
     title: line.title,
     marks: contenderNames.flatMap((contender): Mark[] => {
       const own = line.contenders.includes(contender) ? resultsOf(results, line, contender) : [];
-      return own.length === 0 ? [] : [{ contender, spread: spreadOf(samplesOf(own, line.figure)) }];
+      const samples = samplesOf(own, line.figure);
+      return own.length === 0 ? [] : [{ contender, spread: samples.length === 0 ? null : seriesOf(samples) }];
     }),
   }));
   const spreads = lines.flatMap(({ marks }) => marks.flatMap(({ spread }) => spread ?? []));
-  const { ticks, x } = scaleOf(spreads.flatMap(({ least, most }) => [valueOf(least), valueOf(most)]));
+  const { ticks, x } = scaleOf(spreads.flatMap(({ min, max }) => [valueOf(min), valueOf(max)]));
   const top = 22;
   let bottom = top;
   const drawn = lines

@@ -1,11 +1,11 @@
 // One run of an event in the network lab.
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { round } from '../../support/figures/statistics.ts';
 import type { Lab } from '../../support/network/lab.ts';
 import type { LabOptions } from '../../support/network/options.ts';
 import { electionFigure, rejoinFigure, scenarioOf } from '../../support/network/scenarios.ts';
 import { runTrial, type Outcome, type Trial } from '../../support/network/trial.ts';
-import { round } from '../statistics.ts';
 import type { Contender } from './contenders.ts';
 import type { Measured } from './results.ts';
 import type { EventRow } from './rows.ts';

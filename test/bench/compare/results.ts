@@ -1,9 +1,8 @@
 import { z } from 'zod';
+import { valueOf, type Sample } from '../../support/figures/statistics.ts';
 import { contenderNames } from './contenders.ts';
 
-/** `over`: the measurement was given up at this value. */
 const sample = z.union([z.number(), z.object({ over: z.number() })]);
-export type Sample = z.infer<typeof sample>;
 
 const figures = [
   ...['withoutWrites', 'election', 'rejoin', 'failovers', 'twoPrimaries', 'repeated', 'missing', 'lost'],
@@ -39,39 +38,8 @@ export type Result = z.infer<typeof result>;
 
 export type Measured = Pick<Result, 'figures' | 'failure' | 'remark' | 'findings' | 'logs'>;
 
-export interface Spread {
-  readonly least: Sample;
-  readonly median: Sample;
-  readonly most: Sample;
-}
-
-export function valueOf(sample: Sample): number {
-  return typeof sample === 'number' ? sample : sample.over;
-}
-
 export function samplesOf(results: readonly Result[], figure: Figure): Sample[] {
   return results.flatMap(({ figures }) => figures[figure] ?? []);
-}
-
-/** Null without samples. A median that depends on a sample that was given up is only a lower bound, too. */
-export function spreadOf(samples: readonly Sample[]): Spread | null {
-  if (samples.length === 0) return null;
-  const sorted = samples.toSorted((a, b) => valueOf(a) - valueOf(b));
-  const [lower, upper] = [sorted[(sorted.length - 1) >> 1]!, sorted[sorted.length >> 1]!];
-  const middle = (valueOf(lower) + valueOf(upper)) / 2;
-  const median = typeof lower === 'number' && typeof upper === 'number' ? middle : { over: middle };
-  return { least: sorted[0]!, median, most: sorted.at(-1)! };
-}
-
-/** Two decimals below 1, one below 100; a count has none, unless it is the mean of two. */
-export function formatSample(sample: Sample, isCount = false): string {
-  const value = valueOf(sample);
-  const digits = value >= 99.95 ? 0 : isCount || value >= 0.995 ? 1 : 2;
-  const text = value.toLocaleString('en-US', {
-    minimumFractionDigits: isCount || typeof sample !== 'number' ? 0 : digits,
-    maximumFractionDigits: digits,
-  });
-  return typeof sample === 'number' ? text : `over ${text}`;
 }
 
 /** What slotkeeper must never do. The other contenders are only measured. */

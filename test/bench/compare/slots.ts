@@ -1,12 +1,12 @@
 import { mostSlots } from '../../../src/domain/slot-limit.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
 import type { Sandbox } from '../../sandbox/processes.ts';
+import { round, type Sample } from '../../support/figures/statistics.ts';
 import type { Keeper } from '../scale-pair.ts';
 import { measureScale } from '../scale.ts';
-import { round } from '../statistics.ts';
 import type { Contender } from './contenders.ts';
 import type { Comparison } from './options.ts';
-import type { Measured, Sample } from './results.ts';
+import type { Measured } from './results.ts';
 
 const newSlots = 3;
 

@@ -1,16 +1,10 @@
-import { markdown } from '../../support/network/table-report.ts';
+import { seriesOf, valueOf } from '../../support/figures/statistics.ts';
+import { formatSample, formatSeries, markdown, seriesLegend } from '../../support/figures/table.ts';
 import { contenderNames, contenders, type ContenderName } from './contenders.ts';
-import { formatSample, samplesOf, spreadOf, valueOf, type Result, type Sample } from './results.ts';
+import { samplesOf, type Result } from './results.ts';
 import { resultsOf, sectionsOf, type Line, type Section } from './sections.ts';
 
 const plural = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
-
-function describeSpread(samples: readonly Sample[], isCount: boolean): string | null {
-  const spread = spreadOf(samples);
-  if (spread === null) return null;
-  const [least, median, most] = [spread.least, spread.median, spread.most].map((one) => formatSample(one, isCount));
-  return least === most ? median! : `${median} (${least} to ${most})`;
-}
 
 function cell(all: readonly Result[], { kind }: Section, line: Line, contender: ContenderName): string {
   if (!line.contenders.includes(contender)) return '–';
@@ -22,7 +16,7 @@ function cell(all: readonly Result[], { kind }: Section, line: Line, contender: 
   const text =
     kind === 'total'
       ? `${formatSample(total, true)} in ${plural(samples.length, 'run')}`
-      : describeSpread(samples, kind === 'count')!;
+      : formatSeries(seriesOf(samples), kind === 'count');
   return failed === 0 ? text : `${text}; ${failed} failed`;
 }
 
@@ -31,8 +25,8 @@ function conditions(results: readonly Result[]): string[] {
   const distinct = (of: (result: Result) => string | readonly string[]): string[] => [...new Set(results.flatMap(of))];
   const loads = [false, true].flatMap((inParallel) => {
     const samples = results.filter((one) => one.inParallel === inParallel).map(({ load }) => load);
-    const spread = describeSpread(samples, false);
-    return spread === null ? [] : `${spread} with ${inParallel ? 'several clusters' : 'one cluster'}`;
+    const clusters = inParallel ? 'several clusters' : 'one cluster';
+    return samples.length === 0 ? [] : `${formatSeries(seriesOf(samples))} with ${clusters}`;
   });
   const failures = distinct(({ contender, row, failure }) =>
     failure === undefined ? [] : `Failed: ${contenders[contender].title}, \`${row}\`: ${failure}.`,
@@ -41,6 +35,7 @@ function conditions(results: readonly Result[]): string[] {
     remark === undefined ? [] : `${contenders[contender].title}, \`${row}\`: ${remark}.`,
   );
   return [
+    `Figures: ${seriesLegend}.`,
     `Command: ${distinct(({ environment }) => `\`${environment.command}\``).join(', then ')}.`,
     `Hardware: ${distinct(({ environment }) => environment.hardware).join('; ')}.`,
     `Versions: ${distinct(({ environment }) => environment.versions).join(', ')}.`,
@@ -53,10 +48,10 @@ function conditions(results: readonly Result[]): string[] {
 export function comparisonTable(results: readonly Result[]): string {
   if (results.length === 0) return 'Nothing has been measured.\n';
   const rows = sectionsOf(results).flatMap((section) => [
-    [`**${section.title}**`, ...contenderNames.map(() => '')],
+    [`**${section.title}**`],
     ...section.lines.map((line) => [line.title, ...contenderNames.map((name) => cell(results, section, line, name))]),
   ]);
-  const head = ['median (range); lower is better', ...contenderNames.map((name) => contenders[name].title)];
+  const head = ['lower is better', ...contenderNames.map((name) => contenders[name].title)];
   const notes = conditions(results).map((text) => `- ${text}`);
   return `${markdown(head, rows)}\n\n${notes.join('\n')}\n`;
 }

@@ -1,9 +1,10 @@
 // Many moving slots, and what their copies cost.
 
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type pg from 'pg';
+import { seriesOf } from '../figures/statistics.ts';
+import { memoryMiB, perMinute, timesOf } from '../figures/usage.ts';
 import { untilHealthy } from './health.ts';
 import type { Member } from './hosts.ts';
 import type { Lab } from './lab.ts';
@@ -58,21 +59,8 @@ async function positionsOn(lab: Lab, member: Member): Promise<ReadonlyMap<string
   return new Map(rows.map((row) => [row.slot_name, BigInt(row.at)]));
 }
 
-async function usageOf(lab: Lab, member: Member): Promise<{ readonly cpuSeconds: number; readonly rssMiB: number }> {
-  const folder = `/proc/${String(await lab.agents.pid(member))}`;
-  const stat = await readFile(`${folder}/stat`, 'utf8');
-  const [userTicks, systemTicks] = stat
-    .slice(stat.lastIndexOf(')') + 2)
-    .split(' ')
-    .slice(11)
-    .map(Number);
-  const rssKiB = Number(/VmRSS:\s*(\d+)/.exec(await readFile(`${folder}/status`, 'utf8'))?.[1]);
-  return { cpuSeconds: (userTicks! + systemTicks!) / 100, rssMiB: rssKiB / 1_024 };
-}
-
 /** Samples once a second how long ago the primary's slot passed the position of each copy. */
-export async function measureCopies({ lab, leader, first, second, figures }: Trial, seconds: number): Promise<void> {
-  const before = { leader: await usageOf(lab, leader), standby: await usageOf(lab, first) };
+async function measureLag({ lab, leader, first, second, figures }: Trial, seconds: number): Promise<void> {
   const fromMs = performance.now();
   const samples: { readonly atMs: number; readonly positions: ReadonlyMap<string, bigint> }[] = [];
   const lagsMs: number[] = [];
@@ -87,16 +75,21 @@ export async function measureCopies({ lab, leader, first, second, figures }: Tri
   const last = samples.at(-1)!.positions;
   if ([...samples[0]!.positions].some(([slot, at]) => last.get(slot) === at))
     lab.fail('a slot did not move on the primary');
-  lagsMs.sort((a, b) => a - b);
-  figures['s median lag'] = lagsMs[lagsMs.length >> 1]! / 1_000;
-  figures['s longest lag'] = lagsMs.at(-1)! / 1_000;
-  for (const [role, member] of [
-    ['leader', leader],
-    ['standby', first],
-  ] as const) {
-    const { cpuSeconds, rssMiB } = await usageOf(lab, member);
-    figures[`CPU s/min (${role})`] = ((cpuSeconds - before[role].cpuSeconds) * 60_000) / (performance.now() - fromMs);
-    figures[`MiB (${role})`] = rssMiB;
+  const { median, max } = seriesOf(lagsMs);
+  figures['s median lag'] = median / 1_000;
+  figures['s longest lag'] = max / 1_000;
+}
+
+export async function measureCopies(trial: Trial, seconds: number): Promise<void> {
+  const { lab, leader, first, figures } = trial;
+  const pids = { leader: (await lab.agents.pid(leader))!, standby: (await lab.agents.pid(first))! };
+  const cpu = await perMinute(
+    () => ({ leader: timesOf(pids.leader).cpuSeconds, standby: timesOf(pids.standby).cpuSeconds }),
+    () => measureLag(trial, seconds),
+  );
+  for (const role of ['leader', 'standby'] as const) {
+    figures[`CPU s/min (${role})`] = cpu[role];
+    figures[`MiB (${role})`] = memoryMiB(pids[role], 'Rss');
   }
 }
 

@@ -1,4 +1,6 @@
 import { z } from 'zod';
+import { seriesOf } from '../figures/statistics.ts';
+import { formatSeries, markdown, seriesLegend } from '../figures/table.ts';
 import { electionFigure } from './scenarios.ts';
 import { tableRows } from './table-rows.ts';
 
@@ -17,16 +19,10 @@ export type TableResult = z.infer<typeof tableResult>;
 
 export const idleRow = 'idle';
 
-export function markdown(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  return [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
-}
-
-/** The median and the range; null if no run has the figure. */
+/** Null if no run has the figure. */
 function spread(results: readonly TableResult[], figure: string): string | null {
-  const values = results.flatMap(({ figures }) => figures[figure] ?? []).sort((a, b) => a - b);
-  if (values.length === 0) return null;
-  const median = (values[(values.length - 1) >> 1]! + values[values.length >> 1]!) / 2;
-  return `${median.toFixed(1)} (${values[0]!.toFixed(1)} to ${values.at(-1)!.toFixed(1)})`;
+  const values = results.flatMap(({ figures }) => figures[figure] ?? []);
+  return values.length === 0 ? null : formatSeries(seriesOf(values));
 }
 
 function cell(results: readonly TableResult[]): string {
@@ -61,11 +57,11 @@ export function tableReport(results: readonly TableResult[]): string {
   const splits = columns.map((all) => `in ${all.filter(({ twoPrimaries }) => twoPrimaries).length} of ${all.length}`);
   const costs = Object.keys(idle[0]?.figures ?? {}).map((name) => [
     name,
-    ...idle.map(({ figures }) => figures[name]?.toFixed(2) ?? ''),
+    ...idle.map(({ figures }) => figures[name]?.toFixed(2) ?? null),
   ]);
   const findings = findingsIn(results).map((text) => `- ${text}`);
   const parts = [
-    `Seconds without writes: median (range). Load average: ${spread(trials, 'load average') ?? 'unknown'}.`,
+    `Seconds without writes: ${seriesLegend}. Load average: ${spread(trials, 'load average') ?? 'unknown'}.`,
     markdown(['event', 'slotkeeper', 'Patroni'], [...events, ['two writable primaries', ...splits]]),
     ...(idle.length === 0 ? [] : [markdown(['idle, per minute', ...idle.map(({ agent }) => agent)], costs)]),
     ...(findings.length === 0 ? [] : ['Findings for slotkeeper:', findings.join('\n')]),

@@ -1,9 +1,8 @@
-import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { inTurns, runJobs, type Job } from '../figures/jobs.ts';
+import { ResultFolder } from '../figures/result-folder.ts';
 import { measureIdle } from './idle.ts';
-import { inTurns, runInLabs, type LabJob } from './lab-jobs.ts';
+import type { Lab } from './lab.ts';
 import type { LabOptions } from './options.ts';
-import { readResults } from './results-file.ts';
 import { scenarioOf } from './scenarios.ts';
 import { findingsIn, idleRow, tableReport, tableResult, type TableResult } from './table-report.ts';
 import type { TableRow } from './table-rows.ts';
@@ -22,40 +21,48 @@ export interface TableRun {
   readonly print: (line: string) => void;
 }
 
-interface Job extends LabJob<Omit<TableResult, 'row' | 'agent'>> {
-  readonly agent: string;
-}
+type Measure = (lab: Lab) => Promise<Omit<TableResult, 'row' | 'agent'>>;
 
-/** Runs what the folder's results still lack, and returns the exit status. Both files are current after every run. */
+/** Runs what the folder's results still lack, and returns the exit status. */
 export async function runTable(run: TableRun): Promise<number> {
-  const { folder, print } = run;
-  mkdirSync(folder, { recursive: true });
-  const file = join(folder, 'results.jsonl');
-  const results = readResults(file, tableResult);
-  const missing = (job: Job, wanted: number): Job[] => {
-    const done = results.filter(({ row, agent }) => row === job.row && agent === job.agent).length;
-    return Array.from({ length: wanted - done }, () => job);
+  const { agents, releasedBin, print } = run;
+  const folder = new ResultFolder(run.folder, tableResult, { 'table.md': tableReport });
+  const missing = (row: string, agent: string, lab: Partial<LabOptions>, measure: Measure): Job[] => {
+    const wanted = row === idleRow ? Number(run.idleSeconds > 0) : run.runs;
+    const done = folder.results.filter((one) => one.row === row && one.agent === agent).length;
+    const record = async (open: Lab): Promise<void> => {
+      const result = { row, agent, ...(await measure(open)) };
+      folder.add(result);
+      print(
+        [`${folder.results.length}/${total} ${agent} ${result.summary}`, ...findingsIn([result])].join('\n  FAILED: '),
+      );
+    };
+    const onAbort: Job['onAbort'] = (error, logs) =>
+      print(`ABORTED ${agent} ${row}: ${String(error)}${logs === null ? '' : `; logs are in ${logs}`}`);
+    return Array.from({ length: wanted - done }, () => ({
+      row,
+      lab,
+      spendsLab: row === idleRow,
+      measure: record,
+      onAbort,
+    }));
   };
+  const idle = (agent: string, lab: Partial<LabOptions>): Job[] =>
+    missing(idleRow, agent, lab, idleCost(run.idleSeconds));
+  const trials = run.rows.flatMap((row) =>
+    agents.flatMap((agent) => {
+      const lab = { ...optionsFor(agent), ...row.options, dcs: row.dcs?.[agent] ?? {} };
+      return missing(row.name, agent, lab, trial(row, run.slackSeconds));
+    }),
+  );
   const queue = [
-    ...idleJobs(run).flatMap((job) => missing(job, 1)),
-    ...inTurns(trialJobs(run).flatMap((job) => missing(job, run.runs))),
+    ...agents.flatMap((agent) => idle(agent, optionsFor(agent))),
+    ...(releasedBin === null ? [] : idle('released', { ...optionsFor('slotkeeper'), agentBin: releasedBin })),
+    ...inTurns(trials),
   ];
-  const total = results.length + queue.length;
-  const report = (): void => writeFileSync(join(folder, 'table.md'), tableReport(results));
-  const record = (result: TableResult): void => {
-    results.push(result);
-    appendFileSync(file, `${JSON.stringify(result)}\n`);
-    report();
-    print(
-      [`${results.length}/${total} ${result.agent} ${result.summary}`, ...findingsIn([result])].join('\n  FAILED: '),
-    );
-  };
-  report();
-  await runInLabs(queue, run.labs, {
-    onResult: ({ row, agent }, measured) => record({ row, agent, ...measured }),
-    onAbort: ({ row, agent }, error, logs) =>
-      print(`ABORTED ${agent} ${row}: ${String(error)}${logs === null ? '' : `; logs are in ${logs}`}`),
-  });
+  const total = folder.results.length + queue.length;
+  await runJobs(queue, run.labs);
+  const { results } = folder;
   print(`\n${tableReport(results)}`);
   if (results.length === total) return findingsIn(results).length > 0 ? 1 : 0;
   print(`${total - results.length} runs were aborted; run the same command again to repeat them`);
@@ -67,37 +74,18 @@ function optionsFor(agent: LabOptions['agent']): Partial<LabOptions> {
   return { agent, consumers: agent === 'patroni' ? [] : ['recvlogical'], maxReplicationSlots: 20 };
 }
 
-function trialJobs({ rows, agents, slackSeconds }: TableRun): Job[] {
-  return rows.flatMap(({ name, scenario, options, dcs }) =>
-    agents.map((agent): Job => ({
-      row: name,
-      agent,
-      options: { ...optionsFor(agent), ...options, dcs: dcs?.[agent] ?? {} },
-      measure: async (lab) => {
-        const { figures, primaries, verdict, failures, summary, logs } = await runTrial(
-          lab,
-          name,
-          scenarioOf(scenario),
-          slackSeconds,
-        );
-        return { figures, primaries, twoPrimaries: verdict.oneWritable.result === 'failed', failures, summary, logs };
-      },
-    })),
-  );
+function trial({ name, scenario }: TableRow, slackSeconds: number): Measure {
+  return async (lab) => {
+    const outcome = await runTrial(lab, name, scenarioOf(scenario), slackSeconds);
+    const { figures, primaries, verdict, failures, summary, logs } = outcome;
+    return { figures, primaries, twoPrimaries: verdict.oneWritable.result === 'failed', failures, summary, logs };
+  };
 }
 
-function idleJobs({ agents, idleSeconds, releasedBin }: TableRun): Job[] {
-  if (idleSeconds === 0) return [];
-  const measure: Job['measure'] = async (lab) => {
-    const figures = await measureIdle(lab, idleSeconds);
+function idleCost(seconds: number): Measure {
+  return async (lab) => {
+    const figures = await measureIdle(lab, seconds);
     const measured = Object.entries(figures).map(([name, value]) => `${value.toFixed(2)} ${name}`);
     return { figures, failures: lab.failures, summary: `idle, per minute: ${measured.join('; ')}` };
   };
-  const variants = [
-    ...agents.map((agent) => ({ agent, options: optionsFor(agent) })),
-    ...(releasedBin === null
-      ? []
-      : [{ agent: 'released', options: { ...optionsFor('slotkeeper'), agentBin: releasedBin } }]),
-  ];
-  return variants.map((variant) => ({ ...variant, row: idleRow, spendsLab: true, measure }));
 }

@@ -1,0 +1,48 @@
+// What processes cost. Linux only.
+
+import { readFileSync } from 'node:fs';
+
+/** USER_HZ, the unit of the times in /proc. */
+const ticksPerSecond = 100;
+
+export interface ProcessTimes {
+  readonly name: string;
+  readonly cpuSeconds: number;
+  /** Of the children that have ended. */
+  readonly childrenCpuSeconds: number;
+}
+
+/** A process that has ended has none, because they count for its parent. `proc` may be that of another PID namespace. */
+export function timesOf(pid: number, proc = '/proc'): ProcessTimes {
+  let stat: string;
+  try {
+    stat = readFileSync(`${proc}/${pid}/stat`, 'utf8');
+  } catch {
+    return { name: '', cpuSeconds: 0, childrenCpuSeconds: 0 };
+  }
+  // The name may contain spaces and parentheses. After it, utime, stime, cutime and cstime have the indexes 11 to 14.
+  const [, name = '', rest = ''] = /\((.*)\) (.*)/s.exec(stat) ?? [];
+  const fields = rest.split(' ').map(Number);
+  const seconds = (index: number): number => (fields[index]! + fields[index + 1]!) / ticksPerSecond;
+  return { name, cpuSeconds: seconds(11), childrenCpuSeconds: seconds(13) };
+}
+
+/** Pss counts shared pages, such as Node's binary, in parts. Throws if the process has ended. */
+export function memoryMiB(pid: number, kind: 'Rss' | 'Pss'): number {
+  const [file, pattern] = kind === 'Rss' ? ['status', /^VmRSS:\s+(\d+)/m] : ['smaps_rollup', /^Pss:\s+(\d+)/m];
+  return Number(pattern.exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))?.[1]) / 1_024;
+}
+
+/** By how much each counter grows per minute while `meanwhile` runs. */
+export async function perMinute<Name extends string | number>(
+  read: () => Record<Name, number> | Promise<Record<Name, number>>,
+  meanwhile: () => Promise<unknown>,
+): Promise<Record<Name, number>> {
+  const before = await read();
+  const fromMs = performance.now();
+  await meanwhile();
+  const rates = { ...(await read()) };
+  const minutes = (performance.now() - fromMs) / 60_000;
+  for (const name of Object.keys(rates) as Name[]) rates[name] = (rates[name] - before[name]) / minutes;
+  return rates;
+}
