@@ -1,11 +1,12 @@
 import { type Goal, unfinished } from './at-rest.ts';
 import type { Commit } from './consul-state.ts';
 import { GateChecks } from './gate-checks.ts';
+import { Judge } from './judge.ts';
 import { RepetitionChecks } from './repetition-checks.ts';
 import { simKeys, type AgentRun } from './sim-agent.ts';
 import { SlotRules } from './slot-rules.ts';
 import { traceTurn } from './trace-turn.ts';
-import { Violation } from './violation.ts';
+import type { Violation } from './violation.ts';
 import type { Witness, World } from './world.ts';
 
 /** Between two looks at every verdict; what an agent has just planned is looked at at once. */
@@ -13,7 +14,7 @@ const sampleMs = 250;
 
 /** All rules, checked while a history runs. The first violation stays. */
 export class Checks {
-  violation: Violation | null = null;
+  readonly judge: Judge;
   readonly #world: World;
   readonly #slots: SlotRules;
   readonly #gate: GateChecks;
@@ -24,18 +25,16 @@ export class Checks {
 
   constructor(world: World) {
     this.#world = world;
-    const fail = (violation: Violation): void => {
-      this.fail(violation);
-    };
-    this.#slots = new SlotRules(world, fail);
-    this.#gate = new GateChecks(world, fail);
-    this.#repetition = new RepetitionChecks(() => world.time.nowMs(), fail);
+    this.judge = new Judge((violation) => {
+      world.trace.add('checks', `VIOLATION ${violation.message}`);
+    });
+    this.#slots = new SlotRules(world, this.judge);
+    this.#gate = new GateChecks(world, this.judge);
+    this.#repetition = new RepetitionChecks(() => world.time.nowMs(), this.judge);
   }
 
-  fail(violation: Violation): void {
-    if (this.violation !== null) return;
-    this.violation = violation;
-    this.#world.trace.add('checks', `VIOLATION ${violation.message}`);
+  get violation(): Violation | null {
+    return this.judge.violation;
   }
 
   /** Consul has lost its data. */
@@ -51,7 +50,6 @@ export class Checks {
       },
       promoting: (server, old) => {
         this.#slots.promoting(server, old);
-        this.#gate.promoting(server, old);
       },
       committed: (commit) => {
         this.#trace(commit);
@@ -64,7 +62,7 @@ export class Checks {
       },
       bug: (name, error) => {
         const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-        this.fail(new Violation('bug', `the agent ${name} ended with an error: ${text}`));
+        this.judge.check('noCrash', `the agent ${name} ended with an error: ${text}`);
       },
     };
   }

@@ -1,12 +1,13 @@
 import { memberKey } from '../../src/consul/keys.ts';
 import { formatLsn } from '../../src/domain/lsn.ts';
 import { slotNameFromMemberName } from '../../src/domain/slot.ts';
+import type { Invariant } from './invariants.ts';
+import type { Judge } from './judge.ts';
 import type { LinkFaults } from './link.ts';
 import type { PgServer } from './pg-server.ts';
 import type { PhysicalPgSlot } from './pg-slot.ts';
 import type { ScopeConfig } from './scope-config.ts';
 import { simKeys } from './sim-agent.ts';
-import { Violation } from './violation.ts';
 import type { Member, World } from './world.ts';
 
 /** A look, what the agent takes for a sign of life, a failed attempt and the next one. */
@@ -24,7 +25,7 @@ interface Service {
 /** The gate on the primary: that it lists who is in service, and nobody who is out of it for longer than the grace. */
 export class GateChecks {
   readonly #world: World;
-  readonly #fail: (violation: Violation) => void;
+  readonly #judge: Judge;
   readonly #services = new Map<string, Service>();
   /** Since when the gate has waited for each: one that was in service for a moment only may have been listed in it. */
   readonly #listedSinceMs = new Map<string, number>();
@@ -33,9 +34,9 @@ export class GateChecks {
   #steadySinceMs = 0;
   #steadyFor: { readonly primary: PgServer; readonly config: ScopeConfig } | null = null;
 
-  constructor(world: World, fail: (violation: Violation) => void) {
+  constructor(world: World, judge: Judge) {
     this.#world = world;
-    this.#fail = fail;
+    this.#judge = judge;
   }
 
   /** After every event that matters. */
@@ -49,48 +50,62 @@ export class GateChecks {
     }
     for (const member of this.#world.members) this.#observeService(primary, member);
     this.#observeListed(primary);
-    for (const why of this.wrong()) this.#fail(new Violation('gate', `${primary.name}: ${why}`));
+    this.#checkList();
+    for (const { server } of this.#world.members) this.#checkOrder(server, primary);
   }
 
-  /** What is wrong with the gate although there was time to mend it. */
-  wrong(): readonly string[] {
+  /** Checks the list once the agent has had time to correct it. */
+  #checkList(): void {
     const { config, ha, major } = this.#world;
     const { gate } = config;
     // An agent that has just begun does not know since when a standby has been away.
     const begunAtMs = this.#world.member(ha.primary.name).agent?.startedAtMs ?? 0;
     const steadyMs = this.#world.time.nowMs() - Math.max(this.#steadySinceMs, begunAtMs);
-    if (gate === null || major < 17 || steadyMs < reactionMs) return [];
+    if (gate === null || major < 17 || steadyMs < reactionMs) return;
     const listed = ha.primary.settings.gate;
-    const wrong: string[] = [];
+    const check = (invariant: Invariant, wrong: string | false): void => {
+      this.#judge.check(invariant, wrong !== false && `${ha.primary.name}: ${wrong}`);
+    };
     for (const name of listed) {
-      if (this.#slotOf(name)?.restart == null) wrong.push(`the gate waits for ${name}, which can confirm nothing`);
+      check(
+        'gateListsUsable',
+        this.#slotOf(name)?.restart == null && `the gate waits for ${name}, which can confirm nothing`,
+      );
       const outMs = this.#forMs(name, false);
       const graceMs = gate.graceSeconds === -1 ? Infinity : gate.graceSeconds * 1_000 + reactionMs;
       const listedMs = this.#world.time.nowMs() - (this.#listedSinceMs.get(name) ?? Infinity);
-      if (gate.minConfirmed === -1 && Math.min(outMs, steadyMs, listedMs) > graceMs)
-        wrong.push(`consumers wait for ${name}, which has been out of service for ${outMs} ms`);
+      if (gate.minConfirmed !== -1 || outMs === 0 || graceMs === Infinity) continue;
+      const isOverdue = Math.min(outMs, steadyMs, listedMs) > graceMs;
+      check('gateKeepsGrace', isOverdue && `consumers wait for ${name}, which has been out of service for ${outMs} ms`);
     }
     const inService = this.#asked().filter((name) => this.#forMs(name, true) > reactionMs);
     const missing = inService.filter((name) => !listed.includes(name));
     const required = gate.minConfirmed === -1 ? inService.length : Math.min(gate.minConfirmed, inService.length);
-    if (listed.length < required) wrong.push(`the gate does not wait for ${missing.join(', ')}, in service`);
-    return wrong;
+    if (required > 0)
+      check(
+        'gateListsEnough',
+        listed.length < required && `the gate does not wait for ${missing.join(', ')}, in service`,
+      );
   }
 
-  /** Physical before logical: right before a standby is promoted, no consumer has what it lacks. */
-  promoting(server: PgServer, old: PgServer): void {
+  /**
+   * Physical before logical: no consumer has what a standby in service lacks. Checked while the primary runs, because by the time
+   * of a promotion it has stopped, and its agent no longer keeps the gate.
+   */
+  #checkOrder(server: PgServer, primary: PgServer): void {
     const { gate } = this.#world.config;
     const name = slotNameFromMemberName(server.name);
     const isKept = this.#world.time.nowMs() - this.#steadySinceMs > reactionMs && this.#world.major >= 17;
     if (gate?.minConfirmed !== -1 || !isKept || this.#forMs(name, true) < reactionMs) return;
     if (!this.#asked().includes(name)) return;
-    for (const slot of old.logicalSlots()) {
+    for (const slot of primary.logicalSlots()) {
       const consumer = this.#world.workload.consumers.get(slot.name);
       if (!slot.failover || consumer === undefined || consumer.sinceMs > this.#steadySinceMs) continue;
-      if (consumer.position > server.received) {
-        const has = `the consumer of ${slot.name} has ${formatLsn(consumer.position)}`;
-        this.#fail(new Violation('gate', `${has}, ${server.name} is promoted at ${formatLsn(server.received)}`));
-      }
+      const has = `the consumer of ${slot.name} has ${formatLsn(consumer.position)}`;
+      this.#judge.check(
+        'physicalBeforeLogical',
+        consumer.position > server.received && `${has}, ${server.name} has received only ${formatLsn(server.received)}`,
+      );
     }
   }
 

@@ -8,10 +8,11 @@ import { methodMutants } from './method-mutants.ts';
 import type { Finding, Search } from './mutant-pool.ts';
 import { mutants } from './mutants.ts';
 import { runSeed } from './run-seed.ts';
+import type { Violation } from './violation.ts';
 
 // A process that breaks rules for `mutant-pool.ts`, one after the other, until its parent is gone.
 
-type Play = (seed: number) => Promise<{ readonly violation: (Error & { readonly rule: string }) | null }>;
+type Play = (seed: number) => Promise<{ readonly violation: Violation | null }>;
 
 function playOf(name: string): Play {
   const mutant = [...mutants, ...methodMutants].find((each) => each.name === name);

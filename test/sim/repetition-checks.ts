@@ -1,7 +1,7 @@
 import { keyOf } from '../../src/domain/action.ts';
 import { partsOf } from '../../src/view/observation.ts';
+import type { Judge } from './judge.ts';
 import type { AgentRun } from './sim-agent.ts';
-import { Violation } from './violation.ts';
 
 const withinMs = 10_000;
 /** Far more than an agent does for a good reason, with positions that are written at most once a second. */
@@ -10,12 +10,12 @@ const mostTimes = 100;
 /** What has no effect is not repeated in a loop (C8): whatever is begun too often has none that its agent sees. */
 export class RepetitionChecks {
   readonly #nowMs: () => number;
-  readonly #fail: (violation: Violation) => void;
+  readonly #judge: Judge;
   readonly #begun = new Map<string, { readonly sinceMs: number; times: number }>();
 
-  constructor(nowMs: () => number, fail: (violation: Violation) => void) {
+  constructor(nowMs: () => number, judge: Judge) {
     this.#nowMs = nowMs;
-    this.#fail = fail;
+    this.#judge = judge;
   }
 
   turned(run: AgentRun): void {
@@ -33,9 +33,10 @@ export class RepetitionChecks {
     const begun = isOver ? { sinceMs: nowMs, times: 0 } : before;
     begun.times += 1;
     this.#begun.set(key, begun);
-    if (begun.times <= mostTimes) return;
-    this.#fail(
-      new Violation('loop', `${run.name} has begun ${what} ${begun.times} times in ${nowMs - begun.sinceMs} ms`),
+    if (begun.times === 1) return;
+    this.#judge.check(
+      'noLoop',
+      begun.times > mostTimes && `${run.name} has begun ${what} ${begun.times} times in ${nowMs - begun.sinceMs} ms`,
     );
   }
 }

@@ -45,14 +45,14 @@ export function someBackup({ notes, moments }: SlotNotes, original: World, rando
   return { moment, note: notes.findLast(isBefore) ?? null, ledger, archivedFrom, consumersAt: ends.reduce(maxLsn) };
 }
 
-/** Slots that an agent should have written down before the moment; null = every one of those was. */
-export function forgottenSlot({ moments }: SlotNotes, { moment, note }: Backup): string | null {
+/** A slot that an agent should have recorded before the moment and did not; false = it recorded all, null = none was due. */
+export function forgottenSlot({ moments }: SlotNotes, { moment, note }: Backup): string | false | null {
   const lately = moments.filter(({ atMs }) => atMs <= moment.atMs && moment.atMs - atMs <= notedWithinMs);
   const isLong = moment.atMs - (lately[0]?.atMs ?? Infinity) > notedWithinMs - 1_000;
   if (!isLong || lately.some(({ isWatched, branch }) => !isWatched || branch !== moment.branch)) return null;
   const known = new Set([...(note?.slots ?? []), ...(note?.lost ?? [])].map(({ name }) => name));
   const old = [...moment.consumers].filter(([, { sinceMs }]) => moment.atMs - sinceMs > notedWithinMs);
-  return old.find(([name]) => !known.has(name))?.[0] ?? null;
+  return old.length === 0 ? null : (old.find(([name]) => !known.has(name))?.[0] ?? false);
 }
 
 /** `slotkeeper restore-slots` on the first server of a new cluster; the others are copied from it. Resolves to what is lost. */

@@ -3,11 +3,12 @@ import { slotBackupsSince } from '../../src/postgres/backup/note-pace.ts';
 import type { Goal } from './at-rest.ts';
 import { Checks } from './checks.ts';
 import { heal, trouble } from './histories.ts';
+import type { Invariant } from './invariants.ts';
 import { forgottenSlot, missedAfterRestore, restoreInto, someBackup, unrecordedAfterRestore } from './restored.ts';
 import { standbyGoneLate, standbyRebuiltLate } from './server-events.ts';
 import { slotMadeLate } from './slot-events.ts';
 import { SlotNotes } from './slot-notes.ts';
-import { Violation } from './violation.ts';
+import type { Violation } from './violation.ts';
 import { type Sabotage, type Witness, World } from './world.ts';
 
 export interface SimOptions {
@@ -25,6 +26,8 @@ export interface Report {
   /** What kind of cluster it was. */
   readonly cluster: string;
   readonly violation: Violation | null;
+  /** The invariants whose premise occurred. */
+  readonly checked: ReadonlySet<Invariant>;
   readonly events: number;
   readonly virtualMs: number;
   /** Equal for two runs that did the same. */
@@ -79,6 +82,7 @@ export async function runSeed(seed: number, options: Partial<SimOptions> = {}): 
     seed,
     cluster: `PostgreSQL ${String(world.major)}, ${String(world.members.length)} members, method ${world.config.method}`,
     violation: last.checks.violation,
+    checked: new Set([...checks.judge.checked, ...last.checks.judge.checked]),
     events: history.events + (restored?.events ?? 0),
     virtualMs: world.time.nowMs() + (restored?.world.time.nowMs() ?? 0),
     digest: `${world.trace.digest()}${restored?.world.trace.digest() ?? ''}`,
@@ -105,13 +109,19 @@ async function restoredHistory(
   );
   const lost = await restoreInto(restored, backup);
   const forgotten = forgottenSlot(notes, backup);
-  if (forgotten !== null) checks.fail(new Violation('S3', `slot ${forgotten} was not written down for a restore`));
+  if (forgotten !== null)
+    checks.judge.check(
+      'notedForRestore',
+      forgotten !== false && `slot ${forgotten} was not written down for a restore`,
+    );
   const missed = missedAfterRestore(restored, backup);
-  if (missed !== null) checks.fail(new Violation('S3', `after a restore ${missed}`));
+  if (restored.members[0]!.server.logicalSlots().length > 0)
+    checks.judge.check('nothingMissedAfterRestore', missed !== null && `after a restore ${missed}`);
   restored.writeConfig({ ...world.config, pause: false, recreateLost: true });
   restored.workload.stir();
   for (const member of restored.members) restored.startAgent(member);
   await history.runUntilDone('ready', lateMs, () => unrecordedAfterRestore(restored, lost));
+  if (lost.length > 0) checks.judge.check('restoreLossRecorded', unrecordedAfterRestore(restored, lost) ?? false);
   history.end();
   return history;
 }
@@ -148,9 +158,8 @@ class History {
     for (let left: string | null = 'not looked at yet'; left !== null && checks.violation === null;) {
       await this.runUntil(world.time.nowMs() + 250);
       left = checks.unfinished(goal) ?? more();
-      if (left !== null && world.time.nowMs() >= endMs) {
-        checks.fail(new Violation(left.startsWith('S3') ? 'S3' : 'liveness', left));
-      }
+      if (left === null || world.time.nowMs() >= endMs)
+        checks.judge.check(left?.startsWith('S3') === true ? 'lossRecorded' : 'comesToRest', left ?? false);
     }
   }
 

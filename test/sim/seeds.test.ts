@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { isQuick } from '../support/extent.ts';
+import { rarePremises, sweepSizes } from './invariants.ts';
 import { runSeeds, summary } from './many-seeds.ts';
 import { explain, runSeed } from './run-seed.ts';
 import { seedsOf } from './seed-range.ts';
@@ -9,7 +10,7 @@ const wantedSeed = process.env['SLOTKEEPER_SEED'];
 const wantedSeeds = process.env['SLOTKEEPER_SEEDS'];
 
 /** Without a wish. Seeds are the same everywhere; more of them are run by SLOTKEEPER_SEEDS=10000 npm run test:sim. */
-const usual = isQuick ? '60' : '200';
+const usual = isQuick ? 60 : sweepSizes.slots;
 
 if (wantedSeed !== undefined) {
   test(`seed ${wantedSeed} breaks no rule`, { timeout: 0 }, async () => {
@@ -18,9 +19,11 @@ if (wantedSeed !== undefined) {
   });
 } else {
   test('no history breaks a rule', { timeout: 0 }, async () => {
-    const done = await runSeeds(seedsOf(wantedSeeds ?? usual));
+    const seeds = seedsOf(wantedSeeds ?? String(usual));
+    const done = await runSeeds(seeds);
     console.info(summary(done));
     if (done.violation !== null) expect.fail(done.violation);
+    if (done.seeds >= sweepSizes.slots) expect(rarePremises('slots', done.counts)).toEqual([]);
   });
 
   test('the same seed does the same, in this process and in another', { timeout: 0 }, async () => {

@@ -3,6 +3,8 @@ import { formatLsn, type Lsn } from '../../src/domain/lsn.ts';
 import type { AlterableSetting, SettingChange } from '../../src/domain/server.ts';
 import { slotNameFromMemberName, tableSyncSlotPattern } from '../../src/domain/slot.ts';
 import { isTemplateName } from '../../src/domain/template.ts';
+import type { Invariant } from './invariants.ts';
+import type { Judge } from './judge.ts';
 import { flawOf } from './oracle.ts';
 import type { PgServer } from './pg-server.ts';
 import type { LogicalPgSlot } from './pg-slot.ts';
@@ -11,7 +13,6 @@ import type { ServerChanges } from './server-changes.ts';
 import { simKeys } from './sim-agent.ts';
 import type { SlotPast } from './slot-past.ts';
 import type { SlotWorld } from './slot-world.ts';
-import { type Rule, Violation } from './violation.ts';
 
 /** What was a cascade by the leader key, keeps to templates for so long (N5). */
 const formerCascadeMs = 30_000;
@@ -20,7 +21,7 @@ const formerCascadeMs = 30_000;
 export class SlotChecks implements ServerChanges {
   readonly #world: SlotWorld;
   readonly #past: SlotPast;
-  readonly #fail: (violation: Violation) => void;
+  readonly #judge: Judge;
   /** How far templates may go, by the furthest status. */
   #templateLsn: Lsn = 0n;
   /** Since when each slot of the primary has been one that PostgreSQL is to synchronise. */
@@ -28,10 +29,10 @@ export class SlotChecks implements ServerChanges {
   /** When the leader key last named another server than the one that a standby streams from. */
   readonly #cascadeAtMs = new Map<string, number>();
 
-  constructor(world: SlotWorld, past: SlotPast, fail: (violation: Violation) => void) {
+  constructor(world: SlotWorld, past: SlotPast, judge: Judge) {
     this.#world = world;
     this.#past = past;
-    this.#fail = fail;
+    this.#judge = judge;
   }
 
   /** Keeps up with the primary; called after every event of the world that matters. */
@@ -53,7 +54,8 @@ export class SlotChecks implements ServerChanges {
   /** A leader has written this status. */
   published({ slots, extras }: Status): void {
     const template = [...slots.keys(), ...(extras?.logical.keys() ?? [])].find(isTemplateName);
-    if (template !== undefined) this.#fail(new Violation('S4', `the template slot ${template} was published`));
+    if (this.#world.ha.primary.logicalSlots().some(({ name }) => isTemplateName(name)) || template !== undefined)
+      this.#judge.check('templateUnpublished', template !== undefined && `the template slot ${template} was published`);
     const lsn = extras?.templateLsn ?? 0n;
     if (lsn > this.#templateLsn) this.#templateLsn = lsn;
   }
@@ -61,24 +63,33 @@ export class SlotChecks implements ServerChanges {
   moved(server: PgServer, name: string, from: Lsn, to: Lsn): void {
     this.#world.trace.add(server.name, `slot ${name} ${formatLsn(from)} → ${formatLsn(to)}`);
     if (server.logical(name) === undefined) return;
-    if (to < from) this.#broken('S1', server, `slot ${name} went back from ${formatLsn(from)} to ${formatLsn(to)}`);
-    if (server.role === 'primary') {
-      // A promotion may fall into an advance that was begun on a standby: then the old bounds hold.
-      if (server.branch.forkLsn < to)
-        this.#broken('S1', server, `the consumer's slot ${name} was advanced on a primary`);
-      return;
-    }
+    this.#check(
+      'movesForward',
+      server,
+      to < from && `slot ${name} went back from ${formatLsn(from)} to ${formatLsn(to)}`,
+    );
+    // A promotion may fall into an advance that was begun on a standby: then the old bounds hold.
+    const isOnPrimary = server.role === 'primary' && server.branch.forkLsn < to;
+    this.#check('noAdvanceOnPrimary', server, isOnPrimary && `the consumer's slot ${name} was advanced on a primary`);
+    if (server.role === 'primary') return;
     if (isTemplateName(name)) this.#checkTemplate(server, name, to);
     else this.#checkPosition(server, name, to);
-    if (to > server.replayed) this.#broken('S1', server, `slot ${name} at ${formatLsn(to)}, past what is replayed`);
+    this.#check(
+      'withinReplayed',
+      server,
+      to > server.replayed && `slot ${name} at ${formatLsn(to)}, past what is replayed`,
+    );
   }
 
   movedIdle(server: PgServer, slot: LogicalPgSlot, from: Lsn, to: Lsn): void {
     this.#world.trace.add(server.name, `idle slot ${slot.name} ${formatLsn(from)} → ${formatLsn(to)}`);
     const consumer = this.#world.workload.consumers.get(slot.name);
     const isNobodys = slot.madeBy === 'agent' && consumer?.hasRead !== true;
-    if (!isNobodys && this.#always((past) => !past.moveIdle))
-      this.#broken('S1', server, `the consumer's slot ${slot.name} was moved`);
+    this.#check(
+      'onlyUnreadMoved',
+      server,
+      !isNobodys && this.#always((past) => !past.moveIdle) && `the consumer's slot ${slot.name} was moved`,
+    );
     if (consumer !== undefined && consumer.position < to) consumer.position = to;
   }
 
@@ -91,7 +102,11 @@ export class SlotChecks implements ServerChanges {
   templated(server: PgServer, slot: LogicalPgSlot, template: string): void {
     this.#world.trace.add(server.name, `slot ${slot.name} made from ${template} at ${formatLsn(slot.confirmed)}`);
     if (isTemplateName(slot.name)) return;
-    if (!isTemplateName(template)) this.#broken('S4', server, `slot ${slot.name} was made from the slot ${template}`);
+    this.#check(
+      'copiedFromTemplate',
+      server,
+      !isTemplateName(template) && `slot ${slot.name} was made from the slot ${template}`,
+    );
     this.#checkNew(server, slot);
   }
 
@@ -102,7 +117,11 @@ export class SlotChecks implements ServerChanges {
     this.#requireUsable(server, name);
     if (isTemplateName(name)) return;
     // One that was begun here before the server was promoted would be another one than the consumer's.
-    if (server.role === 'standby') this.#broken('S3', server, `slot ${name} was made at "now" on a standby`);
+    this.#check(
+      'noCreationOnStandby',
+      server,
+      server.role === 'standby' && `slot ${name} was made at "now" on a standby`,
+    );
     // A creation that ends on a server which was deposed meanwhile: that server is rewound or rebuilt, and no consumer
     // goes there.
     if (server === this.#world.ha.primary) this.#world.workload.follow(slot);
@@ -112,27 +131,38 @@ export class SlotChecks implements ServerChanges {
     this.#world.trace.add(server.name, `${type} slot ${name} dropped by the agent`);
     const slot = server.slots.get(name);
     if (slot === undefined) return;
-    if (this.#always((past) => past.pause)) this.#broken('S4', server, `slot ${name} dropped in pause`);
+    this.#check('noDropInPause', server, this.#always((past) => past.pause) && `slot ${name} dropped in pause`);
     if (server.role === 'primary' || slot.type === 'physical') {
       if (slot.type === 'logical' && !isTemplateName(name)) this.#past.removed(slot);
       this.#checkOwner(server, name);
       return;
     }
-    if (tableSyncSlotPattern.test(name)) this.#broken('S4', server, `table-sync slot ${name} was dropped`);
-    if (slot.own === 'now')
-      this.#broken('S4', server, `slot ${name}, which a consumer made on this standby for itself, was dropped`);
-    if (this.#always((past) => past.ignored.includes(name)))
-      this.#broken('S4', server, `ignored slot ${name} was dropped`);
-    if (this.#isNeeded(server, slot)) {
-      this.#broken('S4', server, `slot ${name} was dropped although it is followed and could be used`);
-    }
+    this.#check('tableSyncKept', server, tableSyncSlotPattern.test(name) && `table-sync slot ${name} was dropped`);
+    this.#check(
+      'consumersOwnKept',
+      server,
+      slot.own === 'now' && `slot ${name}, which a consumer made on this standby for itself, was dropped`,
+    );
+    this.#check(
+      'ignoredKept',
+      server,
+      this.#always((past) => past.ignored.includes(name)) && `ignored slot ${name} was dropped`,
+    );
+    this.#check(
+      'neededKept',
+      server,
+      this.#isNeeded(server, slot) && `slot ${name} was dropped although it is followed and could be used`,
+    );
   }
 
   marked(server: PgServer, slot: LogicalPgSlot, failover: boolean): void {
     this.#world.trace.add(server.name, `slot ${slot.name}: failover = ${String(failover)}`);
-    if (!failover) this.#broken('S4', server, `the mark of slot ${slot.name} was taken away`);
-    if (this.#always((past) => past.ignored.includes(slot.name)))
-      this.#broken('S4', server, `ignored slot ${slot.name} was marked`);
+    this.#check('markKept', server, !failover && `the mark of slot ${slot.name} was taken away`);
+    this.#check(
+      'ignoredUnmarked',
+      server,
+      this.#always((past) => past.ignored.includes(slot.name)) && `ignored slot ${slot.name} was marked`,
+    );
   }
 
   altered(server: PgServer, changes: readonly SettingChange[]): void {
@@ -140,8 +170,12 @@ export class SlotChecks implements ServerChanges {
     for (const { name, value } of changes) {
       this.#world.trace.add(server.name, `${name} = ${value ?? '(reset)'}`);
       // Where nothing is set, its answer to the first reset was lost.
-      if (value === null && !setByAgents.has(name) && altered.has(name))
-        this.#broken('S4', server, `${name}, which slotkeeper had not set, was reset`);
+      if (value === null)
+        this.#check(
+          'onlyOwnSettingReset',
+          server,
+          !setByAgents.has(name) && altered.has(name) && `${name}, which slotkeeper had not set, was reset`,
+        );
       if (value === null) setByAgents.delete(name);
       else setByAgents.add(name);
       this.#checkUnasked(server, name, value);
@@ -150,22 +184,33 @@ export class SlotChecks implements ServerChanges {
 
   stopped(server: PgServer): void {
     this.#world.trace.add(server.name, 'stopped for a file copy');
-    if (this.#always((past) => !mayRestart(past, this.#world.major)))
-      this.#broken('restart', server, 'it was stopped for a file copy, which is not allowed');
+    this.#check(
+      'restartAllowed',
+      server,
+      this.#always((past) => !mayRestart(past, this.#world.major)) &&
+        'it was stopped for a file copy, which is not allowed',
+    );
   }
 
   #checkUnasked(server: PgServer, name: AlterableSetting, value: string | null): void {
     if (name !== 'synchronized_standby_slots' || value === null) return;
-    if (this.#always((past) => past.gate === null))
-      this.#broken('gate', server, `${name} was set, nobody asked for it`);
+    this.#check(
+      'gateAskedFor',
+      server,
+      this.#always((past) => past.gate === null) && `${name} was set, nobody asked for it`,
+    );
   }
 
   /** `excused`: up to where its position is nobody's concern. */
   #checkNew(server: PgServer, slot: LogicalPgSlot, excused: Lsn = 0n): void {
     this.#requireUsable(server, slot.name);
     if (slot.confirmed > excused) this.#checkPosition(server, slot.name, slot.confirmed);
-    if (!slot.synced && this.#isNative(server, slot.name))
-      this.#broken('method', server, `slot ${slot.name} was made although PostgreSQL synchronises it`);
+    if (!slot.synced && this.#world.major >= 17)
+      this.#check(
+        'oneMethod',
+        server,
+        this.#isNative(server, slot.name) && `slot ${slot.name} was made although PostgreSQL synchronises it`,
+      );
   }
 
   /** Whether everybody has known for long enough that PostgreSQL keeps this slot on this standby. */
@@ -186,8 +231,11 @@ export class SlotChecks implements ServerChanges {
   }
 
   #checkTemplate(server: PgServer, name: string, to: Lsn): void {
-    if (to > this.#templateLsn)
-      this.#broken('S1', server, `${name} at ${formatLsn(to)}, templates may go to ${formatLsn(this.#templateLsn)}`);
+    this.#check(
+      'templateWithinLimit',
+      server,
+      to > this.#templateLsn && `${name} at ${formatLsn(to)}, templates may go to ${formatLsn(this.#templateLsn)}`,
+    );
   }
 
   #checkPosition(server: PgServer, name: string, to: Lsn): void {
@@ -199,17 +247,26 @@ export class SlotChecks implements ServerChanges {
       (furthest, each) => (each !== undefined && each > furthest ? each : furthest),
       0n,
     );
-    if (to > confirmed) {
-      this.#broken('S1', server, `slot ${name} at ${formatLsn(to)}, past the consumer's ${formatLsn(confirmed)}`);
-    }
+    this.#check(
+      'notPastConsumer',
+      server,
+      to > confirmed && `slot ${name} at ${formatLsn(to)}, past the consumer's ${formatLsn(confirmed)}`,
+    );
   }
 
   #requireUsable(server: PgServer, name: string): void {
     const { maxSlots } = server.setup;
-    if (server.unfitBecause !== null && server.logical(name) !== undefined) {
-      this.#broken('S7', server, `slot ${name} was made although the server is unfit: ${server.unfitBecause}`);
-    }
-    if (server.slots.size > maxSlots) this.#broken('S7', server, `more slots than max_replication_slots = ${maxSlots}`);
+    if (server.logical(name) !== undefined)
+      this.#check(
+        'onlyOnFitServer',
+        server,
+        server.unfitBecause !== null && `slot ${name} was made although the server is unfit: ${server.unfitBecause}`,
+      );
+    this.#check(
+      'withinSlotLimit',
+      server,
+      server.slots.size > maxSlots && `more slots than max_replication_slots = ${maxSlots}`,
+    );
   }
 
   /** What is dropped on a primary, and of physical slots (S4). */
@@ -226,9 +283,17 @@ export class SlotChecks implements ServerChanges {
     const isMembers = this.#world.members.some((member) => slotNameFromMemberName(member.name) === name);
     const holdsXmin = slot.type === 'physical' && (slot.xmin !== null || slot.catalogXmin !== null);
     if (server.role === 'standby' && isMembers && holdsXmin) return;
-    if (slot.madeBy !== 'agent') this.#broken('S4', server, `slot ${name}, which somebody else made, was dropped`);
-    if (this.#always((past) => past.logical.has(name) || past.physical.includes(name)))
-      this.#broken('S4', server, `declared slot ${name} was dropped`);
+    this.#check(
+      'onlyOwnDropped',
+      server,
+      slot.madeBy !== 'agent' && `slot ${name}, which somebody else made, was dropped`,
+    );
+    this.#check(
+      'declaredKept',
+      server,
+      this.#always((past) => past.logical.has(name) || past.physical.includes(name)) &&
+        `declared slot ${name} was dropped`,
+    );
   }
 
   /** Whether a slot of a standby would serve its consumer after a promotion, and everybody has known for long enough. */
@@ -258,7 +323,7 @@ export class SlotChecks implements ServerChanges {
     return this.#world.time.nowMs() - Math.max(since, promotedAtMs) > this.#world.knowledgeMs();
   }
 
-  #broken(rule: Rule, server: PgServer, what: string): void {
-    this.#fail(new Violation(rule, `${server.name}: ${what}`));
+  #check(invariant: Invariant, server: PgServer, wrong: string | false): void {
+    this.#judge.check(invariant, wrong !== false && `${server.name}: ${wrong}`);
   }
 }

@@ -93,12 +93,12 @@ export class SlotPast {
     });
   }
 
-  /** A loss that `slot_history` says nothing of; null = every one is on record. */
-  unrecorded(history: readonly SlotHistoryEntry[]): Loss | null {
+  /** The losses that `slot_history` must record. */
+  losses(): readonly Loss[] {
     const { config, ha } = this.#world;
     // A slot that nobody declared and somebody dropped on purpose is just gone.
     const losses = this.#losses.filter(({ slot }) => ha.primary.slots.has(slot) || config.logical.has(slot));
-    return [...losses, ...this.#left, ...this.#invalidated()].find((loss) => !isRecorded(loss, history)) ?? null;
+    return [...losses, ...this.#left, ...this.#invalidated()];
   }
 
   /** Whether an agent can tell the slot from the one before: it runs, or its ledger would know the slot (N1). */

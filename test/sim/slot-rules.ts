@@ -3,6 +3,7 @@ import { decodeStatus } from '../../src/consul/codec/status.ts';
 import type { SlotHistoryEntry } from '../../src/domain/cluster.ts';
 import { formatLsn } from '../../src/domain/lsn.ts';
 import type { Commit } from './consul-state.ts';
+import type { Judge } from './judge.ts';
 import type { PgServer } from './pg-server.ts';
 import type { LogicalPgSlot } from './pg-slot.ts';
 import type { ServerChanges } from './server-changes.ts';
@@ -11,7 +12,6 @@ import { SlotChecks } from './slot-checks.ts';
 import { isRecorded, type Loss, SlotPast } from './slot-past.ts';
 import type { SlotMember, SlotWorld } from './slot-world.ts';
 import { VerdictChecks } from './verdict-checks.ts';
-import { Violation } from './violation.ts';
 import type { Consumer } from './workload.ts';
 
 /** How long a slot that could move may stand still while everything works, whatever other slots do (S5). */
@@ -31,15 +31,15 @@ export class SlotRules {
   readonly #verdicts: VerdictChecks;
   /** The keys that only the leader writes (S6). */
   readonly #leaderKeys: ReadonlySet<string>;
-  readonly #fail: (violation: Violation) => void;
+  readonly #judge: Judge;
   readonly #still = new Map<string, { position: bigint; sinceMs: number }>();
 
-  constructor(world: SlotWorld, fail: (violation: Violation) => void, moreLeaderKeys: readonly string[] = []) {
+  constructor(world: SlotWorld, judge: Judge, moreLeaderKeys: readonly string[] = []) {
     this.#world = world;
-    this.#fail = fail;
+    this.#judge = judge;
     this.#past = new SlotPast(world);
-    this.#slots = new SlotChecks(world, this.#past, fail);
-    this.#verdicts = new VerdictChecks(world, fail);
+    this.#slots = new SlotChecks(world, this.#past, judge);
+    this.#verdicts = new VerdictChecks(world, judge);
     this.#leaderKeys = new Set([simKeys.status, simKeys.history, simKeys.slotHistory, ...moreLeaderKeys]);
     this.changes = this.#slots;
   }
@@ -47,8 +47,11 @@ export class SlotRules {
   /** A slot begins on the primary; `before`: whoever read from the one that had its name. */
   began(slot: LogicalPgSlot, before: Consumer | undefined): void {
     const loss = this.#past.began(slot, before);
-    if (loss === null || this.consulLostData || isRecorded(loss, this.#written)) return;
-    this.#fail(new Violation('S3', `${lossText(loss)} was not on record when the slot was made anew`));
+    if (loss === null || this.consulLostData) return;
+    this.#judge.check(
+      'lossRecordedFirst',
+      !isRecorded(loss, this.#written) && `${lossText(loss)} was not on record when the slot was made anew`,
+    );
   }
 
   promoting(server: PgServer, old: PgServer | null): void {
@@ -68,14 +71,18 @@ export class SlotRules {
       this.#verdicts.checkMemory(member);
       this.#verdicts.checkPublished(member);
       this.#checkStandstill(member);
-      if (member.server.panic !== null) this.#fail(new Violation('server', `${member.name}: ${member.server.panic}`));
+      if (member.server.panic !== null) this.#judge.check('noPanic', `${member.name}: ${member.server.panic}`);
     }
   }
 
   /** S3: what a consumer lost and nothing says; null = all of it is on record. */
   unrecordedGap(): string | null {
-    const loss = this.consulLostData ? null : this.#past.unrecorded(this.#written);
-    return loss === null ? null : `S3: ${lossText(loss)} has no gap record`;
+    const losses = this.consulLostData ? [] : this.#past.losses();
+    const loss = losses.find((each) => !isRecorded(each, this.#written));
+    if (loss !== undefined) return `S3: ${lossText(loss)} has no gap record`;
+    // An unrecorded loss is a violation only when the caller's time is up.
+    if (losses.length > 0) this.#judge.check('lossRecorded', false);
+    return null;
   }
 
   committed(commit: Commit): void {
@@ -86,8 +93,10 @@ export class SlotRules {
         this.#written.push(...(decodeSlotHistory(entry?.value ?? '', () => undefined) ?? []));
       if (!this.#leaderKeys.has(key) || entry === null || commit.by === null) continue;
       const holder = state.ownerOf(state.keys.get(simKeys.leader)?.session ?? null);
-      if (holder === commit.by) continue;
-      this.#fail(new Violation('S6', `${commit.by} wrote ${key}, while ${holder ?? 'nobody'} holds the leader key`));
+      this.#judge.check(
+        'onlyLeaderWrites',
+        holder !== commit.by && `${commit.by} wrote ${key}, while ${holder ?? 'nobody'} holds the leader key`,
+      );
     }
   }
 
@@ -124,8 +133,12 @@ export class SlotRules {
         slot.restart >= server.oldestWal;
       if (!couldMove || before === undefined || before.position !== slot.confirmed) {
         this.#still.set(key, { position: slot.confirmed, sinceMs: now });
-      } else if (now - before.sinceMs > standstillMs) {
-        this.#fail(new Violation('S5', `slot ${slot.name} on ${member.name} has stood still for ${standstillMs} ms`));
+      } else {
+        const isStuck = now - before.sinceMs > standstillMs;
+        this.#judge.check(
+          'noStandstill',
+          isStuck && `slot ${slot.name} on ${member.name} has stood still for ${standstillMs} ms`,
+        );
       }
     }
   }

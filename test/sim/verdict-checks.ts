@@ -4,10 +4,10 @@ import type { KvEntry } from '../../src/consul/port.ts';
 import type { Member as MemberValue } from '../../src/domain/cluster.ts';
 import type { Lsn } from '../../src/domain/lsn.ts';
 import type { SlotVerdict } from '../../src/domain/slot.ts';
+import type { Judge } from './judge.ts';
 import { type Flaw, flawOf } from './oracle.ts';
 import { simKeys } from './sim-agent.ts';
 import type { SlotMember, SlotWorld } from './slot-world.ts';
-import { Violation } from './violation.ts';
 
 /** A standby's chain that was changed by the HA manager is seen at the next look, and said at the next write. */
 const chainReactionMs = 4_000;
@@ -19,20 +19,20 @@ const members = new WeakMap<KvEntry, MemberValue | null>();
 /** S2: whoever says `ready`, in memory or in its member key, is right. */
 export class VerdictChecks {
   readonly #world: SlotWorld;
-  readonly #fail: (violation: Violation) => void;
+  readonly #judge: Judge;
   readonly #wrongSinceMs = new Map<string, { readonly kind: Flaw['kind']; readonly atMs: number }>();
   readonly #cutOffAtMs = new Map<string, number>();
 
-  constructor(world: SlotWorld, fail: (violation: Violation) => void) {
+  constructor(world: SlotWorld, judge: Judge) {
     this.#world = world;
-    this.#fail = fail;
+    this.#judge = judge;
   }
 
   /** What the agent of this member believes at this moment. */
   checkMemory(member: SlotMember): void {
     const run = member.agent;
     if (run?.turn == null || !run.life.alive || member.server.role === 'primary') return;
-    this.#judge(member, 'in memory', run.turn.view.verdicts, 0);
+    this.#checkVerdicts(member, 'in memory', run.turn.view.verdicts, 0);
   }
 
   /** What its member key says; a key whose agent is gone goes away with its session and promises nothing meanwhile. */
@@ -44,15 +44,23 @@ export class VerdictChecks {
     const value = entry?.session == null ? null : memberIn(entry);
     if (value === null) return;
     const sinceMs = now - (this.#cutOffAtMs.get(member.name) ?? -Infinity);
-    this.#judge(member, 'published', sinceMs < publicationMs ? [] : [...value.slots.values()], publicationMs);
+    this.#checkVerdicts(member, 'published', sinceMs < publicationMs ? [] : [...value.slots.values()], publicationMs);
   }
 
   /** `extraMs` is allowed on top of what the kind of flaw allows. */
-  #judge(member: SlotMember, where: string, verdicts: readonly SlotVerdict[], extraMs: number): void {
+  #checkVerdicts(
+    member: SlotMember,
+    where: 'in memory' | 'published',
+    verdicts: readonly SlotVerdict[],
+    extraMs: number,
+  ): void {
+    const invariant = where === 'published' ? 'publishedReadyIsTrue' : 'readyIsTrue';
     for (const { slot, type, verdict } of verdicts) {
       const key = `${member.name} ${slot} ${where}`;
-      const flaw = type === 'logical' && verdict.kind === 'ready' ? this.#flaw(member, slot) : null;
+      const isReady = type === 'logical' && verdict.kind === 'ready';
+      const flaw = isReady ? this.#flaw(member, slot) : null;
       if (flaw === null) {
+        if (isReady) this.#judge.check(invariant, false);
         this.#wrongSinceMs.delete(key);
         continue;
       }
@@ -62,7 +70,7 @@ export class VerdictChecks {
       const since = before?.kind === flaw.kind ? before.atMs : now;
       this.#wrongSinceMs.set(key, { kind: flaw.kind, atMs: since });
       if (now - since < this.#allowedMs(member, flaw) + extraMs) continue;
-      this.#fail(new Violation('S2', `${member.name} says ${where} that ${slot} is ready, but ${flaw.what}`));
+      this.#judge.check(invariant, `${member.name} says ${where} that ${slot} is ready, but ${flaw.what}`);
     }
   }
 

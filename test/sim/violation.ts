@@ -1,6 +1,6 @@
 /**
- * A rule of `src/plan/SPEC.md` that was broken; that two mechanisms kept one slot, that the gate was not what was asked for,
- * that a standby was restarted without leave; or something that must never happen at all.
+ * A rule of `src/plan/SPEC.md` or `src/plan/LEADERSHIP-SPEC.md`, or a group of invariants that has no number there.
+ * `invariants.ts` lists what belongs to each.
  */
 export type Rule =
   | 'S1'
@@ -17,16 +17,18 @@ export type Rule =
   | 'liveness'
   | 'loop'
   | 'bug'
-  | 'server';
+  | 'server'
+  | 'two primaries'
+  | 'lost write'
+  | 'overlap'
+  | 'divergence'
+  | 'term'
+  | 'restless'
+  | 'outcome'
+  | 'transition';
 
-export class Violation extends Error {
-  override readonly name = 'Violation';
+export interface Violation {
   readonly rule: Rule;
-  readonly what: string;
-
-  constructor(rule: Rule, what: string) {
-    super(`${rule}: ${what}`);
-    this.rule = rule;
-    this.what = what;
-  }
+  /** Begins with the rule. */
+  readonly message: string;
 }

@@ -4,13 +4,13 @@ import { formatLsn } from '../../../src/domain/lsn.ts';
 import { leadershipOf, type LeadershipState } from '../../../src/plan/lead/states.ts';
 import { transitions } from '../../../src/plan/lead/transitions.ts';
 import { unfinishedSlots } from '../at-rest.ts';
+import { Judge } from '../judge.ts';
 import type { PgServer } from '../pg-server.ts';
 import { type AgentRun, simKeys } from '../sim-agent.ts';
 import { SlotRules } from '../slot-rules.ts';
 import type { Violation } from '../violation.ts';
 import type { Host } from './host.ts';
 import { traceLead } from './lead-trace.ts';
-import { type LeadRule, LeadViolation } from './lead-violation.ts';
 import type { LeadWitness, LeadWorld } from './lead-world.ts';
 import { brokenOverlap } from './quorum-overlap.ts';
 
@@ -19,7 +19,7 @@ const sampleMs = 250;
 
 /** All rules of leadership and of slots, checked while a history runs. The first violation stays. */
 export class LeadChecks {
-  violation: LeadViolation | null = null;
+  readonly judge: Judge;
   readonly #world: LeadWorld;
   readonly #slots: SlotRules;
   readonly #told = new Map<string, string>();
@@ -29,24 +29,19 @@ export class LeadChecks {
   readonly #leadership = new WeakMap<AgentRun, LeadershipState>();
   /** The member that last accepted writes. */
   #last: string | null = null;
+  #hasLeaderChanged = false;
   readonly #deposed = new Map<string, number>();
 
   constructor(world: LeadWorld) {
     this.#world = world;
-    const fail = (violation: Violation): void => {
-      this.#fail(new LeadViolation(violation.rule, violation.what));
-    };
-    this.#slots = new SlotRules(world.slots, fail, [simKeys.terms, simKeys.sync, simKeys.failsafe]);
+    this.judge = new Judge((violation) => {
+      world.trace.add('checks', `VIOLATION ${violation.message}`);
+    });
+    this.#slots = new SlotRules(world.slots, this.judge, [simKeys.terms, simKeys.sync, simKeys.failsafe]);
   }
 
-  fail(rule: LeadRule, what: string): void {
-    this.#fail(new LeadViolation(rule, what));
-  }
-
-  #fail(violation: LeadViolation): void {
-    if (this.violation !== null) return;
-    this.violation = violation;
-    this.#world.trace.add('checks', `VIOLATION ${violation.message}`);
+  get violation(): Violation | null {
+    return this.judge.violation;
   }
 
   witness(): LeadWitness {
@@ -54,8 +49,8 @@ export class LeadChecks {
       writable: (host, term) => {
         this.#writable(host, term);
       },
-      diverged: (standby, upstream) => {
-        this.#diverged(standby, upstream);
+      followed: (standby, upstream, isDiverged) => {
+        this.#followed(standby, upstream, isDiverged);
       },
       slots: this.#slots.changes,
       began: (slot, before) => {
@@ -72,8 +67,8 @@ export class LeadChecks {
         this.#checkTransition(run);
       },
       bug: (name, error) => {
-        this.fail(
-          'bug',
+        this.judge.check(
+          'noCrash',
           `the agent of ${name} fell over: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
         );
       },
@@ -84,12 +79,16 @@ export class LeadChecks {
     this.#checkSlots();
     const { members } = this.#world;
     const writable = members.filter(({ host }) => host.isWritable);
-    if (writable.length > 1)
-      this.fail('two primaries', `${writable.map(({ name }) => name).join(' and ')} accept writes`);
+    if (writable.length > 1 || (writable.length === 1 && this.#hasLeaderChanged))
+      this.judge.check(
+        'onePrimary',
+        writable.length > 1 && `${writable.map(({ name }) => name).join(' and ')} accept writes`,
+      );
     const overlap = brokenOverlap(this.#world);
-    if (overlap !== null) this.fail('overlap', overlap);
+    if (overlap !== null) this.judge.check('quorumOverlaps', overlap);
     const mixed = members.find(({ host }) => host.isMixed && host.server.state === 'up');
-    if (mixed !== undefined) this.fail('divergence', `the data of ${mixed.name} is of two lines`);
+    if (mixed !== undefined || this.#world.tally.counts.has('rewinds'))
+      this.judge.check('rewoundToOneLine', mixed !== undefined && `the data of ${mixed.name} is of two lines`);
   }
 
   #checkSlots(): void {
@@ -149,19 +148,25 @@ export class LeadChecks {
     }
     this.#countTakeover(host.name);
     for (const [branch, lsn] of writers.acknowledged) {
-      if (server.branch.contains(branch, lsn)) continue;
-      this.fail('lost write', `${host.name} leads without ${formatLsn(lsn)} of timeline ${branch.timeline}`);
+      this.judge.check(
+        'noLostWrite',
+        !server.branch.contains(branch, lsn) &&
+          `${host.name} leads without ${formatLsn(lsn)} of timeline ${branch.timeline}`,
+      );
     }
     for (const { slot, position } of this.#world.slots.workload.consumers.values()) {
-      if (server.logical(slot) === undefined || position <= server.branch.end) continue;
+      if (server.logical(slot) === undefined) continue;
       const ahead = position - server.branch.end;
-      this.fail('S9', `${host.name} accepts writes ${ahead} bytes before the position of the consumer of ${slot}`);
+      this.judge.check(
+        'consumerNotAhead',
+        ahead > 0n && `${host.name} accepts writes ${ahead} bytes before the position of the consumer of ${slot}`,
+      );
     }
     const listed = decodeTerms(consul.state.keys.get(simKeys.terms)?.value ?? '[]', () => undefined) ?? [];
     const isKnown = listed.some((each) => each.term === term && each.leader === host.name);
     // A bootstrap comes before the first term.
-    if (!isKnown && listed.length > 0)
-      this.fail('term', `${host.name} accepts writes under term ${term}, which is not listed`);
+    if (listed.length > 0)
+      this.judge.check('termListed', !isKnown && `${host.name} accepts writes under term ${term}, which is not listed`);
   }
 
   /** The election that follows takes time, and would hide an eviction that is slightly early. */
@@ -170,13 +175,15 @@ export class LeadChecks {
     if (record?.state !== 'evicted') return;
     this.#world.tally.count('evictions');
     const writer = this.#world.members.find(({ host }) => host.isWritable && host.term?.term === record.term);
-    if (writer !== undefined) this.fail('two primaries', `${writer.name} is evicted while it accepts writes`);
+    this.judge.check('noWriterEvicted', writer !== undefined && `${writer.name} is evicted while it accepts writes`);
   }
 
   #countTakeover(name: string): void {
     const { consul, tally } = this.#world;
-    if (this.#last !== null && this.#last !== name)
+    if (this.#last !== null && this.#last !== name) {
       tally.count(consul.state.keys.has(simKeys.failover) ? 'switchovers' : 'failovers');
+      this.#hasLeaderChanged = true;
+    }
     this.#last = name;
   }
 
@@ -185,8 +192,11 @@ export class LeadChecks {
     if (run.turn === null) return;
     const [from, to] = [this.#leadership.get(run) ?? 'unknown', leadershipOf(run.turn.view)];
     this.#leadership.set(run, to);
-    if (from !== to && transitions[from][to] === null)
-      this.fail('transition', `${run.name} went from ${from} to ${to}, which its table excludes`);
+    if (from !== to)
+      this.judge.check(
+        'transitionAllowed',
+        transitions[from][to] === null && `${run.name} went from ${from} to ${to}, which its table excludes`,
+      );
   }
 
   #countDeposed({ name, turn }: AgentRun): void {
@@ -196,10 +206,12 @@ export class LeadChecks {
     if (deposed.why !== 'released') this.#world.tally.count(`terms that were over by their ${deposed.why}`);
   }
 
-  #diverged(standby: PgServer, upstream: PgServer): void {
-    this.fail(
-      'divergence',
-      `${standby.name} follows ${upstream.name} with other WAL up to ${formatLsn(standby.received)}, timeline ${standby.branch.timeline}`,
+  #followed(standby: PgServer, upstream: PgServer, isDiverged: boolean): void {
+    if (!isDiverged && upstream.branch.timeline === 1) return;
+    this.judge.check(
+      'noDivergedStandby',
+      isDiverged &&
+        `${standby.name} follows ${upstream.name} with other WAL up to ${formatLsn(standby.received)}, timeline ${standby.branch.timeline}`,
     );
   }
 }

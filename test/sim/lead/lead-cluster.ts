@@ -14,16 +14,16 @@ export class LeadCluster extends PgCluster {
   readonly hosts = new Map<string, Host>();
   /** Servers that do not reach each other. */
   readonly apart = new Pairs();
-  readonly #diverged: (standby: PgServer, upstream: PgServer) => void;
+  readonly #followed: (standby: PgServer, upstream: PgServer, isDiverged: boolean) => void;
 
   constructor(
     time: VirtualTime,
     random: Random,
     told: (server: PgServer, what: string) => void,
-    diverged: (standby: PgServer, upstream: PgServer) => void,
+    followed: (standby: PgServer, upstream: PgServer, isDiverged: boolean) => void,
   ) {
     super(time, random, told);
-    this.#diverged = diverged;
+    this.#followed = followed;
   }
 
   addHost(host: Host): void {
@@ -42,11 +42,9 @@ export class LeadCluster extends PgCluster {
     const refusal = refusalByNumber(standby, upstream);
     if (refusal !== null) return refusal;
     if (standby.received < upstream.oldestWal) return 'requested WAL segment has been removed';
-    if (!upstream.branch.contains(standby.branch, standby.received)) {
-      this.#diverged(standby, upstream);
-      return 'it has diverged and cannot know';
-    }
-    return null;
+    const isDiverged = !upstream.branch.contains(standby.branch, standby.received);
+    this.#followed(standby, upstream, isDiverged);
+    return isDiverged ? 'it has diverged and cannot know' : null;
   }
 
   /** Whether no connection between the two servers works. */

@@ -148,7 +148,7 @@ export async function play(world: LeadWorld, random: Random, scene: LeadScene, c
   scene.happens(world, random);
   await run(world.time.nowMs() + scene.lastsMs);
   const wrong = checks.violation === null && end !== null ? end() : null;
-  if (wrong !== null) checks.fail('outcome', wrong);
+  if (wrong !== null) checks.judge.check('sceneOutcome', wrong);
 }
 
 async function calm(world: LeadWorld, checks: LeadChecks, run: RunUntil): Promise<void> {
@@ -175,8 +175,8 @@ async function comeToRest(
   const endMs = world.time.nowMs() + withinMs;
   while (checks.violation === null) {
     const left = unfinished();
+    if (left === null || world.time.nowMs() >= endMs) checks.judge.check('comesToRest', left ?? false);
     if (left === null) return;
-    if (world.time.nowMs() >= endMs) checks.fail('liveness', left);
     await run(world.time.nowMs() + lookEveryMs);
   }
 }
@@ -191,8 +191,9 @@ async function stayStill(world: LeadWorld, checks: LeadChecks, run: RunUntil): P
     await run(world.time.nowMs() + stillMs);
     const after = world.members.map(({ host }) => host.epoch).join();
     const left = checks.unfinished();
-    if (before === after && left === null) return;
-    if (round === mostRounds) checks.fail('restless', left ?? 'a server was started, stopped or promoted');
+    const wrong = left ?? (before !== after && 'a server was started, stopped or promoted');
+    if (wrong === false || round === mostRounds) checks.judge.check('staysAtRest', wrong);
+    if (wrong === false) return;
   }
 }
 

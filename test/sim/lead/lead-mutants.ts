@@ -31,9 +31,9 @@ import type { LeadMemory, View } from '../../../src/view/view.ts';
 import { sessionSpec } from '../../../src/watch/session-spec.ts';
 import { keepSession } from '../../../src/watch/session.ts';
 import { replace } from '../breakable.ts';
+import type { Rule } from '../violation.ts';
 import type { LeadSceneName } from './lead-scenes.ts';
 import { leadSlotMutants } from './lead-slot-mutants.ts';
-import type { LeadRule } from './lead-violation.ts';
 import type { LeadSabotage } from './lead-world.ts';
 import { electionMutants } from './election-mutants.ts';
 import { basicLease, leaseMutants } from './lease-mutants.ts';
@@ -47,7 +47,7 @@ export interface LeadMutant {
   /** As in `mutants.ts`. */
   readonly firstSeed?: number;
   readonly scene: LeadSceneName;
-  readonly finds: readonly LeadRule[];
+  readonly finds: readonly Rule[];
   /** Replaces what the rule is made of in the agent. */
   readonly breaks?: () => void;
   /** What is taken away around the agent: also a layer of protection above or beneath the one that is to be seen by itself. */

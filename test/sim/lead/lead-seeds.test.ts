@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { rarePremises, sweepSizes } from '../invariants.ts';
 import { runSeeds, summary } from '../many-seeds.ts';
 import { seedsOf } from '../seed-range.ts';
 import { expectedInSweep } from './lead-histories.ts';
@@ -13,7 +14,7 @@ const wantedSeed = process.env['SLOTKEEPER_LEAD_SEED'];
 const wantedSeeds = process.env['SLOTKEEPER_LEAD_SEEDS'];
 
 /** Without a wish. Seeds are the same everywhere; more of them are run by SLOTKEEPER_LEAD_SEEDS=10000 npm run test:sim. */
-const everythingIn = 120;
+const everythingIn = sweepSizes.lead;
 /** What does not happen in all the usual histories together can't be said to be looked at. */
 const leastTimes = 1;
 const leastOfEachKind = 1;
@@ -34,6 +35,7 @@ if (wantedSeed !== undefined) {
     if (done.violation !== null) expect.fail(done.violation);
     // Whoever wishes for a few seeds, or for a scene, does not get everything.
     if (seeds.to - seeds.from + 1 < everythingIn || wantedScene() !== null) return;
+    expect(rarePremises('lead', done.counts)).toEqual([]);
     expect(absentKinds(done.counts, leastOfEachKind)).toEqual([]);
     expect(expectedInSweep.filter((what) => (done.counts.get(what) ?? 0) < leastTimes)).toEqual([]);
   });

@@ -36,7 +36,7 @@ import { Writers } from './writers.ts';
 export interface LeadWitness extends SlotWitness {
   readonly slots: ServerChanges;
   readonly writable: (host: Host, term: number) => void;
-  readonly diverged: (standby: PgServer, upstream: PgServer) => void;
+  readonly followed: (standby: PgServer, upstream: PgServer, isDiverged: boolean) => void;
   readonly turned: (run: AgentRun) => void;
   readonly bug: (name: string, error: unknown) => void;
 }
@@ -148,8 +148,8 @@ export class LeadWorld {
       (server, what) => {
         this.trace.add(server.name, what);
       },
-      (standby, upstream) => {
-        this.#witness.diverged(standby, upstream);
+      (standby, upstream, isDiverged) => {
+        this.#witness.followed(standby, upstream, isDiverged);
       },
     );
     const config = someConfig(random.fork());

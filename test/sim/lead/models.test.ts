@@ -20,8 +20,8 @@ async function cluster() {
     time,
     random.fork(),
     () => undefined,
-    (standby, upstream) => {
-      diverged.push(`${standby.name} from ${upstream.name}`);
+    (standby, upstream, isDiverged) => {
+      if (isDiverged) diverged.push(`${standby.name} from ${upstream.name}`);
     },
   );
   const run = async (ms: number): Promise<void> => {

@@ -9,10 +9,11 @@ export function subsets<T>(items: readonly T[], size: number): readonly (readonl
 }
 
 /**
- * Checks quorum commit by enumeration, without the agent's arithmetic; null = it holds. Each set of standbys that can elect a
+ * Checks quorum commit by enumeration, without the agent's arithmetic. Each set of standbys that can elect a
  * leader must overlap each set that can acknowledge a commit now, and must have every commit that was acknowledged before.
+ * False = it holds; null = quorum commit is not in effect.
  */
-export function brokenOverlap(world: LeadWorld): string | null {
+export function brokenOverlap(world: LeadWorld): string | false | null {
   const text = world.consul.state.keys.get(simKeys.sync)?.value ?? '';
   const primary = world.members.find(({ host }) => host.isWritable)?.host;
   const setting = primary?.synchronousStandbyNames ?? '';
@@ -34,5 +35,5 @@ export function brokenOverlap(world: LeadWorld): string | null {
       return `[${voters.join()}] can elect, and [${apart.join()}] can acknowledge by '${setting}'`;
     if (voters.every(lacksCommits)) return `[${voters.join()}] can elect, and none has all acknowledged commits`;
   }
-  return null;
+  return false;
 }

@@ -1,15 +1,15 @@
 import type { Counts } from '../tally.ts';
+import type { Violation } from '../violation.ts';
 import { LeadChecks } from './lead-checks.ts';
 import { play, type RunUntil, wholeHistory } from './lead-histories.ts';
 import type { LeadScene } from './lead-scenes.ts';
-import type { LeadViolation } from './lead-violation.ts';
 import { type LeadSabotage, LeadWorld } from './lead-world.ts';
 
 export interface LeadReport {
   readonly seed: number;
   /** What kind of cluster it was. */
   readonly cluster: string;
-  readonly violation: LeadViolation | null;
+  readonly violation: Violation | null;
   readonly events: number;
   readonly virtualMs: number;
   /** What happened, and how often. */
@@ -62,6 +62,7 @@ export async function runLeadSeed(
   else await play(world, random, scene, checks, run);
   for (const member of world.members) world.killAgent(member);
   await new Promise((resolve) => setImmediate(resolve));
+  for (const invariant of checks.judge.checked) world.tally.count(invariant);
   const { config } = world;
   return {
     seed,
