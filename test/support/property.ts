@@ -21,7 +21,7 @@ export function met(premise: string): void {
 
 /** `fc.assert`, which also fails if too few cases put the property to the test. */
 export function assertProperty<Values>(
-  property: fc.IPropertyWithHooks<Values>,
+  property: fc.IProperty<Values>,
   minimum: Minimum,
   { numRuns = 100, examples = [] }: Pick<fc.Parameters<Values>, 'numRuns' | 'examples'> = {},
 ): void {
@@ -30,16 +30,16 @@ export function assertProperty<Values>(
   if (minimums.length === 0 || minimums.some((times) => times < 1)) throw new RangeError('a minimum is at least 1');
   const counts = new Map<string, number>();
   let assertionsBefore = 0;
-  property.beforeEach(() => {
+  const before = fc.beforeEach(() => {
     premisesOfCase.clear();
     if (typeof minimum !== 'object') met(anyAssertion);
     assertionsBefore = expect.getState().assertionCalls;
   });
-  property.afterEach(() => {
+  const after = fc.afterEach(() => {
     if (expect.getState().assertionCalls === assertionsBefore) return;
     for (const premise of premisesOfCase) counts.set(premise, (counts.get(premise) ?? 0) + 1);
   });
-  fc.assert(property, { seed, numRuns, examples });
+  fc.assert(property, { seed, numRuns, examples, plugins: [before, after] });
   // Thrown, because an `expect` here would make a property without assertions look as if it had one.
   for (const premise of new Set([...Object.keys(least), ...counts.keys()])) {
     const [times, wanted] = [counts.get(premise) ?? 0, least[premise]];

@@ -35,7 +35,10 @@ test.each<Minimum>([0, {}, { even: 0 }])('%j is refused as a minimum', (minimum)
 });
 
 test('a counterexample fails the property', () => {
-  expect(checking(1, (digit) => void expect(digit).not.toBe(7))).toThrow('Counterexample: [7]');
+  const isNotSeven = (digit: number): void => {
+    expect(digit).not.toBe(7);
+  };
+  expect(checking(1, isNotSeven)).toThrow('Counterexample: [7]');
 });
 
 test('no property is run without a minimum', () => {
