@@ -243,22 +243,20 @@ export function isOlderThanSource(
 /** What a missing followed slot waits for; null = nothing that is known. */
 function missingBecause(view: View, look: ServerLook, followed: FollowedSlot): Reason | null {
   const skipped = view.memory.copies.get(followed.name)?.skipped ?? null;
+  const copyError = view.failures.get('copy_slots')?.message ?? null;
   if (methodOf(view, look, followed) === 'template') {
     const answer = templateFor(look, followed);
     if (answer.kind === 'making') return answer.why;
     if (answer.kind === 'newer') {
       const may = mayRestartFor(view, look) ? 'allowed' : 'not_allowed';
-      return {
-        ...answer.why,
-        code: 'older_than_template_waits',
-        fileCopy: skipped === null ? may : { failed: skipped },
-      };
+      const error = skipped ?? (may === 'allowed' ? copyError : null);
+      return { ...answer.why, code: 'older_than_template_waits', fileCopy: error === null ? may : { failed: error } };
     }
     return failed(view.failures.get(`copy_from_template:${followed.name}`)?.message ?? null);
   }
   if (skipped !== null) return failed(skipped);
   if (!mayRestartFor(view, look)) return { code: 'restart_not_allowed' };
-  return failed(view.failures.get('copy_slots')?.message ?? null);
+  return failed(copyError);
 }
 
 function failed(message: string | null): Reason | null {

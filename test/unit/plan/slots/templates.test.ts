@@ -16,6 +16,7 @@ import {
   later,
   reports,
   statusKey,
+  aFailure,
 } from '../../../support/situations.ts';
 import {
   aPosition,
@@ -33,6 +34,7 @@ import {
   sessionOf,
   someKeys,
 } from '../../../support/turns.ts';
+import { verdictsOf } from '../../../../src/view/slots/verdict.ts';
 
 const shop = templateName('shop');
 
@@ -283,6 +285,14 @@ describe('a slot made from a template', () => {
     const seen = after(view, [{ kind: 'look', startedAtMs: nowMs + 50, look }]);
     expect(kindsOf(later(seen, 9_000))).not.toContain('take_turn');
     expect(kindsOf(later(seen, 11_000))).toContain('take_turn');
+  });
+
+  test('names the error of a file copy that has failed', () => {
+    const failures = new Map([['copy_slots', aFailure({ message: 'password authentication failed' })]]);
+    const view = standby({ ...old, config: auto({ restart: 'allow' }) });
+    expect(verdictsOf({ ...view, failures })).toMatchObject([
+      { verdict: { reason: { cause: { fileCopy: { failed: 'password authentication failed' } } } } },
+    ]);
   });
 
   test('is waited for by the template while its consumer moves, and not for longer', () => {
