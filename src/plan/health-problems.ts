@@ -48,7 +48,7 @@ function loginFix(trouble: ServerTrouble | null): string {
   if (trouble === 'timeout')
     return "the server does not answer in time: check its load, its storage, and locks that block the agent's queries";
   if (trouble === 'not_running')
-    return "correct postgresql.listen in the agent's file, or the server's listen_addresses and port";
+    return "correct postgresql.listen in the agent's file and restart the agent, or correct the server's listen_addresses and port";
   const what =
     trouble === 'refused'
       ? "pg_hba.conf, the role, the connection limit, or postgresql.authentication in the agent's file"

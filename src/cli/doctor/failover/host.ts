@@ -19,7 +19,9 @@ export async function hostFindings({ name, postgresql }: AgentConfig): Promise<r
   const findings: Finding[] = [];
   if (tools.length > 0) {
     const found = `a rejoin needs ${listed(tools)}, which ${binDir === null ? 'the PATH does' : `${binDir} and the PATH do`} not have`;
-    findings.push(warning(name, found, "install them, or correct postgresql.bin_dir in the agent's file"));
+    findings.push(
+      warning(name, found, "install them, or correct postgresql.bin_dir in the agent's file and restart the agent"),
+    );
   }
   const guards = ['sh', 'timeout'].filter((program) => !isInstalled(program, ['/usr/bin', '/bin', ...path]));
   if (guards.length > 0)

@@ -35,7 +35,7 @@ export function loginFix({ from, to, user, database, passwordFix }: Attempt, fai
     return `${there}: ${add} (the line must precede any that rejects this login), then \`SELECT pg_reload_conf();\``;
   }
   if (failure.trouble === 'not_running' || failure.trouble === 'timeout')
-    return `${there}, add ${inProse(to.address.host)} to listen_addresses and restart the server; or correct the firewall, or postgresql.connect_address in its agent's file`;
+    return `${there}, add ${inProse(to.address.host)} to listen_addresses and restart the server; or correct the firewall, or postgresql.connect_address in its agent's file and restart that agent`;
   return `fix that error; the PostgreSQL log ${there} may have details`;
 }
 
@@ -53,11 +53,17 @@ export function queryFindings(
   members: readonly ExaminedMember[],
   login: Pick<Attempt, 'user' | 'database'>,
 ): readonly Finding[] {
-  const passwordFix = `correct the password of ${inProse(login.user)} under postgresql.authentication in the agent's file`;
+  const passwordFix = `correct the password of ${inProse(login.user)} under postgresql.authentication in the agent's file, then run \`slotkeeper reload\``;
   return members.flatMap((to) => {
     if (to !== from && isSameHost(to.address.host, from.address.host) && to.address.port === from.address.port) {
       const found = `${to.name} has the same address as ${from.name}, so neither can reach the other`;
-      return [warning(from.name, found, "set postgresql.connect_address in each agent's file to that host's address")];
+      return [
+        warning(
+          from.name,
+          found,
+          "set postgresql.connect_address in each agent's file to that host's address, and restart the agents",
+        ),
+      ];
     }
     if (to.failure === null) return [];
     const found = `this host cannot query ${to.name}, which pg_rewind needs; its settings and its replication login were not checked: ${to.failure.message}`;
