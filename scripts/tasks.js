@@ -89,7 +89,8 @@ const tasks = {
     const { afterEachChange } = await import('./watch.js');
     await afterEachChange(['src', 'test', 'scripts'], async () => {
       await build().catch((error) => {
-        if (!(error instanceof ChildFailed)) throw error;
+        // A file that has disappeared during the build is a change, which starts the next one.
+        if (!(error instanceof ChildFailed) && error.code !== 'ENOENT') throw error;
       });
       if (interruptedBy === undefined) await check(['types', 'page']);
       if (interruptedBy !== undefined) throw new ChildFailed('watch', 128 + constants.signals[interruptedBy], false);
