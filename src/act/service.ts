@@ -1,6 +1,7 @@
 // Consul drops a service instance from DNS when any of its checks is critical, and from `?passing` when one warns. So the
 // health of the cluster is the status of a service of its own, and only the role check decides where clients connect.
 
+import { shell } from '../base/command.ts';
 import { ConsulError, type CheckSpec, type ConsulPort, type ServiceSpec } from '../consul/port.ts';
 import { slotsCheckId, type CheckState, type ServiceState } from '../domain/service.ts';
 
@@ -125,12 +126,13 @@ export function serviceReporter(
   };
 }
 
-/** Removes what this agent has registered. */
-export async function withdrawServices(
+/** Removes the service that routes clients to this member. */
+export async function withdrawRouting(
   consul: ConsulPort,
   { id, monitoring }: Pick<ServiceConfig, 'id' | 'monitoring'>,
   signal: AbortSignal,
 ): Promise<void> {
+  if (monitoring === null) return;
   const checks = await consul.localCheckIds(signal);
   if (checks.includes(patroniCheckId(id))) {
     // Patroni has taken over this service ID, and would not register it again until its role changes.
@@ -139,8 +141,21 @@ export async function withdrawServices(
   } else {
     await consul.deregisterService(id, signal);
   }
-  if (monitoring !== null && checks.includes(slotsCheckId(monitoring.id)))
-    await consul.deregisterService(monitoring.id, signal);
+}
+
+/** Removes this member from `<scope>-slots`. The last agent leaves a critical check instead, because no check means no alert. */
+export async function withdrawMonitoring(
+  consul: ConsulPort,
+  service: Pick<ServiceConfig, 'id' | 'monitoring'>,
+  who: 'last' | 'not_last',
+  signal: AbortSignal,
+): Promise<void> {
+  const { id } = service.monitoring ?? service;
+  if (!(await consul.localCheckIds(signal)).includes(slotsCheckId(id))) return;
+  if (who === 'not_last') return consul.deregisterService(id, signal);
+  const remove = shell`consul services deregister -id ${id}`.text;
+  const output = `No agent of this cluster is running, so its slots are not protected. Start the agents. If slotkeeper was removed, run \`${remove}\` on this host.`;
+  await consul.updateTtlCheck(slotsCheckId(id), 'critical', output, signal);
 }
 
 function slotsCheck(

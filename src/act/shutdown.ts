@@ -10,7 +10,7 @@ import { leaseDeadlineMs, leaseToRelease, mayWrite } from '../view/lead/lease.ts
 import { holdsLeader, isPaused, sessionId } from '../view/select.ts';
 import type { Self, View } from '../view/view.ts';
 import { handBack } from './executors.ts';
-import { withdrawServices, type ServiceConfig } from './service.ts';
+import { withdrawMonitoring, withdrawRouting, type ServiceConfig } from './service.ts';
 
 interface ShutdownPorts {
   readonly consul: ConsulPort;
@@ -79,12 +79,31 @@ export async function shutDown(
   }
   // The server is stopped or left alone, so the lifeline has nothing to guard.
   if (lifeline !== null && !isGuarded) steps.push(() => lifeline.guard({ kind: 'none' }));
-  if (self.registerService) steps.push((signal) => withdrawServices(consul, service, signal));
+  if (self.registerService) {
+    steps.push((signal) => withdrawRouting(consul, service, signal));
+    // If Consul cannot tell who else runs, the check stays, and turns critical when its TTL ends.
+    steps.push(async (signal) => {
+      const who = (await isLastAgent(view, keys, consul, signal)) ? 'last' : 'not_last';
+      await withdrawMonitoring(consul, service, who, signal);
+    });
+  }
   const never = new AbortController().signal;
   for (const step of steps) await answerWithin(clock, stepMs, never, step).catch(() => undefined);
   await server.close();
   await lifeline?.close('in_order').catch(() => undefined);
   return left;
+}
+
+/**
+ * Whether the cluster has other members, and none of them is left to report that this one is missing. The keys are read after this
+ * agent has released its own, so of several agents that stop together at least one finds that it is the last.
+ */
+async function isLastAgent(view: View, keys: ScopeKeys, consul: ConsulPort, signal: AbortSignal): Promise<boolean> {
+  const known = view.consul.keys;
+  const names = [...(known?.members.keys() ?? []), ...(known?.roster?.value?.keys() ?? [])];
+  if (names.every((name) => name === view.self.name)) return false;
+  const { entries } = await consul.readPrefix(keys.membersPrefix, { index: 0, waitMs: 0, signal });
+  return entries.every(({ key, session }) => session === null || key === memberKey(keys, view.self.name));
 }
 
 /**

@@ -7,7 +7,10 @@ import { signalProcess } from '../sandbox/system.ts';
 import { editFile } from '../support/member-file.ts';
 import { untilReady } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
-import { passingInstances, serviceChecks } from '../support/services.ts';
+import { passingInstances, serviceChecks, type ServiceCheck } from '../support/services.ts';
+import { refereeOf } from '../support/verdict/referee.ts';
+import { run } from '../sandbox/run.ts';
+import { findConsul } from '../sandbox/locate.ts';
 
 // Consul itself would copy a new text to the catalog after about five minutes.
 const waiting = { timeout: 60_000, interval: 200 };
@@ -156,5 +159,25 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await expect.poll(() => slotkeeper(alpha, 'list'), waiting).toMatch(/alpha .*Former Primary +\| stopped/);
     const instances = JSON.parse(await cluster().consul.request('GET', '/v1/catalog/service/test')) as unknown;
     expect(instances).toContainEqual(expect.objectContaining({ ServiceID: 'test/alpha', ServiceTags: [] }));
+  });
+
+  test('stays critical after the last agents have stopped, until the command in its text is run', async () => {
+    refereeOf(cluster()).expect({ required: [] });
+    await Promise.all(['alpha', 'beta'].map((name) => cluster().member(name).agent.stop()));
+    const ofStopped = async () => {
+      const checks = JSON.parse(await cluster().consul.request('GET', '/v1/agent/checks')) as Record<
+        string,
+        ServiceCheck
+      >;
+      return Object.values(checks).filter(({ CheckID }) => !CheckID.includes('gamma'));
+    };
+    const left = await ofStopped();
+    expect(left).not.toEqual([]);
+    for (const { CheckID, Status, Output } of left) {
+      expect([CheckID, Status]).toEqual([expect.stringMatching(/^test-slots\//), 'critical']);
+      const [, command = ''] = /^No agent of this cluster is running.*`consul (.+)`/.exec(Output) ?? [];
+      await run((await findConsul()).file, command.split(' '), { env: { CONSUL_HTTP_ADDR: cluster().consul.url } });
+    }
+    expect(await ofStopped()).toEqual([]);
   });
 });

@@ -87,13 +87,11 @@ async function serviceFindings(
     .filter((service) => nameOf(service) === service && service !== serviceName(service))
     .map((service) => `the token may not write the service ${serviceName(service)}, so it is registered as ${service}`);
   const fix = grantAdvice(namespace, scope);
-  return [...(nameOf(monitoring) === undefined ? [missing] : []), ...misnamed].map((found) => ({
-    member,
-    subject,
-    state: 'warning',
-    found,
-    fix,
-  }));
+  const warning = (found: string): Finding => ({ member, subject, state: 'warning', found, fix });
+  const name = nameOf(monitoring);
+  if (name === undefined) return [missing, ...misnamed].map(warning);
+  if (misnamed.length > 0) return misnamed.map(warning);
+  return [{ member, subject, state: 'ok', found: `alert on the checks of the service ${name}`, fix: null }];
 }
 
 function grantAdvice(namespace: string, scope: string): string {

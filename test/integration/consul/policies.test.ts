@@ -104,6 +104,9 @@ describe("the agents' policy", () => {
     );
     await (await memberOf('by_hand')).register();
     await expect.poll(services, waiting).toEqual(expect.arrayContaining(['by-hand', 'by-hand-slots']));
+    expect(await consulFindings((await memberOf('by_hand')).config, never)).toContainEqual(
+      expect.objectContaining({ state: 'ok', found: 'alert on the checks of the service by-hand-slots' }),
+    );
   });
 
   test('leaves doctor with checks that it reports as skipped', async () => {

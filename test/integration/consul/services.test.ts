@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { serviceReporter, withdrawServices, type ServiceConfig } from '../../../src/act/service.ts';
+import { serviceReporter, withdrawMonitoring, withdrawRouting, type ServiceConfig } from '../../../src/act/service.ts';
 import { consulFindings } from '../../../src/cli/doctor/consul-checkup.ts';
 import type { ConsulClient } from '../../../src/consul/client.ts';
 import type { CheckState, ServiceState } from '../../../src/domain/service.ts';
@@ -124,8 +124,8 @@ test('a token for the service <scope> alone works, and <scope>-slots appears onc
   onTestFinished(() => narrow.close());
   const access = { ...clientConfig(server.address, { token }), checks: [], registerService: true };
   const doctor = async (): Promise<readonly string[]> =>
-    (await consulFindings({ name: 'a', namespace: 'service', scope: 'demo', consul: access }, never)).map(
-      ({ subject }) => subject,
+    (await consulFindings({ name: 'a', namespace: 'service', scope: 'demo', consul: access }, never)).flatMap(
+      ({ subject, state }) => (state === 'ok' ? [] : subject),
     );
   const services = serviceReporter(narrow, service);
   await services.register(primary, never);
@@ -148,7 +148,8 @@ test('beside Patroni only <scope>-slots is touched', async () => {
 test('an agent that stops leaves the service to a Patroni that has registered it meanwhile', async () => {
   await serviceReporter(consul, service).register(primary, never);
   await registerAsPatroni();
-  await withdrawServices(consul, service, never);
+  await withdrawRouting(consul, service, never);
+  await withdrawMonitoring(consul, service, 'not_last', never);
   expect(await consul.localCheckIds(never)).toEqual(['service:demo/a']);
   await untilRouted();
 });
