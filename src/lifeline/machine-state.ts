@@ -1,7 +1,7 @@
 import { realpath } from 'node:fs/promises';
 import { nullWhenMissing } from '../postgres/files/durable-file.ts';
 import type { Situation } from './decision.ts';
-import { isBeingStarted } from './fence.ts';
+import { startersOn } from './starters.ts';
 import { type GuardRecord, readGuard } from './guard-file.ts';
 import { within } from './timeout.ts';
 import { postmasterOn, type RunningServer, startsAsStandby } from './postmaster.ts';
@@ -32,8 +32,8 @@ export async function readMachineState(
     within(readMs, startsAsStandby(root), last?.server === 'standby'),
     within(readMs, readGuard(root), last?.record ?? null),
   ]);
-  const server =
-    postmaster !== null ? kindOf(postmaster, isStandby) : forStarters && isBeingStarted(root) ? 'starting' : 'none';
+  const isStarting = postmaster === null && forStarters && (await startersOn(root, readMs)).length > 0;
+  const server = postmaster !== null ? kindOf(postmaster, isStandby) : isStarting ? 'starting' : 'none';
   return { root, isRemoved: found === null, postmaster, server, record };
 }
 

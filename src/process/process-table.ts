@@ -211,6 +211,11 @@ export function commandLineOf(pid: number): string {
   return textOf(`/proc/${pid}/cmdline`).replaceAll('\0', ' ').trim();
 }
 
+/** The words of the command line, beginning with the program; none for a process that is gone. */
+export function argumentsOf(pid: number): readonly string[] {
+  return textOf(`/proc/${pid}/cmdline`).split('\0').slice(0, -1);
+}
+
 function textOf(path: string): string {
   try {
     return readFileSync(path, 'utf8');

@@ -1,0 +1,44 @@
+import { stat } from 'node:fs/promises';
+import { isAbsolute, resolve } from 'node:path';
+import { hasCode } from '../base/errors.ts';
+import { bounded } from '../process/bounded.ts';
+import { argumentsOf, processesOf, programOf, sharesMounts, type ProcessIdentity } from '../process/process-table.ts';
+
+/** `pg_ctl start` runs `sh -c 'exec …/postgres'`, and `setpriv` becomes the server in the same way. */
+const shells: ReadonlySet<string> = new Set(['sh', 'dash', 'bash']);
+const programs: ReadonlySet<string> = new Set(['pg_ctl', 'postgres', 'setpriv', ...shells]);
+const startsServer = /\bpg_ctl"? .*\b(?:re)?start\b|\bpostgres"? /;
+
+/** The programs that are about to run a server on the data directory `root`. Waits at most `readMs` for the disk. */
+export async function startersOn(root: string, readMs: number): Promise<readonly ProcessIdentity[]> {
+  const byPath = processesOf(programs, (commandLine) => startsServer.test(commandLine)).filter(({ pid }) =>
+    directoriesOf(pid).some((path) => isAbsolute(path) && resolve(path) === root),
+  );
+  const areHere = await Promise.all(byPath.map(({ pid }) => seesSameDirectory(pid, root, readMs)));
+  return byPath.filter((_each, at) => areHere[at]);
+}
+
+/** The data directories that a command line names. */
+function directoriesOf(pid: number): readonly string[] {
+  const given = argumentsOf(pid);
+  const words = shells.has(programOf(pid)) ? [...given, ...given.flatMap(wordsOfScript)] : given;
+  return words.flatMap((word, at) => {
+    if (word === '-D' || word === '--pgdata') return words[at + 1] ?? [];
+    return /^(?:-D|--pgdata=|PGDATA=)(.+)/s.exec(word)?.[1] ?? [];
+  });
+}
+
+function wordsOfScript(script: string): readonly string[] {
+  const words = script.match(/(?:"[^"]*"|'[^']*'|[^\s"';&|<>()])+/g) ?? [];
+  return words.map((word) => word.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2'));
+}
+
+/** In a container the same path is another directory. */
+async function seesSameDirectory(pid: number, root: string, readMs: number): Promise<boolean> {
+  if (sharesMounts(pid)) return true;
+  const both = await bounded(readMs, Promise.all([stat(root), stat(`/proc/${pid}/root${root}`)]));
+  if (both.kind === 'done') return both.value[0].dev === both.value[1].dev && both.value[0].ino === both.value[1].ino;
+  // Root may not inspect the server's user if it lacks CAP_SYS_PTRACE, as in a container. It then sees only that container's
+  // processes, and must still keep a server from starting after the fence.
+  return both.kind === 'failed' && hasCode(both.error, 'EACCES') && process.geteuid?.() === 0;
+}
