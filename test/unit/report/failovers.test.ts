@@ -128,7 +128,7 @@ describe.each([
     const keys = someKeys({ slotHistory: aKey(entries) });
     const [failover] = failoversOf(keys);
     expect(lostColumn(entries)).toEqual(['unknown']);
-    expect(failoverText(failover!)).toMatch(/no known gap; the consumers of 1 may hold /);
+    expect(failoverText(failover!)).toMatch(/no known gap; the consumers of 1 slot may hold /i);
     expect(failoverToJson(failover!)['slots']).toEqual([{ slot: 'orders', effect: 'unknown' }]);
     expect(changeLines(keys, { columns: null, colour: false })[1]).toMatch(/orders .*may have delivered changes/);
   });
