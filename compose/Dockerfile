@@ -9,7 +9,8 @@ COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY src ./src
-RUN node node_modules/typescript-native/bin/tsc -p tsconfig.build.json && npm prune --omit=dev
+COPY scripts ./scripts
+RUN node scripts/bootstrap.js build && npm prune --omit=dev
 
 FROM ${NODE_IMAGE} AS node
 
