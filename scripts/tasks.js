@@ -66,6 +66,8 @@ const tasks = {
   /** What people install. Arguments: see scripts/package.ts. */
   async package(args) {
     await installDependencies();
+    // Without its types, the compiler does not even notice a name that is declared twice.
+    if ((await check(['types', 'page'])).failed > 0) throw new ChildFailed('the type check', 1, false);
     await build();
     await runTypeScript('scripts/package.ts', args);
   },
