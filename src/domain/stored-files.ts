@@ -21,6 +21,8 @@ export type AfterCopy =
   | 'deleted'
   /** Deletes the source's, and puts this member's own back. */
   | 'restored'
+  /** Keeps the source's, unless this member's own decides who can log in (`kept-files.ts`). */
+  | 'chosen'
   | 'untouched';
 
 type Placement =
@@ -216,6 +218,13 @@ export const storedFiles = {
     format: 'folder',
     afterCopy: 'deleted',
     contents: 'data being created or rewound on a volume with other entries; also in WAL and tablespace volumes',
+  },
+  baseConf: {
+    name: 'postgresql.base.conf',
+    place: 'config',
+    format: 'settings',
+    afterCopy: 'chosen',
+    contents: 'the former `postgresql.conf`, which the generated one includes',
   },
   upstream: {
     name: 'slotkeeper.upstream.conf',
@@ -414,15 +423,17 @@ export function isVersioned(file: StoredFile): file is VersionedFile {
 const atTop = allStoredFiles.filter((file) => file.place === 'data' || file.place === 'config');
 const suffixes = allStoredFiles.filter((file) => file.place === 'suffix');
 
+const isDeleted = (fate: AfterCopy): boolean => fate === 'deleted' || fate === 'restored';
+
 /** Whether an entry at the top of the data directory is deleted after a clone or a rewind. */
 export function isDeletedAfterCopy(name: string): boolean {
   const file = atTop.find((one) => one.name === name);
-  return file === undefined ? name.startsWith(ownPrefix) : file.afterCopy !== 'untouched';
+  return file === undefined ? name.startsWith(ownPrefix) : isDeleted(file.afterCopy);
 }
 
 /** Files with these endings are deleted after a clone or a rewind, at any depth. */
 export const suffixesDeletedAfterCopy: readonly string[] = suffixes
-  .filter(({ afterCopy }) => afterCopy !== 'untouched')
+  .filter(({ afterCopy }) => isDeleted(afterCopy))
   .map(({ name }) => name);
 
 /** The names of this member's files in that place that are put back after a clone or a rewind. */

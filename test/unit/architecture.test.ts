@@ -335,9 +335,10 @@ describe('the names of stored files', () => {
   });
 
   test('include every name of that form in the code that writes to the data directory', () => {
-    const settings = /: slotkeeper\.(closed|wal_reserve)$/;
-    const found = spelled(inFolders('postgres', 'lifeline'), /[\w.]*(\.slotkeeper|slotkeeper\.(?!\s))[\w.-]*/g);
-    expect(found.filter((one) => !settings.test(one))).toEqual([]);
+    // Two server settings, the agent's own file and its unit.
+    const others = /: slotkeeper\.(closed|wal_reserve|yml|service)$/;
+    const found = spelled(inFolders('postgres', 'lifeline', 'cli'), /[\w.]*(\.slotkeeper|slotkeeper\.(?!\s))[\w.-]*/g);
+    expect(found.filter((one) => !others.test(one))).toEqual([]);
     expect(found).not.toEqual([]);
   });
 });

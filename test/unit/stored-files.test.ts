@@ -52,6 +52,7 @@ const unprefixed = [
   'data/pg_hba.conf.slotkeeper-working.new',
   'data/pgsql_tmp.slotkeeper-authentication',
   'data/pgsql_tmp.slotkeeper.member.conf',
+  'data/postgresql.base.conf',
   'data/postgresql.conf.slotkeeper-check',
 ];
 const inWal = [

@@ -2,6 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { shell, typed } from '../../base/command.ts';
 import type { Finding } from './checkup.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 
 /** Where systemd finds the units that start at boot: the enabled ones, and those that Debian's generator adds for each cluster. */
 const wantedIn = ['etc/systemd/system', 'run/systemd/generator'];
@@ -43,7 +44,7 @@ async function mayBeOn(dataDir: string, { major, cluster }: Partial<Record<strin
   if (major === undefined || cluster === undefined) return true;
   const folder = join(root, 'etc/postgresql', major, cluster);
   const texts = await Promise.all(
-    ['postgresql.conf', 'postgresql.base.conf'].map((name) => readFile(join(folder, name), 'utf8').catch(() => '')),
+    ['postgresql.conf', storedFiles.baseConf.name].map((name) => readFile(join(folder, name), 'utf8').catch(() => '')),
   );
   const said = /^\s*data_directory\s*=?\s*'([^']+)'/m.exec(texts.join('\n'))?.[1];
   return said === undefined || resolve(said) === resolve(dataDir);

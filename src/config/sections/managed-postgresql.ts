@@ -23,6 +23,7 @@ import { roleKeys, settingsByRole } from '../role-settings.ts';
 import { configLines, localParameters, recoveryParameters, type ServerParameters } from '../server-parameters.ts';
 import { credentials, roleInShort } from './credentials.ts';
 import { methodsNamed, replicaMethods, type ReplicaMethods } from './replica-methods.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 
 /** The settings of the section `postgresql` for a server that slotkeeper manages, besides those for every server. */
 export interface ManagedPostgresConfig extends LocalServerRules {
@@ -110,7 +111,7 @@ export const managedSettings = object(
       { fallback: foundOut },
     ),
     custom_conf: setting(
-      'a configuration file of your own, included instead of `postgresql.base.conf`',
+      `a configuration file of your own, included instead of \`${storedFiles.baseConf.name}\``,
       optional(text('a file name'), null),
     ),
     recovery_conf: setting('standby settings for this member, such as `restore_command`', secret(recoveryParameters), {

@@ -119,7 +119,7 @@ async function debianConfigOf(root: string, top = debianRoot): Promise<string | 
   for (const major of await readdir(top).catch(() => [])) {
     for (const cluster of await readdir(join(top, major)).catch(() => [])) {
       const folder = join(top, major, cluster);
-      const texts = [mainName, 'postgresql.base.conf'].map((name) =>
+      const texts = [mainName, storedFiles.baseConf.name].map((name) =>
         readFile(join(folder, name), 'utf8').catch(() => ''),
       );
       const said = /^\s*data_directory\s*=?\s*'([^']+)'/m.exec((await Promise.all(texts)).join('\n'))?.[1];

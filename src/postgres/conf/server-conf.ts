@@ -24,7 +24,7 @@ import { signalFilesSince } from '../files/recovery-signal.ts';
 import { authenticationDefaults, carryAuthentication } from './authentication.ts';
 
 const mainName = 'postgresql.conf';
-const baseName = 'postgresql.base.conf';
+const baseName = storedFiles.baseConf.name;
 const hbaName = 'pg_hba.conf';
 const identName = 'pg_ident.conf';
 const ownHeader =

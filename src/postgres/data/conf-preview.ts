@@ -19,6 +19,7 @@ import { serverConf, textOf, wantedSettings } from '../conf/server-conf.ts';
 import { startableAsStandby } from '../conf/standby-minimums.ts';
 import { usableParameters } from '../conf/start-check.ts';
 import { standbySettings } from '../conf/upstream-conf.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 
 /** A value before and after; null = not set. Either may contain secrets. */
 export interface Compared<T> {
@@ -101,7 +102,7 @@ async function withDraft<T>(
   use: (draft: (settings: Settings) => Promise<string>) => Promise<T>,
 ): Promise<T> {
   const { configDir } = work.place;
-  const base = ['postgresql.base.conf', 'postgresql.conf'].find((name) => existsSync(join(configDir, name)));
+  const base = [storedFiles.baseConf.name, 'postgresql.conf'].find((name) => existsSync(join(configDir, name)));
   // A relative include would be looked up beside the draft.
   const customConf = resolve(configDir, work.settings.customConf ?? base ?? '');
   const elsewhere = { ...work, settings: { ...work.settings, customConf } };

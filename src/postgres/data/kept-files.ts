@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { lstat, open, realpath } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
-import { ownPrefix, restoredAfterCopy } from '../../domain/stored-files.ts';
+import { ownPrefix, restoredAfterCopy, storedFiles } from '../../domain/stored-files.ts';
 import { ownershipOf, namesIn } from '../files/data-directory.ts';
 import { nullWhenMissing, replaceFile } from '../files/durable-file.ts';
 import { namedIn } from '../conf/authentication-file.ts';
@@ -19,7 +19,7 @@ export interface KeptFile {
   readonly base64: string;
 }
 
-const [mainName, baseName, autoName] = ['postgresql.conf', 'postgresql.base.conf', 'postgresql.auto.conf'];
+const [mainName, baseName, autoName] = ['postgresql.conf', storedFiles.baseConf.name, 'postgresql.auto.conf'];
 const includes: readonly string[] = ['include', 'include_if_exists', 'include_dir'];
 
 /** The files in the data directory that decide who can log in, with the files that they refer to. */

@@ -16,6 +16,7 @@ import { missingPlugins } from '../sql/missing-plugins.ts';
 import type { FileSetting, OldServer } from '../sql/upgrade-facts.ts';
 import { copyAuthenticationFile } from '../conf/authentication-file.ts';
 import { carriedSettings, settingsText } from './carried-settings.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 
 /** The old server, and the contents of its configuration files. */
 export interface Original {
@@ -116,7 +117,7 @@ export function initdbOptions(server: OldServer, major: number, isOpenToGroup: b
 }
 
 const untilAgent = `# Written by slotkeeper upgrade; the agent replaces this file.
-include 'postgresql.base.conf'
+include '${storedFiles.baseConf.name}'
 `;
 
 async function configure(
@@ -134,7 +135,7 @@ async function configure(
     const carried = carriedSettings(settings, new Set([...wanted.keys()].filter((name) => !taken.has(name))));
     const header = '# Copied from the previous version by slotkeeper upgrade';
     await replaceFile(
-      join(root, 'postgresql.base.conf'),
+      join(root, storedFiles.baseConf.name),
       `${ofInitdb}\n${header}\n${settingsText(carried.main)}`,
       owner,
     );

@@ -42,7 +42,12 @@ function firstCells(file: StoredFile): readonly string[] {
 }
 
 function fateCells(file: StoredFile): readonly string[] {
-  const words = { deleted: 'deleted', restored: "this member's own", untouched: 'not cleaned up' };
+  const words = {
+    deleted: 'deleted',
+    restored: "this member's own",
+    chosen: '[either](#rewind-and-reinit)',
+    untouched: 'not cleaned up',
+  };
   const { afterCopy } = 'afterCopy' in file ? file : storedFiles.fileCopy;
   const inBackup = 'afterRestore' in file ? 'yes, until a restore' : 'yes';
   return [words[afterCopy], isInBackup(file) ? inBackup : 'no'];
