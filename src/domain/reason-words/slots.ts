@@ -59,7 +59,7 @@ export const slotReasons = {
     readonly confirmed: Lsn;
   }) =>
     `${isRead ? 'its consumer has read it here: ' : ''}at ${formatLsn(position)}, while the consumer has confirmed ${formatLsn(confirmed)} on the primary`,
-  far_behind: ({ bytes }: { readonly bytes: bigint }) => `it is ${sizeText(bytes)} of WAL behind its consumer`,
+  far_behind: ({ bytes }: { readonly bytes: bigint }) => `the copy is ${sizeText(bytes)} of WAL behind its consumer`,
   not_replayed: ({ position, replayed }: { readonly position: Lsn; readonly replayed: Lsn }) =>
     `at ${formatLsn(position)}, while this standby has replayed only to ${formatLsn(replayed)}`,
   other_timeline: ({ timeline, primary }: { readonly timeline: number; readonly primary: number | null }) =>
