@@ -2,12 +2,12 @@ import { describe, expect, test } from 'vitest';
 import { loginFix, queryFindings } from '../../../src/cli/doctor/failover/logins.ts';
 import type { ExaminedMember } from '../../../src/cli/doctor/failover/members.ts';
 import { settingFindings } from '../../../src/cli/doctor/failover/settings.ts';
-import { slotFindings } from '../../../src/cli/doctor/failover/slots.ts';
+import { slotFindings, otherClientFindings } from '../../../src/cli/doctor/failover/slots.ts';
 import { streamLoginOf } from '../../../src/cli/doctor/failover/stream-login.ts';
 import { ServerError } from '../../../src/postgres/port.ts';
 import type { FailoverFacts } from '../../../src/postgres/sql/failover-facts.ts';
-import { aConfig } from '../../support/situations.ts';
-import { aView } from '../../support/turns.ts';
+import { aConfig, statusKey } from '../../support/situations.ts';
+import { aView, someKeys } from '../../support/turns.ts';
 
 type Settings = FailoverFacts['settings'];
 
@@ -102,6 +102,25 @@ describe('physical slots', () => {
       slotFindings(declared, [aMember('alpha'), aMember('beta', {}, { physicalSlots })]);
     expect(on(new Set())).toMatchObject([{ state: 'warning', fix: expect.stringMatching(/^they are/) as unknown }]);
     expect(on(new Set(['alpha']))).toEqual([]);
+  });
+});
+
+describe('a physical slot on the primary', () => {
+  const fixesFor = (name: string, active: boolean, config = aConfig()): unknown => {
+    const physical = new Map([[name, { restartLsn: 1n, xmin: null, catalogXmin: null, active }]]);
+    const keys = someKeys({ status: statusKey({ physical }) });
+    return otherClientFindings({ ...view, config, consul: { ...view.consul, keys } }).map(({ fix }) => fix);
+  };
+
+  test('is reported if a client without an agent uses it', () => {
+    expect(fixesFor('barman', true)).toEqual([expect.stringContaining('--set slots.barman.type=physical`')]);
+  });
+
+  test("is not reported if it is unused, a member's, declared or ignored", () => {
+    expect(fixesFor('barman', false)).toEqual([]);
+    expect(fixesFor('beta', true)).toEqual([]);
+    expect(fixesFor('barman', true, aConfig({ slots: new Map([['barman', { type: 'physical' }]]) }))).toEqual([]);
+    expect(fixesFor('barman', true, aConfig({ ignoreSlots: [{ name: 'barman' }] }))).toEqual([]);
   });
 });
 

@@ -11,7 +11,7 @@ import { accountFinding, hostFindings } from './host.ts';
 import { queryFindings, streamFindings } from './logins.ts';
 import { examineMember, runningMembers } from './members.ts';
 import { settingFindings } from './settings.ts';
-import { slotFindings } from './slots.ts';
+import { slotFindings, otherClientFindings } from './slots.ts';
 
 /** Before this version, `primary_conninfo` is in `recovery.conf`, where SQL cannot read it. */
 const conninfoSince = 12;
@@ -43,6 +43,7 @@ export async function failoverFindings(
         ]);
   const findings = [
     ...slotFindings(view, members),
+    ...otherClientFindings(view),
     ...settingFindings(view, members),
     ...queryFindings(here, members, { user: credentials.user, database: address.database }),
     ...(noAccess === null ? ofHost.flat() : [noAccess]),

@@ -1,10 +1,12 @@
 import { shell, typed } from '../../../base/command.ts';
 import { listed } from '../../../base/listed.ts';
 import { memberSlotIn } from '../../../cluster/names.ts';
-import { configOf } from '../../../view/select.ts';
+import { configOf, freshLook, isIgnored } from '../../../view/select.ts';
 import type { View } from '../../../view/view.ts';
 import type { Finding } from '../checkup.ts';
 import { type ExaminedMember, warning } from './members.ts';
+import { currentStatus } from '../../../cluster/members.ts';
+import { leaderName } from '../../../domain/cluster.ts';
 
 /**
  * For each member that a failover repoints, the physical slot that it needs on the next primary. A standby keeps its present
@@ -37,11 +39,34 @@ export function slotFindings(view: View, members: readonly ExaminedMember[]): re
   const describe = (slots: typeof missing): string => `${consequence}: ${slots.map(({ words }) => words).join('; ')}`;
   const undeclared = missing.filter(({ isDeclared }) => !isDeclared);
   const declared = missing.filter(({ isDeclared }) => isDeclared);
-  const options = undeclared.map(({ slot }) => shell`--set slots.${slot}.type=physical`.text);
-  const declare = typed({ text: ['slotkeeper edit-config', ...options].join(' ') });
+  const declare = declaration(undeclared.map(({ slot }) => slot));
   const wait = "they are declared; if the agents do not create them within seconds, check those agents' logs";
   return [
     ...(undeclared.length === 0 ? [] : [warning(null, describe(undeclared), declare)]),
     ...(declared.length === 0 ? [] : [warning(null, describe(declared), wait)]),
   ];
+}
+
+/** Physical slots in use on the primary that belong to no member, such as those of an archiver or a standby without an agent. */
+export function otherClientFindings(view: View): readonly Finding[] {
+  const { keys } = view.consul;
+  const config = configOf(view);
+  if (keys === null || config === null) return [];
+  const ofMembers = [...keys.members].flatMap(([name, { value }]) => [
+    memberSlotIn(keys, name),
+    name === leaderName(keys) ? null : value?.extras?.primarySlotName,
+  ]);
+  // This member may have no agent yet.
+  const known = new Set([...ofMembers, freshLook(view.local)?.receiver?.slotName, ...config.slots.keys()]);
+  const slots = [...(currentStatus(keys)?.extras?.physical ?? [])]
+    .filter(([name, { active }]) => active && !known.has(name) && !isIgnored(config, { type: 'physical', name }))
+    .map(([name]) => name);
+  if (slots.length === 0) return [];
+  const found = `clients without an agent could not stream from the next primary, which would lack their physical slots: ${listed(slots)}`;
+  return [warning(null, found, `${declaration(slots)}; or add a slot that need not survive to ignore_slots`)];
+}
+
+function declaration(slots: readonly string[]): string {
+  const options = slots.map((slot) => shell`--set slots.${slot}.type=physical`.text);
+  return typed({ text: ['slotkeeper edit-config', ...options].join(' ') });
 }
