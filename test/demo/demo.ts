@@ -77,7 +77,7 @@ async function playObserved(sandbox: Sandbox, options: DemoOptions, screen: Scre
   await node1.alterSystem({ synchronous_standby_names: 'node2' });
 
   screen.say('starting an agent beside each server');
-  for (const { agent } of cluster.members.values()) await agent.start();
+  await Promise.all([...cluster.members.values()].map(({ agent }) => agent.start()));
   await until('there is a leader and all servers are running', async () => {
     const keys = await cluster.read();
     const isRunning = (name: string): boolean => keys.members.get(name)?.value?.state === 'running';
@@ -110,7 +110,7 @@ async function playObserved(sandbox: Sandbox, options: DemoOptions, screen: Scre
     const consumerMs = (consumer.streaming?.atMs ?? performance.now()) - killedAtMs;
     screen.say(`the consumer resumes from the slot on node2 (${new URL(url).host}) after ${Math.round(consumerMs)} ms`);
     const before = writer.acknowledged.size;
-    await until('500 more rows are written', () => Promise.resolve(writer.acknowledged.size >= before + 500));
+    await until('200 more rows are written', () => Promise.resolve(writer.acknowledged.size >= before + 200));
     await until('the slot is ready on node3 again', async () => isReady(await cluster.read(), ['node3']));
     const standbysRestarted = await countRestarted(standbys, started);
     await writer.stop();

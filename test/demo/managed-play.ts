@@ -37,7 +37,7 @@ export async function playManaged(sandbox: Sandbox, options: DemoOptions, screen
     dynamicConfig: { synchronous_mode: true },
   });
   screen.say('starting three agents in empty directories to bootstrap the cluster');
-  for (const { agent } of cluster.members.values()) await agent.start();
+  await Promise.all([...cluster.members.values()].map(({ agent }) => agent.start()));
   const live = startTable(cluster, screen);
   try {
     const first = await untilWhole(cluster);
@@ -79,7 +79,7 @@ export async function playManaged(sandbox: Sandbox, options: DemoOptions, screen
     const switchoverMs = longestGapMs(writer.acknowledged, askedAtMs);
     screen.say(`no write was accepted for ${Math.round(switchoverMs)} ms`);
     const before = writer.acknowledged.size;
-    await until('500 more rows are written', () => Promise.resolve(writer.acknowledged.size >= before + 500));
+    await until('200 more rows are written', () => Promise.resolve(writer.acknowledged.size >= before + 200));
     await writer.stop();
     const lostRows = await settled(writer, consumer);
     const summary: Summary = {

@@ -59,7 +59,7 @@ export async function startFlow(
   const slotReadyMs = performance.now() - declaredAtMs;
   const restarted = await countRestarted(servers, started);
   screen.say(`the slot is ready on every standby after ${Math.round(slotReadyMs)} ms; ${restartsInWords(restarted)}`);
-  await until('500 rows have arrived', () => Promise.resolve(consumer.distinct >= 500));
+  await until('200 rows have arrived', () => Promise.resolve(consumer.distinct >= 200));
   return { consumer, writer, slotReadyMs, restarted };
 }
 
