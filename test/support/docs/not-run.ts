@@ -54,13 +54,22 @@ const notRun: readonly (readonly [command: RegExp, why: string])[] = [
   [/^slotkeeper promote(?: |$)/, 'the primary stays up: promote.test.ts'],
   [/^slotkeeper agent <file>/, 'the unit runs it; managed.test.ts leads a cluster by that option'],
   [/^slotkeeper (?:failover|switchover|reinit|restart|resume)\b/, 'nothing leads here: operator.test.ts'],
-  [/^(?:slotkeeper connect|consul kv (?:get|put))$/, 'only named, without what it needs'],
+  [/^(?:slotkeeper connect|consul kv (?:get|put|delete))$/, 'only named, without what it needs'],
+  [/^slotkeeper subscriptions /, 'there is no subscriber: subscriptions.test.ts'],
   [/@config\.json$/, 'a file of the reader'],
+  [/^slotkeeper init .*--token-file /, 'Consul has no ACLs here: init-token.test.ts'],
+  [/ --replace (?:config\.yml|FILE)$/, 'no configuration was deleted here: slot-keys.test.ts'],
+  [/^slotkeeper (?:promote|demote)-cluster\b/, 'there is one site: lost-site.test.ts'],
+  [/^slotkeeper forget-member\b/, 'no member is missing here'],
+  [/^consul (?:force-leave|services deregister)\b/, 'every host and agent runs here: consul-health.test.ts'],
 ];
 
 const notAnswers: readonly (readonly [text: RegExp, why: string])[] = [
   [/^\s*restapi:/, "a part of the agent's file"],
   [/^\s*scrape_configs:/, "a file of Prometheus'"],
+  [/^\s*If the primary .*; slot\s+orders survives\.\s+Health: OK$/, 'an earlier page has removed that slot'],
+  [/^\s*\+- Consumers /, 'no consumer lags here, and nothing is cloned'],
+  [/^\s*\S+ \S+ UTC: \w+ took over /, 'the primary stays up'],
   [/^\s*CREATE SUBSCRIPTION/, 'SQL, which test:consumers runs'],
 ];
 
