@@ -1,8 +1,8 @@
-import { stat } from 'node:fs/promises';
 import { isAbsolute, resolve } from 'node:path';
 import { hasCode } from '../base/errors.ts';
 import { bounded } from '../process/bounded.ts';
 import { argumentsOf, processesOf, programOf, sharesMounts, type ProcessIdentity } from '../process/process-table.ts';
+import { isSameFile } from '../process/same-file.ts';
 
 /** `pg_ctl start` runs `sh -c 'exec …/postgres'`, and `setpriv` becomes the server in the same way. */
 const shells: ReadonlySet<string> = new Set(['sh', 'dash', 'bash']);
@@ -36,9 +36,9 @@ function wordsOfScript(script: string): readonly string[] {
 /** In a container the same path is another directory. */
 async function seesSameDirectory(pid: number, root: string, readMs: number): Promise<boolean> {
   if (sharesMounts(pid)) return true;
-  const both = await bounded(readMs, Promise.all([stat(root), stat(`/proc/${pid}/root${root}`)]));
-  if (both.kind === 'done') return both.value[0].dev === both.value[1].dev && both.value[0].ino === both.value[1].ino;
+  const same = await bounded(readMs, isSameFile(root, `/proc/${pid}/root${root}`));
+  if (same.kind === 'done') return same.value;
   // Root may not inspect the server's user if it lacks CAP_SYS_PTRACE, as in a container. It then sees only that container's
   // processes, and must still keep a server from starting after the fence.
-  return both.kind === 'failed' && hasCode(both.error, 'EACCES') && process.geteuid?.() === 0;
+  return same.kind === 'failed' && hasCode(same.error, 'EACCES') && process.geteuid?.() === 0;
 }

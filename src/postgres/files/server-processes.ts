@@ -1,4 +1,4 @@
-import { realpath, stat } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { bounded } from '../../process/bounded.ts';
 import {
@@ -13,6 +13,7 @@ import {
   workingDirectoryOf,
 } from '../../process/process-table.ts';
 import { readLockFile } from './lock-file.ts';
+import { isSameFile } from '../../process/same-file.ts';
 
 /** What runs on a data directory. */
 export interface ServerProcesses {
@@ -105,8 +106,8 @@ async function workingIn(
   const areHere = await Promise.all(
     byPath.map(async ({ pid }) => {
       if (sharesMounts(pid)) return true;
-      const both = await bounded(readMs, Promise.all([stat(root), stat(`/proc/${pid}/cwd`)]));
-      return both.kind === 'done' && both.value[0].dev === both.value[1].dev && both.value[0].ino === both.value[1].ino;
+      const same = await bounded(readMs, isSameFile(root, `/proc/${pid}/cwd`));
+      return same.kind === 'done' && same.value;
     }),
   );
   // Oldest first: a child has its postmaster's command line for a moment after the fork.
