@@ -1,6 +1,6 @@
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
-import { type Key, leaderName, type Member } from '../../domain/cluster.ts';
+import { type Key, leaderName, type Member, type ClusterKeys } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { PhysicalSlot } from '../../domain/slot.ts';
 import type { ConsulView, View } from '../view.ts';
@@ -8,18 +8,20 @@ import type { ConsulView, View } from '../view.ts';
 export type NamedMember = readonly [name: string, key: Key<Member>];
 
 /**
- * The other members for which a physical slot keeps WAL: it has the member's name, or the member's `primary_slot_name` names it.
+ * The members for which a physical slot keeps WAL: it has the member's name, or the member's `primary_slot_name` names it.
  * A promoted server keeps that setting. It does not count while the server has such a slot itself, which is then for somebody else.
  */
-export function usersOf(consul: ConsulView, self: string, slot: string): readonly NamedMember[] {
-  const { keys } = consul;
-  if (keys === null) return [];
+export function membersUsing(keys: ClusterKeys, slot: string): readonly NamedMember[] {
   const isOnLeader = currentStatus(keys)?.extras?.physical.has(slot) !== false;
   return [...keys.members].filter(([member, { value }]) => {
-    if (member === self) return false;
     if (memberSlotIn(keys, member) === slot) return true;
     return value?.extras?.primarySlotName === slot && (member !== leaderName(keys) || !isOnLeader);
   });
+}
+
+/** The same without this member. */
+export function usersOf({ keys }: ConsulView, self: string, slot: string): readonly NamedMember[] {
+  return keys === null ? [] : membersUsing(keys, slot).filter(([member]) => member !== self);
 }
 
 /**

@@ -6,7 +6,7 @@ import type { View } from '../../../view/view.ts';
 import type { Finding } from '../checkup.ts';
 import { type ExaminedMember, warning } from './members.ts';
 import { currentStatus } from '../../../cluster/members.ts';
-import { leaderName } from '../../../domain/cluster.ts';
+import { membersUsing } from '../../../view/slots/slot-users.ts';
 
 /**
  * For each member that a failover repoints, the physical slot that it needs on the next primary. A standby keeps its present
@@ -52,15 +52,12 @@ export function otherClientFindings(view: View): readonly Finding[] {
   const { keys } = view.consul;
   const config = configOf(view);
   if (keys === null || config === null) return [];
-  const ofMembers = [...keys.members].flatMap(([name, { value }]) => [
-    memberSlotIn(keys, name),
-    name === leaderName(keys) ? null : value?.extras?.primarySlotName,
-  ]);
   // This member may have no agent yet.
-  const known = new Set([...ofMembers, freshLook(view.local)?.receiver?.slotName, ...config.slots.keys()]);
+  const known = new Set([freshLook(view.local)?.receiver?.slotName, ...config.slots.keys()]);
   const slots = [...(currentStatus(keys)?.extras?.physical ?? [])]
     .filter(([name, { active }]) => active && !known.has(name) && !isIgnored(config, { type: 'physical', name }))
-    .map(([name]) => name);
+    .map(([name]) => name)
+    .filter((name) => membersUsing(keys, name).length === 0);
   if (slots.length === 0) return [];
   const found = `clients without an agent could not stream from the next primary, which would lack their physical slots: ${listed(slots)}`;
   return [warning(null, found, `${declaration(slots)}; or add a slot that need not survive to ignore_slots`)];
