@@ -21,9 +21,11 @@ export function planSavedConfig(view: View): readonly Intent[] {
  * after the attempt to save it. Otherwise it would be undone if the agents stopped and Consul lost its keys.
  */
 export function acknowledgedPause(view: View): boolean {
-  const isSaving =
-    view.self.ha === 'manage' && unsavedConfig(view) !== null && !ongoingFailures(view).has('save_config');
-  return isSaving ? view.consul.keys?.members.get(view.self.name)?.value?.pause === true : isPaused(view);
+  const inForce = isPaused(view);
+  const published = view.consul.keys?.members.get(view.self.name)?.value?.pause === true;
+  if (inForce === published || view.self.ha !== 'manage') return inForce;
+  const isSaving = unsavedConfig(view) !== null && !ongoingFailures(view).has('save_config');
+  return isSaving ? published : inForce;
 }
 
 /** The text to save; null = it is saved, or cannot be saved on this member now. */
