@@ -16,11 +16,18 @@ export interface LeaseTerms {
   readonly configIndex: number;
 }
 
+/** A leader whose server keeps running when its lease ends, because the cluster is paused. It applies to later terms too. */
+export interface Unfenced {
+  readonly leader: string;
+  /** The term noted in the leader's data directory, which tells that data from other data under the same name; 0 = none. */
+  readonly dataTerm: number;
+}
+
 /** The key `slotkeeper/lease`. `over` is the version that the write replaced, by which its author recognizes it. */
 export type LeaseRecord =
   | { readonly state: 'extended'; readonly over: number; readonly terms: LeaseTerms }
-  /** The session alone protects the leader key. */
-  | { readonly state: 'basic'; readonly over: number }
+  /** The session alone protects the leader key. With `unfenced`, the end of the session proves nothing. */
+  | { readonly state: 'basic'; readonly over: number; readonly unfenced?: Unfenced }
   /** The leader gave up the key. */
   | { readonly state: 'released' }
   /** The lease of this term is proven to be over. */

@@ -26,6 +26,10 @@ export function decodeLease(raw: string, complain: Complain): LeaseRecord | null
 }
 
 export function encodeLease(record: LeaseRecord): string {
+  if (record.state === 'basic' && record.unfenced !== undefined) {
+    const { state, over, unfenced } = record;
+    return JSON.stringify(stamped('lease', { state, over, unfenced: unfenced.leader, data_term: unfenced.dataTerm }));
+  }
   if (record.state !== 'extended') return JSON.stringify(stamped('lease', record));
   const { state, over, terms } = record;
   return JSON.stringify(
@@ -49,10 +53,17 @@ function readRecord(object: JsonObject, complain: Complain): LeaseRecord | null 
   const term = countField(object, 'term', anyIndex, complain);
   if (state === 'released') return { state };
   if (state === 'evicted' && term !== null) return { state, term };
-  if (state === 'basic' && over !== null) return { state, over };
+  if (state === 'basic' && over !== null) return readBasic(object, over, complain);
   if (state !== 'extended' || over === null || term === null) return null;
   const terms = readTerms(object, term, complain);
   return terms === null ? null : { state, over, terms };
+}
+
+function readBasic(object: JsonObject, over: number, complain: Complain): LeaseRecord | null {
+  if (object['unfenced'] === undefined) return { state: 'basic', over };
+  const leader = textField(object, 'unfenced', complain);
+  const dataTerm = countField(object, 'data_term', anyIndex, complain) ?? 0;
+  return leader === null ? null : { state: 'basic', over, unfenced: { leader, dataTerm } };
 }
 
 function readTerms(object: JsonObject, term: number, complain: Complain): LeaseTerms | null {

@@ -3,6 +3,7 @@ import { consentsIn, evictableIn } from '../../cluster/lease.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { type LeaseTerms, longLeaseMs, shortLeaseMs } from '../../domain/lease.ts';
 import { fenceMarginMs, leasedTerm, ownLease, usualLeaseMs } from '../../view/lead/lease.ts';
+import { isUnfencedCurrent, wantedUnfenced } from '../../view/lead/unfenced.ts';
 import { configOf, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { act, type Intent } from '../intent.ts';
@@ -20,12 +21,15 @@ export function planLease(view: View): readonly Intent[] {
   const terms = wantedTerms(view, keys, term);
   const over = keys.lease?.modifyIndex ?? 0;
   if (own.kind === 'extended' && own.index === over && equal(own.terms, terms)) return [];
-  if (own.kind === 'basic' && terms === null && keys.lease?.value?.state !== 'extended') return [];
+  const unfenced = wantedUnfenced(view);
+  const isBasic = own.kind === 'basic' && keys.lease?.value?.state !== 'extended';
+  if (isBasic && terms === null && isUnfencedCurrent(view, unfenced)) return [];
   // Only the basic lease applies during a change. A failsafe agreement binds only the present witnesses.
   const isCalm =
     view.nowMs - session.renewedAtMs < usualLeaseMs(view) / 2 && view.memory.lead.failsafe.agreement === null;
   if (own.kind !== 'changing' && !isCalm) return [];
-  const record = terms === null ? { state: 'basic' as const, over } : { state: 'extended' as const, over, terms };
+  const basic = { state: 'basic' as const, over, ...(unfenced === null ? {} : { unfenced }) };
+  const record = terms === null ? basic : { state: 'extended' as const, over, terms };
   return [act({ kind: 'publish_lease', session: session.id, term, record })];
 }
 

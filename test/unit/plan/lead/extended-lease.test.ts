@@ -73,11 +73,19 @@ describe('L16: the leader', () => {
   test.each<[string, (view: View) => View]>([
     ['an older agent', (view) => read(view, { members: membersWith(memberKeyOf('beta')) })],
     ['a Patroni', (view) => read(view, { members: membersWith(memberKeyOf('beta', { extras: null })) })],
-    ['a pause', (view) => ({ ...view, config: leadConfig({}, { pause: true }) })],
   ])('keeps to the basic lease with %s', (_what, change) => {
     expect(wanted(change(alpha()))).toBeUndefined();
     expect(wanted(change(leading()))).toEqual({ state: 'basic', over: index });
     expect(leaseDeadlineMs(sent(change(leading())))).toBe(nowMs + 8_500);
+  });
+
+  test('records in a pause that it stops fencing', () => {
+    const config = leadConfig({}, { pause: true });
+    const unfenced = { leader: 'alpha', dataTerm: 30 };
+    const record = { state: 'basic', over: index, unfenced } as const;
+    expect(wanted({ ...alpha(), config })).toEqual({ ...record, over: 0 });
+    expect(wanted({ ...leading(), config })).toEqual(record);
+    expect(decodeLease(encodeLease(record), () => expect.unreachable())).toEqual(record);
   });
 
   test('is bound by terms whose write was not answered', () => {
