@@ -80,7 +80,7 @@ async function lastConfiguration(root: string): Promise<string | null> {
   const file = words
     .map((word) => /^(?:--)?config[_-]file=(.+)$/.exec(word)?.[1])
     .findLast((path) => path !== undefined);
-  const directory = words[words.indexOf('-D') + 1];
+  const directory = words[words.lastIndexOf('-D') + 1];
   const folder = words.includes('-D') && directory !== undefined ? directory : root;
   if (file !== undefined) return isAbsolute(file) ? file : resolve(root, file);
   // If `-D` names a folder of configuration, the file there contains the path of the data.

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { isAbsolute, join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { type Command, runCommand } from './command.ts';
@@ -59,6 +59,9 @@ export function serverControl(
 /**
  * The options of the server's last start (for example, a configuration file outside the data directory), quoted for a
  * shell. The server writes them to `postmaster.opts`, where `pg_ctl restart` reads them, too.
+ *
+ * pg_ctl adds `-D` itself. The last one takes effect, and is kept if it names another folder, which may be that of the
+ * configuration. A relative one depends on a working directory that is no longer known.
  */
 async function lastOptions(directory: DataDirectory): Promise<string> {
   const line = await readFile(join(directory.root, 'postmaster.opts'), 'utf8').catch((error: unknown) => {
@@ -66,5 +69,10 @@ async function lastOptions(directory: DataDirectory): Promise<string> {
     throw error;
   });
   const start = line.indexOf(' "');
-  return start === -1 ? '' : line.slice(start).trim();
+  if (start === -1) return '';
+  const dataOption = / "-D" "([^"]*)"/g;
+  const options = line.slice(start);
+  const folder = [...options.matchAll(dataOption)].at(-1)?.[1] ?? '';
+  const other = isAbsolute(folder) && folder !== directory.root ? `"-D" "${folder}"` : '';
+  return (other + options.replaceAll(dataOption, '')).trim();
 }

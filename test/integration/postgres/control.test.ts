@@ -69,6 +69,7 @@ describe.each(await postgresUnderTest())('stopping and starting PostgreSQL $vers
     await control.start(null);
     expect((await server.look(never)).settings.maxWalSenders).toBe(7);
     expect(await primary.query('show cluster_name')).toEqual([{ cluster_name: 'a b' }]);
+    expect((await readFile(join(primary.dataDir, 'postmaster.opts'), 'utf8')).match(/"-D"/g)).toHaveLength(1);
   });
 
   test('with the groups, the home, the limits and the variables that it had', async () => {

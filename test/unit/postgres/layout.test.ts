@@ -36,6 +36,8 @@ test('and is none where both are one file, or the last start was with Debian’s
   const start = `/bin/postgres "-D" "${data}" "-c" "config_file=${join(debians, 'postgresql.conf')}"\n`;
   await writeFile(join(data, 'postmaster.opts'), start);
   expect(await rivalConfigOf(data, etc)).toBeNull();
+  await writeFile(join(data, 'postmaster.opts'), `/bin/postgres "-D" "${data}" "-D" "${debians}"\n`);
+  expect(await rivalConfigOf(data, etc)).toBeNull();
   await writeFile(join(data, 'postmaster.opts'), `/bin/postgres "-D" "${data}"\n`);
   expect(await rivalConfigOf(data, etc)).toBe(debians);
 });
