@@ -105,6 +105,7 @@ export function openPorts(
       },
       dataDir: postgresql.dataDir,
       control: postgresql.control,
+      isManaged: config.managed !== null,
       connectionLimit: postgresql.connectionLimit,
       timeouts: timeoutsOf(config),
       clock: systemClock,

@@ -126,6 +126,8 @@ export interface LocalServerSettings {
   readonly dataDir: string | null;
   /** Null = the agent never stops or starts the server: no file copy. */
   readonly control: ControlSettings | null;
+  /** The agent writes the server's `primary_conninfo` (`ha: manage`); absent = it does not. */
+  readonly isManaged?: boolean;
   readonly timeouts: ServerTimeouts;
   /** For all connections to this server together; absent = `defaultConnectionLimit`. */
   readonly connectionLimit?: number;

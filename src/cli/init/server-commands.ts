@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { shell } from '../../base/command.ts';
 import { shellWord } from '../../base/quote.ts';
+import { onlyPath } from '../../postgres/files/durable-file.ts';
 import { unitIn } from '../../postgres/control/server-unit.ts';
 import type { Account } from '../../postgres/files/server-user.ts';
 
@@ -37,7 +38,8 @@ export async function unitOf(dataDir: string, proc = '/proc'): Promise<string | 
 
 /** Whether the server's own user may start and stop it by systemd: tries it on a unit that runs, which changes nothing. */
 export function mayStart(unit: string, account: Account | null): Promise<boolean> {
-  const user = account === null || process.geteuid?.() !== 0 ? {} : { uid: account.uid, gid: account.gid };
+  const user =
+    account === null || process.geteuid?.() !== 0 ? {} : { uid: account.uid, gid: account.gid, env: onlyPath() };
   const tried = promisify(execFile)('systemctl', ['--no-ask-password', 'start', unit], { timeout: 10_000, ...user });
   return tried.then(
     () => true,

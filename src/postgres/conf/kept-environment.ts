@@ -1,6 +1,7 @@
 import { privateOwnership } from '../files/server-user.ts';
 import {
   encodeStartEnvironment,
+  inheritable,
   parseStartEnvironment,
   startEnvironmentOf,
   type StartEnvironment,
@@ -18,8 +19,11 @@ export const startedByAgent = { STARTED_BY: 'slotkeeper' } as const;
  */
 export async function saveStartEnvironment({ place, user }: ManagedContext, pid: number): Promise<void> {
   const found = await startEnvironmentOf(pid);
-  if (found === null || found.environment['STARTED_BY'] === startedByAgent.STARTED_BY) return;
-  const text = encodeStartEnvironment(found);
+  const isOfOthers = found !== null && found.environment['STARTED_BY'] !== startedByAgent.STARTED_BY;
+  // An earlier release may have saved a password, which this removes.
+  const kept = isOfOthers ? inheritable(found) : await savedStartEnvironment({ place });
+  if (kept === null) return;
+  const text = encodeStartEnvironment(kept);
   if ((await textOf(place.environment)) !== text)
     await replaceStored('startEnvironment', place.environment, text, privateOwnership(user)).catch(nullWhenNewer);
 }
@@ -28,7 +32,8 @@ export async function saveStartEnvironment({ place, user }: ManagedContext, pid:
 export async function savedStartEnvironment({
   place,
 }: Pick<ManagedContext, 'place'>): Promise<StartEnvironment | null> {
-  return parseStartEnvironment((await textOf(place.environment)) ?? '');
+  const saved = parseStartEnvironment((await textOf(place.environment)) ?? '');
+  return saved === null ? null : inheritable(saved);
 }
 
 /** For a server that replaces another one: it gets the same environment and limits at each start. */
@@ -36,6 +41,7 @@ export async function copyStartEnvironment(
   from: Pick<ManagedContext, 'place'>,
   { place, user }: ManagedContext,
 ): Promise<void> {
-  const text = await textOf(from.place.environment);
-  if (text !== null) await replaceStored('startEnvironment', place.environment, text, privateOwnership(user));
+  const saved = await savedStartEnvironment(from);
+  if (saved !== null)
+    await replaceStored('startEnvironment', place.environment, encodeStartEnvironment(saved), privateOwnership(user));
 }

@@ -3,7 +3,7 @@ import type { ServerPlan } from '../../domain/managed.ts';
 import { upstreamOf } from '../connection/conninfo.ts';
 import { sslOptions } from '../connection/ssl-options.ts';
 import { livenessOptions, sendTimeout } from '../connection/liveness.ts';
-import { ownershipOf } from '../files/data-directory.ts';
+import { ownershipOf, postmasterPid } from '../files/data-directory.ts';
 import { replaceFile } from '../files/durable-file.ts';
 import type { Credentials } from '../settings.ts';
 import { writeClosedFile } from './closed-file.ts';
@@ -16,6 +16,7 @@ import {
   settingsOfUpstream,
 } from './conf-text.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
+import { startEnvironmentOf } from '../control/start-environment.ts';
 import { passfileOf, writePgpass } from './pgpass.ts';
 import { recoveryConf, removeRecoverySignals, signalFilesSince, signalStandby } from '../files/recovery-signal.ts';
 import { cleanAutoConf, textOf } from './server-conf.ts';
@@ -57,9 +58,25 @@ function streamsAsPlanned(text: string, { upstream }: ServerPlan): boolean {
 async function writeFiles(work: ManagedContext, plan: ServerPlan, major: number): Promise<boolean> {
   await writePgpass(work);
   const cleaned = await cleanAutoConf(work, settingsOfUpstream);
-  const lines = Object.entries(standbySettings(work, plan, major)).map(([name, value]) => settingLine(name, value));
+  const settings = standbySettings(work, plan, major, await againstInherited(work));
+  const lines = Object.entries(settings).map(([name, value]) => settingLine(name, value));
   const written = await write(work, standbyPath(work, major), [ownHeader, ...lines]);
   return cleaned || written;
+}
+
+/**
+ * A server that somebody else started keeps libpq's variables until its next start. These words of `primary_conninfo`
+ * cancel the ones that would replace the password or the upstream. libpq treats an empty value as given, but not set.
+ */
+async function againstInherited(work: ManagedContext): Promise<Readonly<Record<string, string>>> {
+  const pid = await postmasterPid(work.place.directory);
+  const variables = (pid === null ? null : await startEnvironmentOf(pid))?.environment ?? {};
+  const maySet = (name: string): boolean => name in variables || 'PGSERVICE' in variables;
+  return {
+    ...(maySet('PGPASSWORD') && passfileOf(work, replicationRole(work)) !== null ? { password: '' } : {}),
+    ...(maySet('PGHOSTADDR') ? { hostaddr: '' } : {}),
+    ...(maySet('PGTARGETSESSIONATTRS') ? { target_session_attrs: 'any' } : {}),
+  };
 }
 
 /** Makes a primary of the directory, from the next start on. */
@@ -111,6 +128,7 @@ export function standbySettings(
   work: ManagedContext,
   plan: ServerPlan,
   major: number,
+  connectionDefaults: Readonly<Record<string, string>> = {},
 ): Readonly<Record<string, string>> {
   const { settings } = work;
   const { upstream } = plan;
@@ -123,10 +141,13 @@ export function standbySettings(
       ? { primary_conninfo: '' }
       : {
           primary_conninfo: conninfoOf(work, upstream, replicationRole(work), {
+            ...connectionDefaults,
             ...sendTimeout(major),
             application_name: settings.member,
             // As in Patroni. Without a slot, a standby in the list will do.
-            target_session_attrs: upstream.alternatives !== undefined && upstream.slot !== null ? 'read-write' : null,
+            ...(upstream.alternatives !== undefined && upstream.slot !== null
+              ? { target_session_attrs: 'read-write' }
+              : {}),
             // A running server cannot be given a service file.
             sslpassword: replicationRole(work).ssl.keyPassword ?? null,
             // For PostgreSQL's own slot synchronisation, which connects to this database. Streaming ignores it.

@@ -67,6 +67,25 @@ export function isOfOneStart(name: string): boolean {
   return /^(PG_GRANDPARENT_PID|NOTIFY_SOCKET|WATCHDOG_PID|WATCHDOG_USEC|LISTEN_\w+|INVOCATION_ID|MAINPID)$/.test(name);
 }
 
+/** The settings of slotkeeper, Patroni and Consul, and the password of a container image. They are or contain secrets. */
+const ofAgents = /^(PATRONI_|SLOTKEEPER_|CONSUL_|POSTGRES_\w*PASSWORD$)/;
+
+/**
+ * libpq's variables that would fill in what the agent's connection strings leave out. `PGPASSWORD` even overrides their
+ * password file. `PGHOST`, `PGPORT`, `PGUSER`, `PGDATABASE` and `PGPASSFILE` are harmless: the strings override them.
+ */
+const ofLibpq =
+  /^PG(PASSWORD|HOSTADDR|SERVICE(FILE)?|OPTIONS|APPNAME|(SSL|GSS|REQUIRE|OAUTH)[A-Z]+|CHANNELBINDING|KRBSRVNAME|CONNECT_TIMEOUT|TARGETSESSIONATTRS|LOADBALANCEHOSTS|(MIN|MAX)PROTOCOLVERSION)$/;
+
+/**
+ * What a managed server inherits from one that somebody else started. The agent's configuration alone decides how it
+ * connects to other members. Other secrets stay, such as the keys that `archive_command` needs.
+ */
+export function inheritable(start: StartEnvironment): StartEnvironment {
+  const kept = Object.entries(start.environment).filter(([name]) => !ofAgents.test(name) && !ofLibpq.test(name));
+  return { ...start, environment: Object.fromEntries(kept) };
+}
+
 export function variablesIn(environ: string): Readonly<Record<string, string>> {
   return Object.fromEntries(
     environ.split('\0').flatMap((entry) => {

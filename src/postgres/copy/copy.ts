@@ -24,7 +24,7 @@ import { type DataDirectory, ownershipOf, postmasterPid, walFileSuffixes } from 
 import { isStandbyOnDisk, majorOnDisk } from '../files/recovery-signal.ts';
 import type { MappingPart } from '../mappings/read-mappings.ts';
 import { pinSettings, unpinSettings } from '../conf/pinned-settings.ts';
-import { startEnvironmentOf } from '../control/start-environment.ts';
+import { inheritable, type StartEnvironment, startEnvironmentOf } from '../control/start-environment.ts';
 
 /** What the steps of a copy need to know about this server. */
 export interface CopyPlace {
@@ -32,6 +32,7 @@ export interface CopyPlace {
   readonly directory: DataDirectory;
   readonly control: ServerControl;
   readonly clock: Clock;
+  readonly isManaged: boolean;
   /** Resolves when the server accepts connections, or when it runs but has not accepted them in time; throws when it is down. */
   readonly untilReady: () => Promise<void>;
 }
@@ -96,7 +97,7 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
       mayBeGivenUp: true,
       run: async () => {
         const pid = await postmasterPid(directory);
-        const environment = pid === null ? null : await startEnvironmentOf(pid);
+        const environment = pid === null ? null : passedOn(place, await startEnvironmentOf(pid));
         if (environment !== null) await writeStartEnvironment(directory, environment, await ownershipOf(directory));
         await pinSettings(directory, 'copy', work.pinned);
         if (!(await isStandbyOnDisk(directory, (await majorOnDisk(directory)) ?? 0)))
@@ -213,10 +214,16 @@ async function startWith(place: CopyPlace, slots: readonly string[]): Promise<vo
   throw new Error(`${why}; it was restarted without them`, { cause: failure });
 }
 
-async function startUnlessRunning({ directory, control, untilReady }: CopyPlace): Promise<void> {
+/** A server that the agent does not manage gets every variable back, because it may need `PGPASSWORD` to stream. */
+function passedOn({ isManaged }: CopyPlace, start: StartEnvironment | null): StartEnvironment | null {
+  return isManaged && start !== null ? inheritable(start) : start;
+}
+
+async function startUnlessRunning(place: CopyPlace): Promise<void> {
+  const { directory, control, untilReady } = place;
   if ((await postmasterPid(directory)) === null) {
     try {
-      await control.start(await readStartEnvironment(directory));
+      await control.start(passedOn(place, await readStartEnvironment(directory)));
     } catch (error) {
       // The command may stop waiting before the server is up, which is not a failed start.
       if ((await postmasterPid(directory)) === null) throw error;

@@ -126,6 +126,7 @@ export function copyPlace(
     member,
     directory,
     clock,
+    isManaged: settings.isManaged === true,
     control: serverControl(control, directory, timeouts, clock),
     untilReady: () =>
       untilReady(directory, () => connect(new AbortController().signal), { clock, withinMs: timeouts.startMs }),

@@ -85,7 +85,12 @@ export async function removeTree(path: string): Promise<void> {
   const { uid, gid } = folder;
   if (uid === 0)
     throw new Error(`refusing to delete ${path}: its path contains a symbolic link or another user's directory`);
-  await promisify(execFile)('rm', ['-rf', '--', path], { uid, gid, cwd: '/' });
+  await promisify(execFile)('rm', ['-rf', '--', path], { uid, gid, cwd: '/', env: onlyPath() });
+}
+
+/** The environment for a system tool that runs as another user, who could read the agent's secrets in it. */
+export function onlyPath(): NodeJS.ProcessEnv {
+  return { PATH: process.env['PATH'] };
 }
 
 /** Syncs creations, renames and removals in a directory. */

@@ -6,7 +6,7 @@ import { tmpdir, userInfo } from 'node:os';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { promisify } from 'node:util';
 import { privateFolderNames, type SideFile } from '../../domain/stored-files.ts';
-import { isMissing, isRootsPath, replaceFile, syncDirectory } from './durable-file.ts';
+import { isMissing, isRootsPath, onlyPath, replaceFile, syncDirectory } from './durable-file.ts';
 import { privateOwnership, type ServerUser } from './server-user.ts';
 
 type SideName = Pick<SideFile, 'name' | 'isPermanent'>;
@@ -99,7 +99,7 @@ async function providePrivate(folder: string, user: ServerUser): Promise<boolean
   // Created by its owner: between a mkdir and a chown, a concurrent caller would reject it and choose another place.
   const account = user === null ? {} : { uid: user.uid, gid: user.gid };
   if (!(await exists(folder)))
-    await promisify(execFile)('mkdir', ['-m', '700', '--', folder], { ...account, cwd: '/' })
+    await promisify(execFile)('mkdir', ['-m', '700', '--', folder], { ...account, cwd: '/', env: onlyPath() })
       .then(() => syncDirectory(dirname(folder)))
       .catch(() => undefined);
   return (await isPrivate(folder, user)) && mayWriteIn(folder, user);

@@ -13,7 +13,7 @@ import { stopFast } from '../server/stop-server.ts';
 import { untilStarted } from '../server/until-started.ts';
 import { openForWrites } from '../server/writers.ts';
 import { privateOwnership } from '../files/server-user.ts';
-import { encodeStartEnvironment, type StartEnvironment } from '../control/start-environment.ts';
+import { encodeStartEnvironment, inheritable, type StartEnvironment } from '../control/start-environment.ts';
 
 /**
  * Starts a primary for all clients, with its own configuration; its agent starts later. Only for a caller that holds
@@ -42,7 +42,7 @@ export async function openServer(
   await clearLeftLock(work, signal);
   const isNoted = (await textOf(place.environment)) !== null;
   if (like !== null && !isNoted)
-    await replaceFile(place.environment, encodeStartEnvironment(like), privateOwnership(work.user));
+    await replaceFile(place.environment, encodeStartEnvironment(inheritable(like)), privateOwnership(work.user));
   try {
     const postmaster = await launch(work, configOptions(work), place.log, signal);
     await untilStarted(postmaster, (attempt) => connectLocally(work, attempt), settings.clock, signal);

@@ -7,6 +7,7 @@ import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { runAsServer } from '../../sandbox/server-user.ts';
+import { eventually } from '../../support/eventually.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { allowed, type ManagedMember, managedMember, role, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
@@ -93,6 +94,41 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
     await member.server.restart(ownHba(member, { hba_file: `${etc}/strict` }), never);
     await member.server.restart(ownHba(member, { hba_file: `${etc}/typo` }), never);
     expect(await setting(member, 'hba_file')).toBe(`${etc}/strict`);
+    await member.server.stop('immediate', never);
+  });
+
+  test('inherited libpq variables do not break streaming, and no password is saved or passed on', async () => {
+    const member = await managedMember(sandbox, postgres, 'inheriting');
+    const saved = `${member.dataDir}.slotkeeper-surroundings`;
+    const plan = member.plan(primary);
+    const streams = (): Promise<unknown> =>
+      eventually(
+        async () => (await member.query(`select from pg_stat_wal_receiver where status = 'streaming'`)).length === 1,
+        { what: 'the standby to stream', timeoutMs: 30_000 },
+      );
+    await clone(member);
+    await member.server.start(plan, null, never);
+    await member.server.stop('fast', never);
+    await shell(
+      member,
+      `PGPASSWORD=canary PGHOSTADDR=127.0.0.2 PGTARGETSESSIONATTRS=standby CONSUL_HTTP_TOKEN=canary ARCHIVE_KEY=needed \\
+       ${postgres.binDir}/pg_ctl start -D ${member.dataDir} -l log`,
+    );
+    await member.server.configure(plan, never);
+    await streams();
+    expect(await readFile(saved, 'utf8')).not.toContain('canary');
+
+    // As an earlier release has saved it.
+    await shell(member, `sed -i 's/"ARCHIVE_KEY"/"PGPASSWORD":"canary","PGREQUIREAUTH":"gss",&/' ${saved}`);
+    await member.server.restart(plan, never);
+    await streams();
+    const [pid] = (await readFile(join(member.dataDir, 'postmaster.pid'), 'utf8')).split('\n');
+    const variables = await readFile(`/proc/${pid}/environ`, 'utf8');
+    await member.server.configure(plan, never);
+    for (const text of [variables, await readFile(saved, 'utf8')]) {
+      expect(text).toContain('ARCHIVE_KEY');
+      expect(text).not.toMatch(/canary|PGHOSTADDR|PGREQUIREAUTH/);
+    }
     await member.server.stop('immediate', never);
   });
 
