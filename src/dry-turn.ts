@@ -27,9 +27,10 @@ type Learnt = Observation extends infer O ? (O extends Observation ? Omit<O, 'at
 
 /** The limit for a test session, because a person is waiting. */
 const sessionLimitMs = 10_000;
+const lookEveryMs = 200;
 
 /**
- * One turn without actions: reads Consul, looks at the server once, and plans. For actions that need a session, it assumes the
+ * One turn without actions: reads Consul, looks at the server, and plans. For actions that need a session, it assumes the
  * running agent's session from the member key, or an invented one. `session: 'tried'` creates a session in Consul and destroys it
  * at once, to check that Consul grants it and with which TTL. Throws ConsulError. A server that does not answer is part of the
  * result.
@@ -54,6 +55,14 @@ export async function dryTurn(
     learn({ kind: 'keys', keys });
     return keys;
   };
+  const lookAtServer = async (): Promise<void> => {
+    const startedAtMs = clock.monotonicMs();
+    learn({ kind: 'look', startedAtMs, look: await server.look(signal) });
+  };
+  const readLedger = async (): Promise<void> => {
+    const ledger = await server.readLedger().catch(nullWhenNewer);
+    if (ledger !== null) learn({ kind: 'ledger', ledger });
+  };
   try {
     let keys = await readKeys(0, 0);
     // Where the notes cannot be read, a missing or invalid configuration stays unknown.
@@ -65,10 +74,8 @@ export async function dryTurn(
     learn({ kind: 'session', session: held });
     if (session === 'tried') for (const learnt of await trySession(settings, ports, view, id, signal)) learn(learnt);
     try {
-      const startedAtMs = clock.monotonicMs();
-      learn({ kind: 'look', startedAtMs, look: await server.look(signal) });
-      const ledger = await server.readLedger().catch(nullWhenNewer);
-      if (ledger !== null) learn({ kind: 'ledger', ledger });
+      await lookAtServer();
+      await readLedger();
       const obstacle = (await managed?.startObstacle(signal)) ?? null;
       if (obstacle !== null) learn({ kind: 'problem', problem: wouldNotStart(obstacle), present: true });
     } catch (error) {
@@ -80,10 +87,16 @@ export async function dryTurn(
       }
     }
     // Copies have advanced since the keys were read, and PostgreSQL synchronises positions before they are published. So a copy
-    // is ahead only if the published position does not reach it.
+    // is ahead only if the published position does not reach it. Some proofs of readiness take more than one look.
     const untilMs = view.nowMs + publishedWithinMs;
-    while (view.verdicts.some(isPastPublished) && view.nowMs < untilMs)
-      keys = await readKeys(keys.index, Math.ceil(untilMs - view.nowMs));
+    while ((view.verdicts.some(isPastPublished) || lacksAgentsProof(view)) && view.nowMs < untilMs) {
+      // The look comes last, because it adds proofs that the agent has not saved yet. If it fails, the first one stands.
+      if (lacksAgentsProof(view))
+        await readLedger()
+          .then(lookAtServer)
+          .catch(() => undefined);
+      keys = await readKeys(keys.index, lookEveryMs);
+    }
     for (const news of newerFilesNews([], (await server.newerFiles?.()) ?? [])) learn(news);
     const credentials = agentCredentials(() => config, { ports });
     await credentials.refresh();
@@ -97,6 +110,14 @@ export async function dryTurn(
 
 function isPastPublished({ verdict }: SlotVerdict): boolean {
   return verdict.kind === 'ahead' || (verdict.kind === 'not_ready' && verdict.reason.code === 'published_behind');
+}
+
+/** Whether a slot is not ready in this view, although the running agent reports that it is. */
+function lacksAgentsProof({ verdicts, consul, self }: View): boolean {
+  const reported = consul.keys?.members.get(self.name)?.value?.slots;
+  return verdicts.some(
+    ({ slot, verdict }) => verdict.kind === 'not_ready' && reported?.get(slot)?.verdict.kind === 'ready',
+  );
 }
 
 /** The services that the agent would register in this turn. Nothing is sent to Consul. */

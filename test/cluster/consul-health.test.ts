@@ -59,19 +59,31 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
       .not.toContain('slot orders survives');
   });
 
-  test('is not contradicted by doctor when a copy advances between its reads of Consul and of the server', async () => {
+  test('is not contradicted by doctor when a copy advances between its reads, or its first look proves nothing', async () => {
     const [primary, { agent, server: standby }] = [cluster().member('alpha').server, cluster().member('beta')];
+    await untilReady(cluster(), ['orders', 'audit'], ['beta'], 'alpha');
     const stop = new AbortController().signal;
     const config = await agentConfig({ configFile: agent.configFile, ha: null }, { env: {}, stop });
     const ports = openPorts(config);
     const position = `select confirmed_flush_lsn from pg_replication_slots where slot_name = 'orders'`;
+    let looks = 0;
     const look: typeof ports.server.look = async (...args) => {
+      looks += 1;
+      if (looks > 1) return ports.server.look(...args);
       await primary.query(`select pg_logical_emit_message(true, 'test', 'x')`);
       await primary.query(`select from pg_logical_slot_get_changes('orders', null, null)`);
       await expect.poll(() => standby.query(position), waiting).toEqual(await primary.query(position));
-      return ports.server.look(...args);
+      const first = await ports.server.look(...args);
+      const mappings = { kind: 'checking' } as const;
+      return { ...first, slots: first.slots.map((found) => (found.name === 'audit' ? { ...found, mappings } : found)) };
     };
-    const turn = await dryTurn(config, '0.0.0', 'assumed', stop, { ...ports, server: { ...ports.server, look } });
+    // As on a slow disk, the agent has not saved what it knows of the newest copy.
+    const readLedger = async () => {
+      const ledger = await ports.server.readLedger();
+      return { ...ledger, slots: new Map([...ledger.slots].filter(([name]) => name !== 'audit')) };
+    };
+    const server = { ...ports.server, look, readLedger };
+    const turn = await dryTurn(config, '0.0.0', 'assumed', stop, { ...ports, server });
     expect(localFindings(turn).find(({ subject }) => subject === 'slots')?.found).toBe('2 of 2 slots ready');
   });
 
