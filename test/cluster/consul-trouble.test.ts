@@ -65,7 +65,7 @@ describe.each(clusterMajors())('trouble with Consul, PostgreSQL %i', (major) => 
       return slotkeeper.consul.state === 'broken' && slotkeeper.postgresql.state === 'good' && !slotkeeper.session.held;
     });
     expect(await member('beta').server.postmasterPid()).toBeUndefined();
-    expect(await member('beta').agent.log()).toContain('Consul does not answer');
+    await expect.poll(() => member('beta').agent.log(), { timeout: timeoutMs }).toContain('Consul does not answer');
 
     await consul.start();
     await untilLeads(cluster(), 'alpha');

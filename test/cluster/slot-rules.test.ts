@@ -85,7 +85,6 @@ describe.each(clusterMajors())('what is done with slots and what is not, Postgre
 
   test('a slot is not moved past what its standby has replayed, and none is copied meanwhile', async () => {
     await serverOf('beta').query('select pg_wal_replay_pause()');
-    const at = (await slotsOn(serverOf('beta'))).get('orders')?.confirmed;
     const position = await consume('orders');
     await configure({ orders: logical, second: logical });
     await untilAgent(member('beta'), 'that replay is paused', ({ slotkeeper }) =>
@@ -94,7 +93,13 @@ describe.each(clusterMajors())('what is done with slots and what is not, Postgre
     await untilAgent(member('beta'), 'that it has not replayed that far', ({ slotkeeper }) =>
       slotkeeper.holds.some(({ subject, why }) => subject === 'slot orders' && /not replayed/.test(why)),
     );
-    expect((await slotsOn(serverOf('beta'))).get('orders')?.confirmed).toBe(at);
+    // The copy may have advanced as far as replay has.
+    const found = await serverOf('beta').query(
+      `select confirmed_flush_lsn <= pg_last_wal_replay_lsn() as replayed, confirmed_flush_lsn < $1 as behind
+         from pg_replication_slots where slot_name = 'orders'`,
+      [position],
+    );
+    expect(found).toEqual([{ replayed: true, behind: true }]);
     await serverOf('beta').query('select pg_wal_replay_resume()');
     await untilAt('beta', 'orders', position);
     await untilReady(cluster(), ['orders', 'second'], ['beta'], 'alpha');
