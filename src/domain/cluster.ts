@@ -192,6 +192,8 @@ export interface MemberExtras {
   readonly knowsQuorum?: true;
   /** The agent reads the keys below `config/slots/`. */
   readonly readsSlotKeys?: true;
+  /** See `ServerLook`. The leader lists it in the key `sync`. */
+  readonly dataId?: string;
   /** Present while the holder of the leader key needs votes. */
   readonly vote?: Vote;
   /** Leader: the standbys that have stopped confirming WAL, each with the bytes that it lacks; absent = none. */

@@ -5,6 +5,8 @@ import type { Role } from './server.ts';
 export interface ServerIdentity {
   readonly role: Role;
   readonly systemIdentifier: string;
+  /** See `ServerLook`. */
+  readonly dataId?: string;
   /** The timeline of the latest checkpoint. Shortly after a promotion the server is on a later one. */
   readonly timeline: number;
   readonly startedAtWallMs: number;

@@ -105,6 +105,22 @@ export interface SyncState {
   readonly standbys: readonly string[];
   /** Quorum commit: how many of the standbys may lack any one acknowledged commit. Absent = each has all. */
   readonly quorum?: number;
+  /** slotkeeper's own: the data with which the leader and the standbys are listed. Patroni and older agents write none. */
+  readonly data?: ReadonlyMap<string, ListedData>;
+}
+
+/** The data that the key `sync` vouches for under a member's name (L9). */
+export interface ListedData {
+  /** See `ServerLook.dataId`; null = unknown. */
+  readonly id: string | null;
+  /** The end of a record that was durable there. No restart or crash takes the WAL back behind it. */
+  readonly position: Lsn;
+}
+
+/** What is known about the data that a member has now; null = unknown. */
+export interface FoundData {
+  readonly id: string | null;
+  readonly position: Lsn | null;
 }
 
 /** How a standby streams: from which member, and through which physical slot there. */

@@ -151,6 +151,8 @@ export interface Glance {
 /** Everything that one look at the local server shows. */
 export interface ServerLook {
   readonly systemIdentifier: string;
+  /** Differs for every file-level copy of the data directory, and survives restarts; absent = unknown. */
+  readonly dataId?: string;
   /** `server_version_num`, e.g. 150018. */
   readonly versionNum: number;
   readonly role: Role;
@@ -162,6 +164,8 @@ export interface ServerLook {
   readonly configReadAtWallMs?: number;
   /** Primary: `pg_current_wal_lsn()`, written. Standby: null. */
   readonly currentLsn: Lsn | null;
+  /** Primary: how much of that is durable. */
+  readonly flushedLsn?: Lsn;
   /** Primary: a running total of the bytes that WAL switches have left unused; absent = none are known. */
   readonly paddingBytes?: bigint;
   /** The free space in `pg_wal`; absent = unknown. */
@@ -189,6 +193,8 @@ export interface ServerLook {
   readonly checkpointerListens: boolean;
   /** A restarted standby may have WAL in `pg_wal` beyond `receivedLsn`, because replay has not reached its end yet. */
   readonly replaysOwnWal?: true;
+  /** About where that WAL ends, if `recovery_min_apply_delay` keeps replay from showing it. */
+  readonly ownWalEnd?: Lsn;
   /**
    * Primary: the oldest open transaction, if it is older than some seconds. The creation of logical slots waits for it, on
    * standbys too.

@@ -52,6 +52,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const role = memberRole(view);
   const waits = handoverWaits(view);
   const formerPrimary = formerPrimaryReport(view);
+  const dataId = self.ha === 'manage' ? answeringServer(view.local)?.dataId : undefined;
   const vote = ownVote(view);
   const last = lastVerdicts(view);
   const silent = silentStandbys(view.memory.lead.replies);
@@ -101,6 +102,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
         : { observes: true }),
       readsSlotKeys: true,
       ...(formerPrimary === null ? {} : { formerPrimary }),
+      ...(dataId === undefined ? {} : { dataId }),
       ...(vote === null ? {} : { vote }),
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),
       ...(commitRoles.size === 0 ? {} : { commitRoles }),

@@ -1,4 +1,4 @@
-import type { Bid, Candidacy, FailoverRequest, SyncState, Term } from '../../domain/lead.ts';
+import type { Bid, Candidacy, FailoverRequest, ListedData, SyncState, Term } from '../../domain/lead.ts';
 import { stamped } from '../../domain/stored-format.ts';
 import { readTimestamp } from '../../domain/timestamp.ts';
 import { withoutCredentials } from './connection-url.ts';
@@ -9,6 +9,7 @@ import {
   isArray,
   isObject,
   lsnField,
+  objectField,
   parseJson,
   readMap,
   textField,
@@ -70,16 +71,32 @@ export function decodeSync(raw: string, complain: Complain): SyncState | null {
   const standbys = names.flatMap((name) => readName(name, complain, 'sync_standby') ?? []);
   const quorum = countField(value, 'quorum', [0, largest], complain, '') ?? 0;
   const leader = readName(textField(value, 'leader', complain), complain, 'leader');
-  return { leader, standbys, ...(quorum === 0 ? {} : { quorum }) };
+  const data = readListedData(objectField(value, 'slotkeeper', complain) ?? {}, complain);
+  return { leader, standbys, ...(quorum === 0 ? {} : { quorum }), ...(data.size === 0 ? {} : { data }) };
+}
+
+/** `slotkeeper.data` of the key `sync`: `{"<member>": {"id": …, "position": …}}`. */
+function readListedData(extras: JsonObject, complain: Complain): ReadonlyMap<string, ListedData> {
+  return readMap(objectField(extras, 'data', complain, 'slotkeeper'), 'slotkeeper.data', (entry, _name, place) => {
+    if (isObject(entry))
+      return {
+        id: textField(entry, 'id', complain, place),
+        position: lsnField(entry, 'position', complain, place) ?? 0n,
+      };
+    complain(place, describe(entry), 'an object with id and position');
+    return null;
+  });
 }
 
 /**
  * `settles`: the version of the key that must be replaced in any case. It makes the text differ, because Consul ignores
  * a write of an equal value (FACTS 5).
  */
-export function encodeSync({ leader, standbys, quorum }: SyncState, settles: number | null = null): string {
+export function encodeSync({ leader, standbys, quorum, data }: SyncState, settles: number | null = null): string {
   const value = { leader, sync_standby: standbys.length === 0 ? null : standbys.join(','), quorum };
-  return JSON.stringify(settles === null ? value : { ...value, slotkeeper: { settles } });
+  const toJson = ({ id, position }: ListedData): JsonObject => withoutNulls({ id, position: lsnToJson(position) });
+  const slotkeeper = withoutNulls({ settles, data: data === undefined ? null : mapToJson(data, toJson) });
+  return JSON.stringify(Object.keys(slotkeeper).length === 0 ? value : { ...value, slotkeeper });
 }
 
 /** The key `failsafe`: `{"<member>": "<URL of its REST API>"}`. */

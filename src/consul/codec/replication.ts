@@ -10,18 +10,20 @@ import {
   objectField,
   readLsn,
   readMap,
+  textField,
   timelineField,
 } from './reading.ts';
 import { lsnToJson, mapToJson } from './writing.ts';
 
 const knownRoles: readonly CommitRole[] = ['sync', 'quorum', 'async'];
 
-type ReplicationExtras = Pick<MemberExtras, 'knowsQuorum' | 'vote' | 'silentStandbys' | 'commitRoles'>;
+type ReplicationExtras = Pick<MemberExtras, 'knowsQuorum' | 'dataId' | 'vote' | 'silentStandbys' | 'commitRoles'>;
 
 /** The fields of a member key's `slotkeeper` object for synchronous and silent standbys. */
 export function readReplicationExtras(object: JsonObject, complain: Complain): ReplicationExtras {
   const place = 'slotkeeper';
   const vote = readVote(objectField(object, 'vote', complain, place), complain);
+  const dataId = textField(object, 'data_id', complain, place);
   const silent = objectField(object, 'silent_standbys', complain, place);
   const silentStandbys = readMap(silent, `${place}.silent_standbys`, (bytes, _name, at) =>
     readLsn(bytes, complain, at),
@@ -36,15 +38,17 @@ export function readReplicationExtras(object: JsonObject, complain: Complain): R
   return {
     ...(commitRoles.size === 0 ? {} : { commitRoles }),
     ...(flagField(object, 'knows_quorum', complain, place) === true ? { knowsQuorum: true } : {}),
+    ...(dataId === null ? {} : { dataId }),
     ...(vote === null ? {} : { vote }),
     ...(silentStandbys.size === 0 ? {} : { silentStandbys }),
   };
 }
 
 export function replicationExtrasToJson(extras: ReplicationExtras): JsonObject {
-  const { knowsQuorum, vote, silentStandbys, commitRoles } = extras;
+  const { knowsQuorum, dataId, vote, silentStandbys, commitRoles } = extras;
   return {
     commit_roles: commitRoles === undefined ? null : mapToJson(commitRoles, (role) => role),
+    data_id: dataId ?? null,
     knows_quorum: knowsQuorum ?? null,
     vote: vote === undefined ? null : { term: vote.term, timeline: vote.timeline, position: lsnToJson(vote.position) },
     silent_standbys: silentStandbys === undefined ? null : mapToJson(silentStandbys, lsnToJson),

@@ -27,6 +27,7 @@ export interface SeenOnDisk {
  * standby's timeline, and what is on disk.
  */
 export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): ServerLook {
+  const flushedLsn = lsn(row.flushedLsn ?? null);
   return {
     systemIdentifier: row.systemIdentifier,
     versionNum: row.versionNum,
@@ -35,6 +36,7 @@ export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): Se
     startedAtWallMs: row.startedAtMs,
     ...(row.configReadAtMs === undefined ? {} : { configReadAtWallMs: row.configReadAtMs }),
     currentLsn: lsn(row.currentLsn),
+    ...(flushedLsn === null ? {} : { flushedLsn }),
     receivedLsn: lsn(row.receivedLsn),
     replayedLsn: lsn(row.replayedLsn),
     replayPaused: row.replayPaused,

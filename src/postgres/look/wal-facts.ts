@@ -3,16 +3,18 @@ import type { SkipWindow } from '../../domain/wal-skip.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { checkSkipWindow } from '../promotion/skip-window.ts';
 import { paddingCounter } from '../wal/padding.ts';
+import { watchData } from './data-facts.ts';
 import { watchFreeSpace } from './wal-space.ts';
 
-/** Returns a function that adds to a look what only its WAL files show. */
+/** Returns a function that adds to a look what only the server's files show. */
 export function watchWalFiles(directory: DataDirectory): (look: ServerLook) => Promise<ServerLook> {
   const paddingUpTo = paddingCounter();
   const freeBytes = watchFreeSpace(directory.wal);
+  const dataFacts = watchData(directory);
   let known: { readonly timeline: number; readonly window: SkipWindow | null } | null = null;
   return async (queried) => {
     const walFreeBytes = await freeBytes();
-    const look = walFreeBytes === null ? queried : { ...queried, walFreeBytes };
+    const look = { ...queried, ...(await dataFacts(queried)), ...(walFreeBytes === null ? {} : { walFreeBytes }) };
     const { currentLsn: end, timeline } = look;
     if (end === null || !look.slots.some(({ type }) => type === 'logical')) return look;
     const segmentBytes = look.settings.walSegmentBytes ?? defaultWalSegmentBytes;

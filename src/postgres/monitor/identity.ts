@@ -5,6 +5,7 @@ import type { ServerIdentity } from '../../domain/health.ts';
 import type { Role } from '../../domain/server.ts';
 import { oldestMajor } from '../../domain/version.ts';
 import { dataDirectory } from '../files/data-directory.ts';
+import { dataIdOf } from '../files/data-id.ts';
 import { clusterStateIn } from '../files/control-data.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../files/recovery-signal.ts';
 
@@ -27,6 +28,7 @@ export async function readIdentity(root: string): Promise<Omit<ServerIdentity, '
   const role: Role = isStandby ? 'standby' : 'primary';
   return {
     role,
+    ...(await dataIdOf(root)),
     systemIdentifier: String(control.getBigUint64(offsets.systemIdentifier, isLittle)),
     timeline: control.getUint32(offsets.timeline, isLittle),
   };

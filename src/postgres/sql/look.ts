@@ -35,6 +35,7 @@ const lookRow = z.object({
   configReadAtMs: z.number().optional(),
   walFile: z.string().nullable(),
   currentLsn: lsnText.nullable(),
+  flushedLsn: lsnText.nullish(),
   receivedLsn: lsnText.nullable(),
   replayedLsn: lsnText.nullable(),
   replayPaused: z.boolean(),
@@ -259,6 +260,7 @@ SELECT (pg_catalog.json_build_object(
   'startedAtMs', pg_catalog.floor(extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000),
   'walFile', CASE WHEN NOT in_recovery THEN pg_catalog.pg_walfile_name(current_lsn) END,
   'currentLsn', current_lsn,
+  'flushedLsn', CASE WHEN NOT in_recovery THEN least(current_lsn, pg_catalog.pg_current_wal_flush_lsn()) END,
   'receivedLsn', CASE WHEN in_recovery
     THEN greatest(pg_catalog.pg_last_wal_receive_lsn(), pg_catalog.pg_last_wal_replay_lsn()) END,
   'replayedLsn', CASE WHEN in_recovery THEN pg_catalog.pg_last_wal_replay_lsn() END,

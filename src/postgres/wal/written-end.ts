@@ -18,6 +18,15 @@ export async function writtenEnd(folder: string, timeline: number): Promise<Lsn 
   return null;
 }
 
+/** More than the zeros with which a record usually ends, and less than the smallest transaction. */
+const trailingZeroBytes = 64n;
+
+/** `writtenEnd`, rounded up so that it includes the last record; null = unknown. */
+export async function walReach(folder: string, timeline: number): Promise<Lsn | null> {
+  const end = await writtenEnd(folder, timeline).catch(() => null);
+  return end === null ? null : end + trailingZeroBytes;
+}
+
 /** A recycled page still has its old address, and PostgreSQL fills the last page with zeros. So no record has to be parsed. */
 async function endIn(file: FileHandle, name: string): Promise<Lsn | null> {
   const { size } = await file.stat();

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { encodeSync } from '../../../src/consul/codec/lead.ts';
 import { decoded, entry } from './entries.ts';
 
 /** The keys of leadership as Patroni and its tools write them, and as nobody should. */
@@ -76,6 +77,21 @@ describe('sync', () => {
     ['nothing', '', { leader: null, standbys: [] }],
   ])('%s', (_what, raw, value) => {
     expect(read(raw)).toMatchObject({ value, problem: null });
+  });
+
+  test("keeps the listed data outside of Patroni's fields", () => {
+    const data = new Map([
+      ['a', { id: '17', position: 200n }],
+      ['b', { id: null, position: 100n }],
+    ]);
+    const state = { leader: 'a', standbys: ['b'], data };
+    expect(JSON.parse(encodeSync(state))).toEqual({
+      leader: 'a',
+      sync_standby: 'b',
+      slotkeeper: { data: { a: { id: '17', position: 200 }, b: { position: 100 } } },
+    });
+    expect(read(encodeSync(state, 7))).toMatchObject({ value: state, problem: null });
+    expect(read('{"leader":"a","slotkeeper":{"data":{"a":5}}}')?.problem).toMatch(/slotkeeper.data.a is 5/);
   });
 
   test.each(['{', '[]', '3', 'a,b'])('%s is not taken for "nobody is synchronous"', (raw) => {
