@@ -11,6 +11,7 @@ import type { Links, RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from './rem
 import type { FeedbackMode, Role, ServerTrouble, SettingChange } from './server.ts';
 import type { CheckState, ServiceState } from './service.ts';
 import type { SlotPosition } from './slot.ts';
+import type { DataSource } from './source.ts';
 import type { WalReserve } from './wal-skip.ts';
 
 /** The indexes of a Consul key after a write. */
@@ -167,7 +168,7 @@ export interface ActionKinds {
   /** Runs initdb or a custom method, as the agent's file says. Ends with a running primary if `initialize` is still locked. */
   bootstrap: { fields: { session: string; plan: ServerPlan }; result: null };
   /** Copies `source`, or uses `methods` (replica methods; empty = those of the agent's file). No server runs afterwards. */
-  clone: { fields: { source: Upstream; url: string; methods: readonly string[] }; result: null };
+  clone: { fields: { source: DataSource; url: string; methods: readonly string[] }; result: null };
   /** Restores the data from a backup, with the replica methods that need no running server. No server runs afterwards. */
   restore_data: { fields: object; result: null };
   /** Puts slots into data that was never started. The first start reads them, so they need no restart. */
@@ -175,7 +176,7 @@ export interface ActionKinds {
   /** Aborts a running copy or rewind, because its data will be removed. */
   end_copy: { fields: object; result: null };
   /** Removes what an unfinished action left, or data that can't follow the leader. `source`: only if that server can be copied. */
-  remove_data: { fields: { why: Reason; source?: Upstream } & DiscardOptions; result: null };
+  remove_data: { fields: { why: Reason; source?: DataSource } & DiscardOptions; result: null };
   /** Archives the WAL that the server left unarchived as a primary. Fails while any remains. */
   archive_wal: { fields: object; result: null };
   /**
@@ -216,9 +217,9 @@ export interface ActionKinds {
    */
   read_remote_slots: { fields: { question: RemoteQuestion; links: Links }; result: RemoteSlots | RemoteStandbyEnd };
   /** Checks whether the leader's WAL contains the latest checkpoint of the data here. */
-  compare_wal: { fields: { source: Upstream; url: string }; result: CheckpointFound };
+  compare_wal: { fields: { source: DataSource; url: string }; result: CheckpointFound };
   /** Runs pg_rewind against `source`. No server runs afterwards. */
-  rewind: { fields: { source: Upstream; url: string } & RewindOptions; result: null };
+  rewind: { fields: { source: DataSource; url: string } & RewindOptions; result: null };
   /** Writes PostgreSQL's configuration files, and reloads changed ones. The result lists settings that need a restart. */
   configure_server: { fields: { plan: ServerPlan; recheck?: Recheck }; result: PendingRestart | SettingsReport };
   /** `term`: the term in which it may accept writes again; null = it is a standby. */

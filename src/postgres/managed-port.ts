@@ -1,4 +1,5 @@
 import type { DiscardOptions, DiskState, NotesOnDisk, RewindOptions } from '../domain/disk.ts';
+import type { DataSource } from '../domain/source.ts';
 import type { CheckpointFound, Guard, Leaving, RemoteLine, Upstream } from '../domain/lead.ts';
 import type { WatchdogNeeds, WitnessConnection } from '../domain/lease.ts';
 import type { CopyResult, FirstSlots } from '../domain/local.ts';
@@ -31,7 +32,7 @@ export interface ManagedServer {
    * Copies the data of `source` into an empty directory, by the first configured replica method that succeeds. The
    * result is ready to start as a standby of `source`. `url` is the connection URL in the member key of `source`.
    */
-  clone(source: Upstream, url: string, signal: AbortSignal, methods?: readonly string[]): Promise<void>;
+  clone(source: DataSource, url: string, signal: AbortSignal, methods?: readonly string[]): Promise<void>;
   /** As `clone`, but from a backup: by the first replica method that succeeds and needs no running server. */
   restore(signal: AbortSignal): Promise<void>;
   /**
@@ -46,7 +47,7 @@ export interface ManagedServer {
   /** Deletes the data, or moves it aside if a person may still need it. Never while a server runs there. */
   removeData(signal: AbortSignal, options?: DiscardOptions): Promise<void>;
   /** Why the data could not be replaced by a copy of `source`; null = no obstacle is known. */
-  copyObstacle(source: Upstream, signal: AbortSignal): Promise<string | null>;
+  copyObstacle(source: DataSource, signal: AbortSignal): Promise<string | null>;
   /** Archives the WAL that the server left unarchived as a primary. Throws while any remains. */
   archiveWal(signal: AbortSignal): Promise<void>;
   /**
@@ -91,9 +92,9 @@ export interface ManagedServer {
   /** The slots of a running primary of another cluster, or how far a standby there is. Throws if it has another system identifier. */
   readRemoteSlots(question: RemoteQuestion, signal: AbortSignal): Promise<RemoteSlots | RemoteStandbyEnd>;
   /** Whether the WAL of the running primary `source` contains the latest checkpoint of the data here. */
-  compareWal(source: Upstream, url: string, signal: AbortSignal): Promise<CheckpointFound>;
+  compareWal(source: DataSource, url: string, signal: AbortSignal): Promise<CheckpointFound>;
   /** Runs pg_rewind against the running primary `source`. Then the directory is that of a standby of `source`. */
-  rewind(source: Upstream, url: string, signal: AbortSignal, options?: RewindOptions): Promise<void>;
+  rewind(source: DataSource, url: string, signal: AbortSignal, options?: RewindOptions): Promise<void>;
   /** Writes configuration files that differ, and reloads a running server. Resolves to the settings that need a restart. */
   configure(plan: ServerPlan, signal: AbortSignal, mode?: ConfigureMode): Promise<PendingRestart>;
   /** Why a running server would not start again with its present configuration; null = no obstacle is known. */

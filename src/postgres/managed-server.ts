@@ -5,6 +5,7 @@ import type { ManagedServer } from './managed-port.ts';
 import { bootstrapServer } from './rebuild/bootstrap.ts';
 import { bringSlots, removeBroughtSlots } from './rebuild/bring-slots.ts';
 import { cloneData, restoreData } from './rebuild/clone.ts';
+import { checkedSource } from './remote/checked-source.ts';
 import { compareWal } from './remote/compare-wal.ts';
 import { checkServer, configureServer } from './server/configure.ts';
 import { copyMeter } from './data/copy-progress.ts';
@@ -109,7 +110,7 @@ export function createManagedServer(
     },
     clone: (source, url, signal, methods = []) =>
       copying('copy the data', signal, async (work, limited) =>
-        cloneData(work, await oneSource(work, source, limited), url, methods, limited),
+        cloneData(work, await checkedSource(work, source, limited), url, methods, limited),
       ),
     restore: (signal) => copying('restore the data', signal, restoreData),
     bringSlots: (request, signal) =>
@@ -120,8 +121,7 @@ export function createManagedServer(
       }),
     endCopy: () => copy?.abort(),
     measureCopy: () => meter.read(),
-    copyObstacle: (source, signal) =>
-      doing('check the copy', async (work) => copyObstacle(work, await oneSource(work, source, signal), signal)),
+    copyObstacle: (source, signal) => doing('check the copy', (work) => copyObstacle(work, source, signal)),
     archiveWal: (signal) => doing('archive WAL', (work) => archiver.run(work, signal)),
     removeData: (signal, options) =>
       doing('remove the data', async (work) => {
@@ -161,10 +161,13 @@ export function createManagedServer(
         readLine(work, await oneSource(work, source, signal), identifier, signal),
       ),
     readRemoteSlots: (question, signal) => doing('read the slots', (work) => readRemoteSlots(work, question, signal)),
-    compareWal: (source, url, signal) => doing('compare the WAL', (work) => compareWal(work, source, url, signal)),
+    compareWal: (source, url, signal) =>
+      doing('compare the WAL', async (work) =>
+        compareWal(work, await checkedSource(work, source, signal), url, signal),
+      ),
     rewind: (source, url, signal, options) =>
       copying('rewind', signal, (work, limited) =>
-        archiver.without(async () => rewindData(work, await oneSource(work, source, limited), url, limited, options)),
+        archiver.without(() => rewindData(work, source, url, limited, options)),
       ),
     configure: (plan, signal, mode) =>
       doing('configure the server', (work) => (mode === 'check' ? checkServer : configureServer)(work, plan, signal)),

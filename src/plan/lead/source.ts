@@ -1,12 +1,13 @@
 import { leaderName } from '../../domain/cluster.ts';
 import type { Upstream } from '../../domain/lead.ts';
+import type { DataSource } from '../../domain/source.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import type { View } from '../../view/view.ts';
 import { isRunning, remoteUpstream, upstreamAt } from './upstream.ts';
 
 /** A server to copy from, and its connection URL. */
 export interface Source {
-  readonly source: Upstream;
+  readonly source: DataSource;
   readonly url: string;
 }
 
@@ -23,7 +24,8 @@ export function leaderSource(view: View): Source | null {
 /** The remote primary of a standby cluster; null = there is none, or its host is not known. */
 export function remoteSource(view: View): Source | null {
   const source = remoteUpstream(view);
-  return source === null ? null : { source, url: `postgres://${hostIn(source.host)}:${source.port}/postgres` };
+  if (source === null) return null;
+  return { source: identified(view, source), url: `postgres://${hostIn(source.host)}:${source.port}/postgres` };
 }
 
 /**
@@ -53,5 +55,16 @@ function hostIn(host: string): string {
 function sourceAt(view: View, member: string): Source | null {
   const source = upstreamAt(view, member);
   const url = view.consul.keys?.members.get(member)?.value?.connUrl ?? null;
-  return source === null || url === null ? null : { source, url };
+  return source === null || url === null ? null : { source: identified(view, source), url };
+}
+
+/** An address proves nothing, so whoever uses the source compares the server that answers with this. */
+function identified(view: View, source: Upstream): DataSource {
+  const { keys } = view.consul;
+  if (keys === null) return source;
+  const leader = keys.members.get(leaderName(keys) ?? '')?.value;
+  const systemIdentifier = keys.initialize?.value ?? '';
+  if (systemIdentifier === '') return source;
+  const isPrimary = leader?.role === 'primary' && standbyClusterOf(view) === null;
+  return { ...source, expected: { systemIdentifier, primaryTimeline: isPrimary ? leader.timeline : null } };
 }

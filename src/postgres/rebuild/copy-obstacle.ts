@@ -2,6 +2,8 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describeError } from '../../base/errors.ts';
 import type { Upstream } from '../../domain/lead.ts';
+import type { DataSource } from '../../domain/source.ts';
+import { checkedSource } from '../remote/checked-source.ts';
 import { refuseNewerFiles } from '../files/newer-files.ts';
 import { mayWriteIn } from '../files/side-files.ts';
 import { lostAndFound, contentsOf } from '../files/data-entries.ts';
@@ -17,15 +19,17 @@ import type { ReplicaMethod } from '../managed-settings.ts';
 import { conninfoOf, replicationRole } from '../conf/upstream-conf.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
 
-/** Why the data could not be replaced by a copy of `source`; null = no obstacle was found. The server may be running. */
+/** Why the data could not be replaced by a copy of `given`; null = no obstacle was found. The server may be running. */
 export async function copyObstacle(
   work: ManagedContext,
-  source: Upstream,
+  given: DataSource,
   signal: AbortSignal,
 ): Promise<string | null> {
+  let source: DataSource;
   try {
     await refuseNewerFiles(work.place.directory);
     await expectWritable(work, signal);
+    source = await checkedSource(work, given, signal);
   } catch (error) {
     return describeError(error);
   }

@@ -4,6 +4,8 @@ import { sendTimeout } from '../connection/liveness.ts';
 import { ServerError } from '../port.ts';
 import type { RewindOptions } from '../../domain/disk.ts';
 import type { Upstream } from '../../domain/lead.ts';
+import type { DataSource } from '../../domain/source.ts';
+import { checkedSource } from '../remote/checked-source.ts';
 import { connect } from '../connection/client.ts';
 import { postmasterPid, ownershipOf } from '../files/data-directory.ts';
 import { checkpoint, isTimelineInControlFile, isInRecovery } from '../sql/recovery-state.ts';
@@ -59,13 +61,13 @@ class NotRewindable extends Error {
  */
 export async function rewindData(
   work: ManagedContext,
-  source: Upstream,
+  source: DataSource,
   url: string,
   signal: AbortSignal,
   options: RewindOptions = {},
 ): Promise<void> {
   try {
-    await rewind(work, source, url, options, signal);
+    await rewind(work, await checkedSource(work, source, signal), url, options, signal);
   } catch (cause) {
     const { message, sqlstate } = serverError('rewind', cause);
     const isOfData = cause instanceof NotRewindable && !signal.aborted;
@@ -75,7 +77,7 @@ export async function rewindData(
 
 async function rewind(
   work: ManagedContext,
-  source: Upstream,
+  source: DataSource,
   url: string,
   { hasStrayWal, restoreCommand }: RewindOptions,
   signal: AbortSignal,
@@ -102,7 +104,7 @@ async function rewind(
     await runRewind(work, args, major, signal);
   } catch (cause) {
     if (!(cause instanceof ProgramError || cause instanceof NothingChanged) || signal.aborted) throw cause;
-    await expectPrimary(work, source, database, signal);
+    await expectPrimary(work, await checkedSource(work, source, signal), database, signal);
     throw new NotRewindable(cause.message);
   }
 }

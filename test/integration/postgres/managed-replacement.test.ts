@@ -132,6 +132,28 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
     await member.server.stop('immediate', never);
   });
 
+  test('a source whose address answers for another cluster or timeline is not copied, compared or rewound to', async () => {
+    const member = await managedMember(sandbox, postgres, 'misled');
+    const [row] = await primary.query<{ id: string }>('select system_identifier::text as id from pg_control_system()');
+    const right = { systemIdentifier: row!.id, primaryTimeline: 1 };
+    const wrong = [
+      [{ ...right, systemIdentifier: '1' }, /is not primary: its system identifier is \d+, and this cluster's is 1/],
+      [{ ...right, primaryTimeline: 2 }, /is not primary: it is a primary on timeline 1/],
+    ] as const;
+    const onlyStreaming = createManagedServer({ ...member.settings, rewind: role('rewinder', 'outdated') });
+    for (const [expected, why] of wrong)
+      for (const server of [member.server, onlyStreaming])
+        await expect(server.clone({ ...upstreamOf(primary), expected }, primary.url, never)).rejects.toThrow(why);
+    await member.server.clone({ ...upstreamOf(primary), expected: right }, primary.url, never);
+    for (const [expected, why] of wrong) {
+      const source = { ...upstreamOf(primary), expected };
+      const refusal = { trouble: 'refused', message: expect.stringMatching(why) as string };
+      expect(await member.server.copyObstacle(source, never)).toMatch(why);
+      await expect(member.server.compareWal(source, primary.url, never)).rejects.toMatchObject(refusal);
+      await expect(member.server.rewind(source, primary.url, never)).rejects.toMatchObject(refusal);
+    }
+  });
+
   test('data that an operator has put in place of a failed copy is not taken for its remains', async () => {
     const member = await managedMember(sandbox, postgres, 'by_hand');
     await clone(member);

@@ -36,7 +36,8 @@ const configWith = (postgresql: Partial<ClusterPostgresConfig> = {}) =>
     postgresql: { ...defaultConfig.lead.postgresql, usePgRewind: true, ...postgresql },
   });
 const demoted = configWith();
-const far = { member: 'standby_cluster', host: 'far.test', port: 5433, slot: null };
+const address = { member: 'standby_cluster', host: 'far.test', port: 5433, slot: null };
+const far = { ...address, expected: { systemIdentifier, primaryTimeline: null } };
 const ended = (timeline: number, lsn: bigint): TimelineSwitch => ({ timeline, lsn, reason: '' });
 const left = { timeline: 2, switches: [ended(1, 0x4000n)], isPrimary: true, beganHere: null };
 const readAgo = (agoMs: number, line: RemoteLine = left) => ({ data: { remoteLine: { line, atMs: nowMs - agoMs } } });
@@ -96,7 +97,7 @@ describe('the former primary of a cluster that was made a standby cluster', () =
 
   test('is started, to be read from, while the remote primary can not be asked', () => {
     const view = stopped(ahead(), { view: failed('read_line') });
-    expect(actionsOf(view, 'start_server')).toMatchObject([{ term: null, plan: { upstream: far } }]);
+    expect(actionsOf(view, 'start_server')).toMatchObject([{ term: null, plan: { upstream: address } }]);
   });
 
   test('and where nothing may be done about it', () => {

@@ -4,6 +4,7 @@ import type { DiskState } from '../../../../src/domain/disk.ts';
 import { sentenceOf } from '../../../../src/domain/reason.ts';
 import { managedState } from '../../../../src/plan/lead/member-state.ts';
 import { planRequests } from '../../../../src/plan/lead/requests.ts';
+import { cloneSource } from '../../../../src/plan/lead/source.ts';
 import { noRequests } from '../../../../src/view/lead/requests.ts';
 import type { RequestMemory, View } from '../../../../src/view/view.ts';
 import { emptyServerPlan } from '../../../support/lead.ts';
@@ -148,4 +149,12 @@ test('who waits for a fresh copy is told when its server can not be started, and
   const action: Action = { kind: 'start_server', plan, term: null };
   const again = { ...failed, running: new Map([['server', { action, sinceMs: nowMs }]]) };
   expect(managedState(again)).toBe('creating replica');
+});
+
+test("the source of a copy must have the cluster's identifier and the leader's timeline", () => {
+  const { initialize, members } = someKeys();
+  expect(cloneSource(asked('beta', {}))?.source.expected).toEqual({
+    systemIdentifier: initialize!.value,
+    primaryTimeline: members.get('alpha')!.value!.timeline,
+  });
 });
