@@ -120,11 +120,18 @@ export function progressIn(status: string): Progress {
   if (state === 'creating replica' || state === 'starting' || state === 'stopping') {
     const told = isMap(slotkeeper) ? (slotkeeper['progress'] as Json | undefined) : undefined;
     const amount = readProgress(isObject(told) ? told : null, () => undefined, '');
-    return { kind: 'under_way', ...(amount === null ? {} : { amount }) };
+    if (amount !== null) return { kind: 'under_way', amount };
+    // The state stays the same while the agent waits, for example before the first start of a complete copy.
+    const held = listIn(slotkeeper, 'holds').find(({ subject }) => subject === 'server' || subject === 'reinitialize');
+    return held === undefined ? { kind: 'under_way' } : { kind: 'stuck', why: String(held['why']) };
   }
-  const problems = isMap(slotkeeper) && Array.isArray(slotkeeper['problems']) ? slotkeeper['problems'] : [];
-  const failed = problems.filter(isMap).find(({ code }) => String(code).endsWith('_failed'));
+  const failed = listIn(slotkeeper, 'problems').find(({ code }) => String(code).endsWith('_failed'));
   return { kind: 'stuck', why: failed === undefined ? `it is "${String(state)}"` : String(failed['what']) };
+}
+
+function listIn(section: unknown, name: string): readonly Readonly<Record<string, unknown>>[] {
+  const list = isMap(section) ? section[name] : null;
+  return Array.isArray(list) ? list.filter(isMap) : [];
 }
 
 function objectIn(text: string): Readonly<Record<string, unknown>> {

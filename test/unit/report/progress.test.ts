@@ -147,6 +147,13 @@ describe('an agent that clones', () => {
     });
     expect(progressIn(status)).toEqual({ kind: 'under_way', amount });
   });
+
+  test('reinit --wait reports why a complete copy is not started', () => {
+    const holding = (subject: string): string =>
+      JSON.stringify({ state: 'creating replica', slotkeeper: { holds: [{ subject, why: 'no history' }] } });
+    expect(progressIn(holding('server'))).toEqual({ kind: 'stuck', why: 'no history' });
+    expect(progressIn(holding('slot orders'))).toEqual({ kind: 'under_way' });
+  });
 });
 
 test('a bootstrap shows the stages of a restore, each with its own rate, and nothing else', () => {
