@@ -116,6 +116,7 @@ export function openPorts(
         ? null
         : onOwnData(
             postgresql.dataDir,
+            config.name,
             createManagedServer(managedSettings, () =>
               withLogins(managedServerSettings(latest(), cluster()) ?? managedSettings),
             ),
@@ -135,9 +136,16 @@ function serviceFallbacks(scope: string): ReadonlyMap<string, string> {
 }
 
 /** A server that another live agent manages is never stopped by this one, whatever the keys under its name say. */
-function onOwnData(dataDir: string, managed: ManagedServer): ManagedServer {
+export function onOwnData(dataDir: string, member: string, managed: ManagedServer): ManagedServer {
+  // The file that names this agent may be inside the data directory, where it is lost with the data. If another agent
+  // holds the directory by now, the next stop reports that.
+  const holdAgain = (): Promise<void> => holdData(dataDir, member).catch(() => undefined);
   return {
     ...managed,
+    bootstrap: (...request) => managed.bootstrap(...request).finally(holdAgain),
+    clone: (...request) => managed.clone(...request).finally(holdAgain),
+    restore: (...request) => managed.restore(...request).finally(holdAgain),
+    rewind: (...request) => managed.rewind(...request).finally(holdAgain),
     stop: async (...request) => {
       await refuseSharedDataUnlessHung(dataDir);
       await managed.stop(...request);

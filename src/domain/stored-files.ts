@@ -152,7 +152,7 @@ export const storedFiles = {
     place: 'data',
     format: 'holder',
     afterCopy: 'deleted',
-    contents: 'the running agent, if it cannot be written beside the data',
+    contents: 'the running agent, if it cannot be written beside the data; written again after a copy',
     ifNewer: 'it is still honored',
   },
   savedConfig: {

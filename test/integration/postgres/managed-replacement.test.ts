@@ -3,6 +3,7 @@ import { readFile, readdir, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { ServerPlan } from '../../../src/domain/managed.ts';
+import { onOwnData } from '../../../src/ports.ts';
 import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
@@ -152,6 +153,14 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
       await expect(member.server.compareWal(source, primary.url, never)).rejects.toMatchObject(refusal);
       await expect(member.server.rewind(source, primary.url, never)).rejects.toMatchObject(refusal);
     }
+  });
+
+  test('an agent that cannot register beside the data does so in each new copy', async () => {
+    const member = await managedMember(sandbox, postgres, 'holding');
+    await shell(member, 'mkdir data.slotkeeper-agent');
+    await clone({ ...member, server: onOwnData(member.dataDir, member.name, member.server) });
+    const holder: unknown = JSON.parse(await readFile(join(member.dataDir, 'slotkeeper.agent'), 'utf8'));
+    expect(holder).toMatchObject({ member: 'holding', agent: { pid: process.pid } });
   });
 
   test('data that an operator has put in place of a failed copy is not taken for its remains', async () => {
