@@ -26,8 +26,15 @@ export type AfterCopy =
   | 'untouched';
 
 type Placement =
-  /** At the top of the data directory. `afterRestore`: it is deleted when a backup becomes another cluster. */
-  | { readonly place: 'data'; readonly afterCopy: AfterCopy; readonly afterRestore?: 'deleted' }
+  /**
+   * At the top of the data directory. `afterRestore`: it is deleted when a backup becomes another cluster, or only when
+   * a custom bootstrap method does that.
+   */
+  | {
+      readonly place: 'data';
+      readonly afterCopy: AfterCopy;
+      readonly afterRestore?: 'deleted' | 'deleted_by_bootstrap';
+    }
   /** In the folder of `postgresql.conf`. `afterCopy` applies if that is the data directory. */
   | { readonly place: 'config'; readonly afterCopy: AfterCopy }
   /** The name is appended to that of a configuration file. `afterCopy` applies below the data directory. */
@@ -89,6 +96,7 @@ export const storedFiles = {
     place: 'data',
     format: 'term',
     afterCopy: 'deleted',
+    afterRestore: 'deleted_by_bootstrap',
     contents: 'the last term in which the server accepted writes',
     ifNewer: 'the server is not promoted, and not started once it has stopped',
   },
@@ -114,6 +122,7 @@ export const storedFiles = {
     place: 'data',
     format: 'workingSettings',
     afterCopy: 'deleted',
+    afterRestore: 'deleted_by_bootstrap',
     contents: 'the last working configuration',
     ifNewer: 'a failed start has no fallback',
   },
@@ -160,6 +169,7 @@ export const storedFiles = {
     place: 'data',
     format: 'patroni',
     afterCopy: 'restored',
+    afterRestore: 'deleted_by_bootstrap',
     contents: 'the last good cluster configuration',
   },
   log: {

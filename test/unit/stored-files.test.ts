@@ -221,7 +221,22 @@ describe('a directory that is to receive data', () => {
 });
 
 describe('other clean-ups', () => {
-  test('a bootstrap from a backup deletes only the scope', async () => {
+  test("a bootstrap from a backup deletes the original's scope, term and configuration", async () => {
+    expect(await deletedBy(({ place }) => forgetOriginal(place.directory, 'bootstrap'))).toEqual([
+      'data/patroni.dynamic.json',
+      'data/slotkeeper.scope',
+      'data/slotkeeper.term',
+      'data/slotkeeper.working-settings',
+    ]);
+  });
+
+  test('restore-slots ends the read-only mode of a promotion', async () => {
+    const { home, work } = await sceneWith(['data/slotkeeper.closed.conf'], 'default_transaction_read_only = on\n');
+    await forgetMemberSettings(work.place.directory);
+    expect(await readFile(join(home, 'data/slotkeeper.closed.conf'), 'utf8')).toBe('');
+  });
+
+  test('restore-slots deletes the scope', async () => {
     expect(await deletedBy(({ place }) => forgetOriginal(place.directory))).toEqual(['data/slotkeeper.scope']);
   });
 

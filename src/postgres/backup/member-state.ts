@@ -27,6 +27,9 @@ export async function forgetMemberSettings(directory: DataDirectory): Promise<vo
   for (const purpose of ['fallback', 'copy'] as const) await unpinSettings(directory, purpose);
   await remove('postgresql.auto.conf', await alteredByAgent(directory));
   await remove(storedFiles.upstream.name, settingsOfUpstream);
+  // A backup that was taken during a promotion or an upgrade would stay read-only.
+  const closed = join(directory.root, storedFiles.closed.name);
+  if (existsSync(closed)) await replaceFile(closed, '', await ownershipOf(directory));
   const ofLeader = ['synchronous_standby_names', 'restart_after_crash'];
   // A file system snapshot contains this file, too.
   await remove(storedFiles.memberConf.name, [...ofLeader, ...Object.keys(ruleFiles)]);

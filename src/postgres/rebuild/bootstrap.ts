@@ -5,6 +5,7 @@ import { storedFiles } from '../../domain/stored-files.ts';
 import { removeFuturePrepared } from '../data/future-prepared.ts';
 import { measureReplay } from '../data/replay-progress.ts';
 import type { Address } from '../settings.ts';
+import { writeClosedFile } from '../conf/closed-file.ts';
 import { settingLine } from '../conf/conf-text.ts';
 import { endMeasuring, measureRestore } from '../data/copy-progress.ts';
 import { expectEmpty, makeDataDirectory, withoutDirectory } from './empty-directory.ts';
@@ -52,6 +53,10 @@ export async function bootstrapServer(
     await mark(place, user, 'bootstrap');
     // A restored backup may contain the command line of another server.
     await rm(join(place.directory.root, 'postmaster.opts'), { force: true });
+    if (method.kind === 'command') {
+      await forgetOriginal(place.directory, 'bootstrap');
+      await writeClosedFile(work, 'open');
+    }
     const major = await majorOf(work);
     if (plan.hba === null && hba.length > 0) await appendHba(work, hba);
     // A restored backup first recovers like a standby, which needs some settings to be as high as on its former
@@ -66,7 +71,6 @@ export async function bootstrapServer(
     await writePrimary(work, major);
     // The data of a custom method may be a copy that other servers have, too. So it does not count as a new cluster.
     if (method.kind === 'initdb') await writeTerm(place.directory, settings.member, null);
-    else await forgetOriginal(place.directory);
     await mayOpen();
   });
   await startServer(work, plan, 'as_it_is', signal);

@@ -9,6 +9,7 @@ import { describeError } from '../../../src/base/errors.ts';
 import { dataDirectory, postmasterPid } from '../../../src/postgres/files/data-directory.ts';
 import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
+import { runAsServer } from '../../sandbox/server-user.ts';
 import { asServerUser } from '../../sandbox/server-user.ts';
 import { eventually } from '../../support/eventually.ts';
 import { completePostgres } from '../../support/majors.ts';
@@ -165,6 +166,8 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
     await chmod(script, 0o755);
     const copier = await managedMember(sandbox, postgres, 'copier', { dataDir: backup });
     await copier.server.clone(upstreamOf(primary), primary.url, never);
+    await runAsServer('/bin/sh', ['-c', 'echo {} > patroni.dynamic.json'], backup);
+    await copier.server.recordTerm(7, never);
     const member = await managedMember(sandbox, postgres, 'restored', {
       credentials: { ...primary.settings.credentials, password: 'another one' },
       bootstrap: {
@@ -195,6 +198,7 @@ describe.each(await completePostgres())('a managed server in trouble, PostgreSQL
     const [progress] = await Promise.all([replay, member.server.bootstrap(member.plan(), allowed, never)]);
     expect(progress).toMatchObject({ doneBytes: 0, totalBytes: expect.any(Number) as number });
     expect(await member.server.measureCopy?.()).toEqual({ doneBytes: 0, totalBytes: null });
+    expect(await member.server.recall(never)).toMatchObject({ term: null, configText: null });
     expect(await readFile(`${primary.home}/restore.args`, 'utf8')).toBe(
       `--scope=test --datadir=${member.dataDir} --stanza=x\n`,
     );

@@ -49,7 +49,8 @@ function fateCells(file: StoredFile): readonly string[] {
     untouched: 'not cleaned up',
   };
   const { afterCopy } = 'afterCopy' in file ? file : storedFiles.fileCopy;
-  const inBackup = 'afterRestore' in file ? 'yes, until a restore' : 'yes';
+  const until = { deleted: 'yes, until a restore', deleted_by_bootstrap: 'yes, until a bootstrap' };
+  const inBackup = file.place === 'data' && file.afterRestore !== undefined ? until[file.afterRestore] : 'yes';
   return [words[afterCopy], isInBackup(file) ? inBackup : 'no'];
 }
 
