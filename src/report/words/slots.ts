@@ -110,6 +110,6 @@ export function gateWords({ from, to, leftOut }: EventOf<'gate_changed'>): Words
 
 export function copyBeginsWords({ slots }: EventOf<'slots_copy_begun'>, member: string): Words {
   return info(
-    `Restarting PostgreSQL on ${member} to copy ${theSlots(slots)} from the primary; connections are interrupted for a few seconds`,
+    `Copying ${theSlots(slots)} from the primary to ${member}; if the files can be fetched, PostgreSQL is restarted, which interrupts connections for a few seconds`,
   );
 }

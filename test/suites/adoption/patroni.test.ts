@@ -139,7 +139,9 @@ describe('instead of Patroni, and back', () => {
     });
     expect(stage).toMatchObject({ ...nothingLost, restarts: { alpha: 0 } });
     for (const name of ['beta', 'gamma']) {
-      expect((await beside.get(name)!.logTail(1_000)).match(/Restarting PostgreSQL/g)).toHaveLength(1);
+      expect((await beside.get(name)!.logTail(1_000)).match(/PostgreSQL is restarted, which interrupts/g)).toHaveLength(
+        1,
+      );
       // If Patroni's loop finds the server stopped, Patroni restarts it too.
       expect([1, 2]).toContain(stage.restarts[name]);
     }

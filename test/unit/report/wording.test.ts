@@ -131,7 +131,7 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   slots_copy_begun: [
     { slots: ['orders', 'gamma'] },
     'info',
-    'Restarting PostgreSQL on node2 to copy the slots orders and gamma from the primary; connections are interrupted for a few seconds',
+    'Copying the slots orders and gamma from the primary to node2; if the files can be fetched, PostgreSQL is restarted, which interrupts connections for a few seconds',
   ],
   slots_copied: [
     {
