@@ -1,11 +1,11 @@
 import { join } from 'node:path';
-import type { Ledger } from '../domain/local.ts';
+import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import { defaultWalSegmentBytes } from '../domain/server.ts';
 import { majorOf } from '../domain/version.ts';
 import { storedFiles } from '../domain/stored-files.ts';
 import { type ConnectOptions, type Connection, connect, type KnownServer } from './connection/client.ts';
 import { createSlotKeeper } from './backup/slot-keeper.ts';
-import { dataDirectory } from './files/data-directory.ts';
+import { dataDirectory, historyFileName } from './files/data-directory.ts';
 import { createFileCopy } from './copy/file-copy.ts';
 import { emptyLedger, readLedgerFile, withPlacedSlots, writeLedgerFile, type PlacedSlot } from './files/ledger.ts';
 import { newerFilesOf } from './files/newer-files.ts';
@@ -31,7 +31,8 @@ import { slotActions } from './slots/slot-actions.ts';
 import { unseenFiles, watchFilesOnDisk } from './look/slot-files-on-disk.ts';
 import { watchSlotIdentities } from './look/slot-identity.ts';
 import type { LookRow } from './sql/look.ts';
-import { timelineHistory } from './sql/timeline-history.ts';
+import { readBinaryFile } from './sql/read-binary-file.ts';
+import { switchesIn, timelineHistory } from './sql/timeline-history.ts';
 import { standbyTimeline } from './wal/standby-timeline.ts';
 import type { Statement } from './connection/statement.ts';
 import { templateActions } from './slots/template-actions.ts';
@@ -55,8 +56,10 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     database = address.database,
   ): Promise<Connection> =>
     connect(
-      { ...(options.replication === true ? replicationAddress : address), database },
-      options.replication === true ? (settings.replicationCredentials ?? settings.credentials) : settings.credentials,
+      { ...(options.replication === undefined ? address : replicationAddress), database },
+      options.replication === undefined
+        ? settings.credentials
+        : (settings.replicationCredentials ?? settings.credentials),
       { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs, mayOverrun: true, ...options },
       signal,
     );
@@ -191,12 +194,21 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     timelineHistory: async (timeline, signal) => {
       // Timeline 1 has no history file.
       if (timeline === 1) return [];
-      const connection = await replicationConnection(signal);
-      try {
-        return await connection.run(timelineHistory(timeline), signal);
-      } finally {
-        await connection.close();
-      }
+      const readOn = async (connection: Connection): Promise<readonly TimelineSwitch[]> => {
+        try {
+          return await connection.run(timelineHistory(timeline), signal);
+        } finally {
+          await connection.close();
+        }
+      };
+      const readFile = async (): Promise<readonly TimelineSwitch[]> =>
+        switchesIn((await ask(readBinaryFile(`pg_wal/${historyFileName(timeline)}`), signal)).toString());
+      // No standby starts without this history. A `replication` line in pg_hba.conf admits only the last of these
+      // logins, and often only from other hosts.
+      return replicationConnection(signal)
+        .then(readOn)
+        .catch(readFile)
+        .catch(() => open({ replication: 'physical' }, signal).then(readOn));
     },
     passPositions: async (beyond, signal, warn) => {
       // The longer timeout, because switching one segment takes up to a second on a slow disk.

@@ -315,6 +315,14 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
     expect(switches).toMatchObject([{ timeline: 1, reason: expect.stringMatching(/./) as string }]);
     expect(switches[0]?.lsn).toBeLessThanOrEqual(promoted.currentLsn ?? 0n);
     expect(await second.timelineHistory(1, never)).toEqual([]);
+    // A role that may only stream, as with a `replication` line in pg_hba.conf, and one that is not admitted at all.
+    await standby.query('create role streamer login replication; revoke connect on database postgres from public');
+    const [streamer, unknown] = [
+      { ...superuser, user: 'streamer' },
+      { ...superuser, user: 'unknown' },
+    ];
+    for (const roles of [{ credentials: streamer }, { replicationCredentials: unknown }])
+      expect(await connect(standby, roles).timelineHistory(2, never)).toEqual(switches);
     await lookUntil(third, (seen) => seen.timeline === 2);
     // Without a receiver, the cascade has to be asked for its timeline, and answers with the new one.
     await standby.kill();
