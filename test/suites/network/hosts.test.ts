@@ -34,8 +34,10 @@ test('a cut port and a host without power are silent, and only in their own lab'
   expect(await answers(network, 5432)).toBe(true);
   await network.powerOff(['n2']);
   expect(await answers(network, 5432)).toBe(false);
+  // A host keeps its packet loss across a boot.
+  await network.drop(['n1'], ['n2'], { ports: '8008' });
   await network.powerOn('n2');
-  expect(await answers(network, 5432)).toBe(true);
+  expect([await answers(network, 5432), await answers(network, 8008)]).toEqual([true, false]);
 });
 
 test("a host has no route except to the lab's subnet", async () => {

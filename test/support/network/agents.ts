@@ -6,7 +6,7 @@ import type { Member } from './hosts.ts';
 import { programPid, signalProgram, type Program } from './machine.ts';
 import type { Network } from './network.ts';
 
-const bin = fileURLToPath(new URL('../../../dist/bin.js', import.meta.url));
+export const bin = fileURLToPath(new URL('../../../dist/bin.js', import.meta.url));
 
 export function slotkeeper(...args: readonly string[]): Program {
   return node(bin, ...args);
@@ -20,16 +20,25 @@ function python({ python: command, modules }: Patroni, ...args: readonly string[
   return { command, args, reads: [modules], env: { PYTHONPATH: modules, PYTHONDONTWRITEBYTECODE: '1' } };
 }
 
+/** Each is a `dist/bin.js`. */
+interface Builds {
+  readonly first: string;
+  /** What an upgrade installs. */
+  readonly current: string;
+}
+
 /** The agents of the three members: slotkeeper, or Patroni in its place. */
 export class Agents {
   readonly #network: Network;
   readonly #patroni: Patroni | null;
-  readonly #bin: string;
+  readonly #builds: Builds;
+  readonly #upgraded = new Set<Member>();
+  readonly #suspended = new WeakSet<SandboxProcess>();
   readonly #onCrash: (text: string) => void;
   readonly #running = new Map<Member, SandboxProcess>();
 
-  constructor(network: Network, patroni: Patroni | null, onCrash: (text: string) => void, agentBin: string = bin) {
-    this.#bin = agentBin;
+  constructor(network: Network, patroni: Patroni | null, onCrash: (text: string) => void, builds: Builds) {
+    this.#builds = builds;
     this.#network = network;
     this.#patroni = patroni;
     this.#onCrash = onCrash;
@@ -38,9 +47,10 @@ export class Agents {
   /** Starts the agent, or resumes a suspended one. */
   async start(member: Member): Promise<void> {
     if (this.#running.get(member)?.running === true) return this.signal(member, 'SIGCONT');
+    const file = this.#upgraded.has(member) ? this.#builds.current : this.#builds.first;
     const program =
       this.#patroni === null
-        ? node(this.#bin, 'agent', 'agent.yml')
+        ? { ...node(file, 'agent', 'agent.yml'), reads: [file, bin] }
         : python(this.#patroni, '-m', 'patroni', 'agent.yml');
     const started = await this.#network.spawn(member, 'agent', program);
     this.#running.set(member, started);
@@ -65,7 +75,32 @@ export class Agents {
 
   async signal(member: Member, signal: NodeJS.Signals): Promise<void> {
     const running = this.#running.get(member);
-    if (running !== undefined) await signalProgram(running, signal);
+    if (running === undefined) return;
+    if (signal === 'SIGSTOP') this.#suspended.add(running);
+    if (signal === 'SIGCONT') this.#suspended.delete(running);
+    await signalProgram(running, signal);
+  }
+
+  /** Whether the agent's process exists and is not suspended. */
+  isActive(member: Member): boolean {
+    const running = this.#running.get(member);
+    return running?.running === true && !this.#suspended.has(running);
+  }
+
+  /** The member's next agent is of the current build. */
+  install(member: Member): void {
+    this.#upgraded.add(member);
+  }
+
+  /** Replaces an active agent as docs/formats.md describes. */
+  async replace(member: Member): Promise<void> {
+    await this.stop(member, 'SIGUSR2');
+    await this.start(member);
+  }
+
+  /** Leaves the agent to itself, on a host that is no longer the member's. */
+  abandon(member: Member): void {
+    this.#running.delete(member);
   }
 
   async pid(member: Member): Promise<number | undefined> {

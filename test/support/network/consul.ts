@@ -2,8 +2,9 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { eventually } from '../eventually.ts';
-import { addressOf, consulHosts, members, scope, without, type Host } from './hosts.ts';
+import { consulHosts, members, scope, without, type Host } from './hosts.ts';
 import { signalProgram } from './machine.ts';
+import { fullNameOf } from './name-server.ts';
 import type { Network } from './network.ts';
 import type { LabOptions } from './options.ts';
 import { requestJson } from './relay.ts';
@@ -65,7 +66,7 @@ export class LabConsul {
     await eventually(
       async () => {
         const address = await this.#get('status/leader');
-        return running.some((server) => address === `${addressOf(server)}:8300`);
+        return running.some((server) => address === `${this.#network.addressOf(server)}:8300`);
       },
       { what: "Consul's election", timeoutMs: 150_000, intervalMs: 200 },
     );
@@ -109,10 +110,11 @@ export class LabConsul {
 
   /** The section `consul` of an agent's file. */
   accessFrom(host: Host): Readonly<Record<string, unknown>> {
-    if (!this.#options.secure) return { host: '127.0.0.1:8500', register_service: true };
+    const agent = this.#options.byName ? fullNameOf('consul') : '127.0.0.1';
+    if (!this.#options.secure) return { host: `${agent}:8500`, register_service: true };
     const [cacert, cert, key] = ['ca.pem', 'host.pem', 'host.key'].map((name) => this.#network.path(host, name));
     return {
-      host: '127.0.0.1:8501',
+      host: `${agent}:8501`,
       scheme: 'https',
       verify: true,
       token: this.#agentToken,
@@ -143,13 +145,13 @@ export class LabConsul {
     const isServer = this.servers.includes(host);
     const socket = `unix://${this.#network.path(host, 'consul.sock')}`;
     const plain = {
-      node_name: host,
+      node_name: this.#network.nameOf(host),
       data_dir: 'consul',
-      bind_addr: addressOf(host),
+      bind_addr: this.#network.addressOf(host),
       addresses: { http: secure ? socket : `127.0.0.1 ${socket}` },
       ports: { serf_wan: -1, ...(secure ? { dns: 53, https: 8501 } : { dns: -1 }) },
       disable_update_check: true,
-      retry_join: without(this.servers, host).map(addressOf),
+      retry_join: without(this.servers, host).map((server) => this.#network.addressOf(server)),
       retry_interval: '2s',
       ...(isServer ? { server: true, bootstrap_expect: 3 } : {}),
       ...(raftMultiplier === null ? {} : { performance: { raft_multiplier: raftMultiplier } }),

@@ -11,22 +11,16 @@ import { makeAuthority, type Authority } from '../certificates.ts';
 import { eventually } from '../eventually.ts';
 import { fetchPatroni, type Patroni } from '../patroni/fetch.ts';
 import type { Prediction } from '../verdict/evidence.ts';
-import { Agents } from './agents.ts';
+import { Agents, bin } from './agents.ts';
+import { Backup } from './backup.ts';
+import { withSteppingClock } from './clock.ts';
 import { LabConsul } from './consul.ts';
 import { consumerKinds, type LabConsumer } from './consumers.ts';
-import {
-  addressOf,
-  consulHosts,
-  consulPorts,
-  isMember,
-  members,
-  scope,
-  without,
-  type Host,
-  type Member,
-} from './hosts.ts';
+import { consulHosts, consulPorts, isMember, members, scope, without, type Host, type Member } from './hosts.ts';
 import { signalProgram } from './machine.ts';
-import { memberFile, password } from './member-file.ts';
+import { memberFile, password, replicaMethodFile } from './member-file.ts';
+import { fullNameOf, NameServer } from './name-server.ts';
+import { Neighbors } from './neighbors.ts';
 import { Network } from './network.ts';
 import { defaultOptions, type ConsumerName, type LabOptions } from './options.ts';
 import { requestJson, startRelay } from './relay.ts';
@@ -40,10 +34,11 @@ interface Parts {
   readonly binDir: string;
   readonly consulBinary: string;
   readonly patroni: Patroni | null;
+  readonly currentBin: string;
 }
 
 /** The port numbers in the names of the relay's sockets. */
-const relayPorts = { n1: 5001, n2: 5002, n3: 5003, connect: 6432 };
+const relayPorts = { n1: 5001, n2: 5002, n3: 5003, old: 5004, connect: 6432 };
 
 /** A managed cluster of three members on a network of its own, with a writer and consumers. See docs/network-lab.md. */
 export class Lab {
@@ -52,7 +47,8 @@ export class Lab {
   readonly consul: LabConsul;
   readonly agents: Agents;
   readonly binDir: string;
-  readonly archive: string;
+  readonly backup: Backup;
+  readonly nameServer: NameServer;
   readonly writer: Writer;
   readonly consumers = new Map<ConsumerName, LabConsumer>();
   /** The logical slots that every standby must have. */
@@ -61,23 +57,30 @@ export class Lab {
   readonly failures: string[] = [];
   readonly #sandbox: Sandbox;
   readonly #authority: Authority | null;
+  #neighbors: Neighbors | null = null;
+  #lastChange: Promise<unknown> = Promise.resolve();
   readonly #closing = new AbortController();
   readonly closed: AbortSignal = this.#closing.signal;
 
-  private constructor(options: LabOptions, { sandbox, network, archive, binDir, consulBinary, patroni }: Parts) {
+  private constructor(options: LabOptions, parts: Parts) {
+    const { sandbox, network, archive, binDir, consulBinary, patroni, currentBin } = parts;
     this.options = options;
     this.network = network;
-    this.archive = archive;
+    this.backup = new Backup(network, binDir, archive);
+    this.nameServer = new NameServer(network);
     this.binDir = binDir;
     this.writer = new Writer(options.pace, ({ server, id }) => this.note(`${server} accepts writes, from row ${id}`));
     this.slots = new Set(options.consumers);
     this.consul = new LabConsul(network, options, consulBinary);
-    this.agents = new Agents(network, patroni, (text) => this.fail(text), options.agentBin);
+    this.agents = new Agents(network, patroni, (text) => this.fail(text), {
+      first: options.agentBin ?? currentBin,
+      current: currentBin,
+    });
     this.#sandbox = sandbox;
     this.#authority = options.secure ? makeAuthority(sandbox.folder, 'lab') : null;
     sandbox.atClose(async () => {
       this.#closing.abort();
-      await network.powerOff(network.hosts.filter((host) => network.isOn(host)));
+      await network.powerOff(network.running);
     });
   }
 
@@ -91,15 +94,12 @@ export class Lab {
     const sandbox = await Sandbox.open();
     let lab: Lab | undefined;
     try {
-      const network = await Network.build(sandbox, [
-        ...members,
-        ...(options.layout === 'apart' ? consulHosts : []),
-        'client',
-        'far',
-      ]);
+      const hosts = [...members, ...(options.layout === 'apart' ? consulHosts : []), 'client', 'far'] as const;
+      const network = await Network.build(sandbox, hosts, options.byName ? 'client' : undefined);
+      const currentBin = options.steppingClock ? await withSteppingClock(bin, await sandbox.makeFolder('build')) : bin;
       const archive = await sandbox.makeFolder('archive', 'server');
-      lab = new Lab(options, { sandbox, network, archive, binDir, consulBinary, patroni });
-      await lab.#writeFiles();
+      lab = new Lab(options, { sandbox, network, archive, binDir, consulBinary, patroni, currentBin });
+      for (const host of hosts) await lab.#writeFiles(host);
       await lab.#bootstrap();
       return lab;
     } catch (cause) {
@@ -134,7 +134,7 @@ export class Lab {
   }
 
   async logTails(): Promise<string> {
-    const files = ['lab.log', ...members.map((member) => `${member}-agent.log`)];
+    const files = ['lab.log', ...members.map((member) => `${this.network.nameOf(member)}-agent.log`)];
     const tails = files.map(async (file) => `--- ${file}\n${await tailOf(join(this.network.logs, file), 20)}`);
     return (await Promise.all(tails)).join('\n');
   }
@@ -157,10 +157,14 @@ export class Lab {
     return new Set((await this.sql<{ id: number }>(host, 'TABLE numbers')).map(({ id }) => id));
   }
 
-  async outlook(member: Member): Promise<Prediction> {
+  /** A GET request to the member's agent. */
+  ask(member: Member, path: string): Promise<unknown> {
     const tls = this.#authority === null ? {} : { ca: this.#authority.cert, servername: member };
-    const socketPath = this.network.path('client', `${member}.rest`);
-    return (await requestJson({ socketPath, path: '/failover-outlook', ...tls })) as Prediction;
+    return requestJson({ socketPath: this.network.path('client', `${member}.rest`), path, ...tls });
+  }
+
+  async outlook(member: Member): Promise<Prediction> {
+    return (await this.ask(member, '/failover-outlook')) as Prediction;
   }
 
   /** Runs an operator's command and returns its exit status. One that takes more than three minutes is a failure. */
@@ -180,9 +184,30 @@ export class Lab {
     return code;
   }
 
-  powerOff(...hosts: readonly Host[]): Promise<void> {
-    this.note(`power off: ${hosts.join(', ')}`);
-    return this.network.powerOff([...new Set(hosts)]);
+  /** Runs changes to hosts and agents one after the other, where a fault and an action could otherwise interleave them. */
+  inTurn<T>(change: () => Promise<T>): Promise<T> {
+    const result = this.#lastChange.then(change);
+    this.#lastChange = result.catch(() => undefined);
+    return result;
+  }
+
+  /** From now on, each member's host also runs an unrelated server. */
+  async addNeighbors(): Promise<void> {
+    if (this.#neighbors !== null) return;
+    const neighbors = (this.#neighbors = new Neighbors(this.network, this.binDir));
+    await Promise.all(members.map((member) => neighbors.start(member)));
+  }
+
+  async checkNeighbors(hosts: readonly Host[] = this.network.running): Promise<void> {
+    for (const change of (await this.#neighbors?.changes(hosts)) ?? []) this.fail(change);
+  }
+
+  async powerOff(...hosts: readonly Host[]): Promise<void> {
+    const distinct = [...new Set(hosts)];
+    // The next boot would hide the evidence.
+    await this.checkNeighbors(distinct);
+    this.note(`power off: ${distinct.join(', ')}`);
+    await this.network.powerOff(distinct);
   }
 
   async powerOn(host: Host): Promise<void> {
@@ -190,7 +215,19 @@ export class Lab {
     this.note(`power on: ${host}`);
     await this.network.powerOn(host);
     if (this.consul.hosts.includes(host)) await this.consul.start(host);
-    if (isMember(host)) await this.agents.start(host);
+    if (isMember(host)) await Promise.all([this.#neighbors?.start(host), this.agents.start(host)]);
+  }
+
+  /** Starts the member on an empty host with another address. The former one becomes `old`, and is unplugged if it is on. */
+  async replaceHost(member: Member): Promise<void> {
+    if (this.consul.servers.includes(member))
+      throw new Error(`${member} runs a Consul server, which cannot be replaced`);
+    this.agents.abandon(member);
+    await this.network.replace(member);
+    this.note(`${member} is replaced by ${this.network.nameOf(member)} at ${this.network.addressOf(member)}`);
+    this.nameServer.publish();
+    await this.#writeFiles(member);
+    await this.powerOn(member);
   }
 
   /** The hosts of the members and of the Consul servers. */
@@ -216,25 +253,29 @@ export class Lab {
     for (const member of members) await this.agents.start(member);
   }
 
-  async #writeFiles(): Promise<void> {
+  async #writeFiles(host: Host): Promise<void> {
     const { network, consul } = this;
-    for (const member of members) await network.write(member, 'agent.yml', JSON.stringify(memberFile(this, member)));
-    const ctl = { cacert: network.path('client', 'ca.pem'), authentication: { username: 'operator', password } };
-    await network.write(
-      'client',
-      'agent.yml',
-      JSON.stringify({ scope, consul: consul.accessFrom('client'), ...(this.options.secure ? { ctl } : {}) }),
-    );
-    await network.write('client', '.pgpass', `*:*:*:*:${password}\n`);
+    if (isMember(host)) {
+      await network.write(host, 'agent.yml', JSON.stringify(memberFile(this, host)));
+      await network.write(host, replicaMethodFile, this.backup.replicaMethod);
+    }
+    if (host === 'client') {
+      const ctl = { cacert: network.path(host, 'ca.pem'), authentication: { username: 'operator', password } };
+      const file = { scope, consul: consul.accessFrom(host), ...(this.options.secure ? { ctl } : {}) };
+      await network.write(host, 'agent.yml', JSON.stringify(file));
+      await network.write(host, '.pgpass', `*:*:*:*:${password}\n`);
+    }
     if (this.#authority === null) return;
-    const server = this.#authority.issue('server.dc1.consul');
-    for (const host of network.hosts) {
-      await network.write(host, 'ca.pem', this.#authority.cert);
-      const pairs = { host: this.#authority.issue(host), ...(consul.servers.includes(host) ? { server } : {}) };
-      for (const [name, { cert, key }] of Object.entries(pairs)) {
-        await network.write(host, `${name}.pem`, cert);
-        await network.write(host, `${name}.key`, key);
-      }
+    await network.write(host, 'ca.pem', this.#authority.cert);
+    const names = [host, fullNameOf('consul'), ...(isMember(host) ? [fullNameOf(host)] : [])];
+    const alternatives = ['IP:127.0.0.1', ...names.map((name) => `DNS:${name}`)].join(',');
+    const pairs = {
+      host: this.#authority.issue(host, { alternatives }),
+      ...(consul.servers.includes(host) ? { server: this.#authority.issue('server.dc1.consul') } : {}),
+    };
+    for (const [name, { cert, key }] of Object.entries(pairs)) {
+      await network.write(host, `${name}.pem`, cert);
+      await network.write(host, `${name}.key`, key);
     }
   }
 
@@ -243,13 +284,16 @@ export class Lab {
     this.note(JSON.stringify(options));
     for (const host of consul.hosts) await consul.start(host);
     const socketOf = (port: number): string => network.path('client', `.s.PGSQL.${port}`);
-    await startRelay(network, [
+    const relay = startRelay(network, [
       { path: socketOf(relayPorts.connect), host: '127.0.0.1', port: 6432 },
+      // By name, because a host's replacement has another address.
+      { path: socketOf(relayPorts.old), host: 'old', port: 5432 },
       ...members.flatMap((member) => [
-        { path: socketOf(relayPorts[member]), host: addressOf(member), port: 5432 },
-        { path: network.path('client', `${member}.rest`), host: addressOf(member), port: 8008 },
+        { path: socketOf(relayPorts[member]), host: member, port: 5432 },
+        { path: network.path('client', `${member}.rest`), host: member, port: 8008 },
       ]),
     ]);
+    await Promise.all([relay, options.byName && this.nameServer.start()]);
     // Most scenarios need the two leaders on different hosts.
     const first = without(members, await consul.leader())[0]!;
     if (options.secure) await consul.grantAccess();
@@ -266,6 +310,7 @@ export class Lab {
       this.consumers.set(name, consumer);
       await consumer.start();
     }
+    if (options.backup) await this.backup.take(first);
     for (const member of members) void this.writer.keepWriting(member, this.urlOf(member, 'app'), this.closed);
   }
 }

@@ -2,8 +2,9 @@
 // kills everything inside and frees the interfaces, firewall rules, mounts and shared memory. The sandbox kills it on close, and the
 // sandbox's reaper does after a crash. Nothing has a global name, so labs cannot collide.
 
+import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -23,11 +24,12 @@ export interface Program {
   readonly reads?: readonly string[];
 }
 
-/** Process 1. It collects orphans while it waits. $1 is the sandbox's folder, by which the reaper recognizes the process. */
+/** Process 1. It collects orphans while it waits. $1 is the sandbox's folder, by which the reaper recognizes the process. $2 is the machine's. */
 const init = `set -e
 mount -t tmpfs shm /dev/shm
 mount --bind "$1/hosts" /etc/hosts
-mount --bind "$1/resolv.conf" /etc/resolv.conf
+mount --bind "$2/resolv.conf" /etc/resolv.conf
+mount --bind "$2/boot_id" /proc/sys/kernel/random/boot_id
 echo booted
 sleep infinity & wait`;
 
@@ -97,11 +99,13 @@ export class Machine {
     this.#holder = holder;
   }
 
-  /** The sandbox's folder must contain `hosts` and `resolv.conf`. Programs start in `folder`. */
-  static async boot(sandbox: Sandbox, folder: string): Promise<Machine> {
+  /** The sandbox's folder must contain `hosts`. Programs start in `folder`. `resolver` is the text of resolv.conf. */
+  static async boot(sandbox: Sandbox, folder: string, resolver: string): Promise<Machine> {
     const logFile = join(folder, 'boot.log');
     await rm(logFile, { force: true });
-    const args = [...namespaces, '--kill-child', '--mount-proc', 'bash', '-c', init, 'init', sandbox.folder];
+    await writeFile(join(folder, 'resolv.conf'), resolver);
+    await writeFile(join(folder, 'boot_id'), `${randomUUID()}\n`);
+    const args = [...namespaces, '--kill-child', '--mount-proc', 'bash', '-c', init, 'init', sandbox.folder, folder];
     const holder = await sandbox.spawn({ name: 'init', command: 'unshare', args, logFile });
     await eventually(async () => !holder.running || (await holder.logTail(1)) === 'booted', {
       what: `the namespaces of ${folder}`,

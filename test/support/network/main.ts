@@ -10,6 +10,7 @@ import { Lab } from './lab.ts';
 import { requireNamespaces } from './machine.ts';
 import { defaultOptions, type LabOptions } from './options.ts';
 import { modeNames } from './random-plan.ts';
+import { defaultTtl } from './random-promises.ts';
 import { runRandom } from './random-run.ts';
 import { scenarioOf, scenarios } from './scenarios.ts';
 import { tableRows } from './table-rows.ts';
@@ -115,19 +116,24 @@ const commandLine = yargs(process.argv.slice(2))
         seed: { ...integer('seed', 'The first seed', 0), default: 1 },
         minutes: integer('minutes', 'Continue with further seeds for this long'),
         mode: { choices: modeNames, describe: 'The replication mode of every seed' },
+        ttl: {
+          ...integer('ttl', "The cluster's ttl in seconds; budgets grow with it", defaultTtl),
+          default: defaultTtl,
+        },
         rounds: { ...integer('rounds', 'Rounds for each seed'), default: 5 },
       }),
-    async ({ seed, minutes = null, mode, rounds, slack }) => {
+    async ({ seed, minutes = null, mode, ttl, rounds, slack }) => {
       await requireNamespaces();
       const result = await runRandom({
         firstSeed: seed,
         minutes,
         mode,
+        ttl,
         roundsPerSeed: rounds,
         slackSeconds: slack,
         print,
       });
-      if (result.findings.length > 0) process.exitCode = result.rounds === 0 ? 2 : 1;
+      if (result.findings.length > 0) process.exitCode = result.played.length === 0 ? 2 : 1;
     },
   )
   .command(

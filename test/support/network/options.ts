@@ -15,7 +15,7 @@ export interface LabOptions {
   /** Where the three Consul servers are: on the database hosts, or on their own with a client agent beside each database. */
   readonly layout: 'colocated' | 'apart';
   readonly agent: 'slotkeeper' | 'patroni';
-  /** The `dist/bin.js` of another build, for the agents. */
+  /** The `dist/bin.js` of another build, for the agents until they are upgraded. */
   readonly agentBin?: string;
   readonly major: number;
   /** Consul's ACLs and DNS, and TLS for Consul, REST and PostgreSQL. */
@@ -26,6 +26,12 @@ export interface LabOptions {
   readonly failsafe: boolean;
   /** Members archive to a shared folder and restore from it. */
   readonly archiving: boolean;
+  /** Members archive, and a base backup is taken at the start. With `archiving`, it is their first replica method. */
+  readonly backup: boolean;
+  /** The agents address each other, the servers and Consul by names that the lab's name server resolves. */
+  readonly byName: boolean;
+  /** The agents of this build run from a copy whose wall clock can be stepped. */
+  readonly steppingClock: boolean;
   readonly maxSlotWalKeepSize: string;
   readonly maxReplicationSlots: number;
   /** Each has a slot of the same name. */
@@ -46,6 +52,9 @@ export const defaultOptions: LabOptions = {
   quorum: false,
   failsafe: false,
   archiving: false,
+  backup: false,
+  byName: false,
+  steppingClock: false,
   maxSlotWalKeepSize: '-1',
   maxReplicationSlots: 200,
   consumers: ['stream', 'subscription', 'recvlogical'],

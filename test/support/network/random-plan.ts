@@ -32,15 +32,27 @@ export const actionNames = [
   'pause',
   'toggle-synchronous',
   'rewrite-catalog',
+  'pause-resume',
+  'pause-reboot',
+  'reboot',
+  'reinit-from-backup',
+  'replace-host',
+  'return-host',
+  'replace-agent',
+  'upgrade',
+  'step-clock',
+  'slow-name',
+  'slow-dns',
 ] as const;
 
+export type Action = (typeof actionNames)[number];
 export type Role = 'leader' | 'first' | 'second';
 
 export interface Round {
   readonly fault: (typeof faultNames)[number];
   readonly faultOn: Role;
   readonly seconds: number;
-  readonly action: (typeof actionNames)[number];
+  readonly action: Action;
   readonly actionOn: Role;
   /** From the start of the fault; negative if the action comes first. */
   readonly actionAfterSeconds: number;
@@ -48,8 +60,11 @@ export interface Round {
   readonly absent: readonly ConsumerName[];
   /** WAL segments that are used up before the fault. */
   readonly segments: number;
+  /** For `step-clock`; negative sets the clock back. */
+  readonly stepSeconds?: number;
 }
 
+/** If the first action is `upgrade`, the cluster starts with the agents of the last release. */
 export interface RandomPlan {
   readonly options: Partial<LabOptions>;
   readonly rounds: readonly Round[];
@@ -69,8 +84,14 @@ export function planOf(seed: number, rounds: number, mode?: Mode): RandomPlan {
     failsafe: random.chance(0.25),
     archiving: random.chance(0.5),
     maxSlotWalKeepSize: random.pick(['-1', '-1', '64MB', '256MB']),
+    byName: random.chance(0.5),
+    backup: true,
+    steppingClock: true,
   };
-  const planned = Array.from({ length: rounds }, () => roundOf(random.fork()));
+  const startsWithRelease = random.chance(0.25);
+  const planned = Array.from({ length: rounds }, (_, index) =>
+    roundOf(random.fork(), index === 0 && startsWithRelease ? ['upgrade'] : actionsFor(options)),
+  );
   if (mode === undefined)
     return { options: { ...options, quorum: options.synchronous === true && seed % 2 === 0 }, rounds: planned };
   return {
@@ -79,17 +100,36 @@ export function planOf(seed: number, rounds: number, mode?: Mode): RandomPlan {
   };
 }
 
-function roundOf(random: Random): Round {
-  const action = random.pick(['none', 'switchover', ...actionNames] as const);
-  const needsStandby = action === 'failover' || action === 'reinit';
+/** The actions that only some labs can play. They are drawn twice as often there. */
+const conditions: Readonly<Partial<Record<Action, (options: Partial<LabOptions>) => boolean>>> = {
+  'reinit-from-backup': ({ archiving }) => archiving === true,
+  'replace-host': ({ layout }) => layout === 'apart',
+  'return-host': ({ layout }) => layout === 'apart',
+  'slow-name': ({ byName }) => byName === true,
+  'slow-dns': ({ byName }) => byName === true,
+};
+
+function actionsFor(options: Partial<LabOptions>): readonly Action[] {
+  const offered = actionNames.filter((action) => conditions[action]?.(options) ?? action !== 'upgrade');
+  return ['none', 'switchover', ...offered, ...offered.filter((action) => action in conditions)];
+}
+
+function roundOf(random: Random, actions: readonly Action[]): Round {
+  const action = random.pick(actions);
+  const needsStandby = action === 'failover' || action === 'reinit' || action === 'reinit-from-backup';
+  const fault = random.pick(['power-off', 'power-off', 'isolate', ...faultNames] as const);
+  const faultOn = random.pick<Role>(['leader', 'leader', 'leader', 'first', 'second']);
+  const actionOn = random.pick<Role>(needsStandby ? ['first', 'second'] : ['leader', 'first', 'second']);
   return {
-    fault: random.pick(['power-off', 'power-off', 'isolate', ...faultNames] as const),
-    faultOn: random.pick<Role>(['leader', 'leader', 'leader', 'first', 'second']),
+    fault,
+    faultOn,
     seconds: random.pick([3, 12, 40]),
     action,
-    actionOn: random.pick<Role>(needsStandby ? ['first', 'second'] : ['leader', 'first', 'second']),
+    // A name is slow because its host is in trouble.
+    actionOn: action === 'slow-name' ? faultOn : actionOn,
     actionAfterSeconds: random.int(-6, 6),
     absent: defaultOptions.consumers.filter(() => random.chance(0.25)),
     segments: random.pick([0, 0, 0, 2, 6]),
+    ...(action === 'step-clock' ? { stepSeconds: random.pick([-3_600, -20, 20, 300, 3_600]) } : {}),
   };
 }

@@ -1,12 +1,10 @@
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { eventually } from '../eventually.ts';
 import { members, postgresPort, without, type Member } from './hosts.ts';
 import { dataDirOf } from './member-file.ts';
-import type { LabOptions } from './options.ts';
+import { actions, replaceUnplugged, withSlowNames } from './random-actions.ts';
 import type { Round } from './random-plan.ts';
 import { loseLeader } from './scenarios.ts';
-import type { Scenario, Trial } from './trial.ts';
+import type { Trial } from './trial.ts';
 
 type Step = (trial: Trial, member: Member) => Promise<unknown>;
 
@@ -23,10 +21,11 @@ const faults: Readonly<Record<Round['fault'], Step>> = {
   blackout: ({ lab }) => lab.powerOff(...lab.serverHosts),
   'subscriber-off': ({ lab }) => lab.powerOff('far'),
   'crash-postgres': ({ lab }, member) => {
-    const pidFile = join(dataDirOf(lab.network, member), 'postmaster.pid');
-    // The round's action may have stopped the server already.
-    const script = 'read -r pid <"$1" && kill -KILL "${pid#-}" || true';
-    return lab.network.machine(member).run({ command: 'bash', args: ['-c', script, 'crash', pidFile] });
+    // The round's action may have stopped the server already. After a reboot, another process may have its id.
+    const script =
+      'read -r pid <"$1/postmaster.pid" && [ "/proc/${pid#-}/cwd" -ef "$1" ] && kill -KILL "${pid#-}" || true';
+    const args = ['-c', script, 'crash', dataDirOf(lab.network, member)];
+    return lab.network.machine(member).run({ command: 'bash', args, user: 'root' });
   },
   'crash-consul': ({ lab }, member) => lab.consul.crashAndRestart(member),
   'kill-agent': ({ lab }, member) => lab.agents.stop(member, 'SIGKILL'),
@@ -34,80 +33,40 @@ const faults: Readonly<Record<Round['fault'], Step>> = {
   'freeze-agent': ({ lab }, member) => lab.agents.signal(member, 'SIGSTOP'),
 };
 
-/** An action may be refused or fail during a fault. Only its effect on the cluster is judged. */
-const actions: Readonly<Record<Round['action'], Step>> = {
-  none: () => Promise.resolve(),
-  switchover: ({ lab, leader }, member) =>
-    lab.command('client', 'switchover', '--force', ...(member === leader ? [] : ['--candidate', member])),
-  failover: ({ lab }, member) => lab.command('client', 'failover', '--force', '--candidate', member),
-  restart: ({ lab }, member) => lab.command('client', 'restart', member, '--force'),
-  'rolling-restart': ({ lab }) => lab.command('client', 'restart', '--rolling', '--force'),
-  reinit: ({ lab }, member) => lab.command('client', 'reinit', member, '--force'),
-  reload: ({ lab }, member) => lab.command('client', 'reload', member, '--force'),
-  pause: ({ lab }) => lab.command('client', 'pause'),
-  'toggle-synchronous': ({ lab, isSynchronous }) =>
-    lab.command(
-      'client',
-      'edit-config',
-      '--force',
-      '--set',
-      `synchronous_mode=${!isSynchronous && (lab.options.quorum ? 'quorum' : true)}`,
-    ),
-  'rewrite-catalog': ({ lab, leader }) =>
-    lab
-      .sql(leader, 'VACUUM FULL pg_class, pg_attribute')
-      .catch((error: unknown) => lab.note(`VACUUM FULL: ${String(error)}`)),
-};
-
-export function scenarioOfRound(round: Round, options: LabOptions): Scenario {
-  const { fault, action, segments } = round;
-  const isHarmless = fault === 'none' || fault === 'subscriber-off';
-  const overridesSynchronous = action === 'failover' || action === 'toggle-synchronous';
-  const canExceedLimit = options.maxSlotWalKeepSize === '64MB' && segments > 0;
-  // A rebuilt standby can be promoted before it has its slots.
-  const canLoseSlots = canExceedLimit || (action === 'reinit' && !isHarmless);
-  return {
-    // The fault, then a Consul election, then a failover.
-    budgetSeconds: isHarmless ? 15 : round.seconds + 55,
-    losesRows: isHarmless ? undefined : overridesSynchronous ? 'always' : 'if_asynchronous',
-    gapsIn: canLoseSlots ? options.consumers : [],
-    watchSeconds: 4,
-    play: (trial) => play(trial, round),
-  };
-}
-
-async function play(trial: Trial, round: Round): Promise<void> {
-  const { lab, leader } = trial;
+/** Resolves to whether the action was carried out. */
+export async function playRound(before: Trial, round: Round): Promise<boolean> {
+  const { lab } = before;
+  const member = before[round.actionOn];
   lab.note(JSON.stringify(round));
+  const trial = round.action === 'return-host' ? { ...before, ...(await replaceUnplugged(lab, member)) } : before;
   for (const name of round.absent) await lab.consumers.get(name)?.stop();
   for (let count = 0; count < round.segments; count += 1) {
-    await lab.sql(leader, 'SELECT pg_switch_wal(); CHECKPOINT');
+    await lab.sql(trial.leader, 'SELECT pg_switch_wal(); CHECKPOINT');
     // A rate that standbys and running consumers can follow.
     await delay(1_500);
   }
-  const isPlainHostLoss = round.fault === 'power-off' && round.faultOn === 'leader' && round.action === 'none';
-  if (isPlainHostLoss && round.segments === 0) return loseLeader(trial);
-  const suffer = async (): Promise<void> => {
+  const isPlainHostLoss = round.fault === 'power-off' && round.faultOn === 'leader' && round.segments === 0;
+  // These last until the takeover, which must be as predicted.
+  if (isPlainHostLoss && (round.action === 'none' || round.action === 'slow-name')) {
+    await (round.action === 'none' ? loseLeader(trial) : withSlowNames(lab, [member], () => loseLeader(trial)));
+    return true;
+  }
+  const suffer = async (): Promise<number> => {
     await delay(Math.max(0, -round.actionAfterSeconds) * 1_000);
-    lab.note(`fault: ${round.fault} (${trial[round.faultOn]})`);
-    await faults[round.fault](trial, trial[round.faultOn]);
+    await lab.inTurn(() => {
+      lab.note(`fault: ${round.fault} (${trial[round.faultOn]})`);
+      return faults[round.fault](trial, trial[round.faultOn]);
+    });
     if (round.fault !== 'none' && !round.fault.startsWith('crash-')) await delay(round.seconds * 1_000);
-    await lab.repair();
+    await lab.inTurn(() => lab.repair());
+    return performance.now();
   };
-  const act = async (): Promise<void> => {
-    await delay(Math.max(0, round.actionAfterSeconds) * 1_000);
-    await actions[round.action](trial, trial[round.actionOn]);
-  };
-  await Promise.all([suffer(), act()]);
-  if (round.action === 'pause') await resume(trial);
-}
-
-async function resume({ lab }: Trial): Promise<void> {
-  await eventually(
-    async () => {
-      await lab.command('client', 'resume');
-      return ((await lab.consul.read('config')) as { readonly pause?: boolean }).pause !== true;
-    },
-    { what: 'the end of the pause', timeoutMs: 90_000, intervalMs: 1_000 },
+  const faultOver = suffer();
+  const isDone = delay(Math.max(0, round.actionAfterSeconds) * 1_000).then(() =>
+    actions[round.action]({ trial, lab, round, member, faultOver }),
   );
+  // Neither may continue into the repair if the other one fails.
+  await Promise.allSettled([faultOver, isDone]);
+  await faultOver;
+  return isDone;
 }

@@ -1,7 +1,11 @@
+import { agentOf } from '../../suites/upgrade/agent-of.ts';
+import { releases } from '../released/recording.ts';
+import { untilHealthy } from './health.ts';
 import { Lab } from './lab.ts';
-import { type Mode, planOf } from './random-plan.ts';
-import { scenarioOfRound } from './random-round.ts';
-import { runTrial } from './trial.ts';
+import { actionNames, planOf, type Action, type Mode } from './random-plan.ts';
+import { describePromises, promisesOf } from './random-promises.ts';
+import { playRound } from './random-round.ts';
+import { runTrial, type Trial } from './trial.ts';
 
 export interface RandomRun {
   readonly firstSeed: number;
@@ -9,14 +13,24 @@ export interface RandomRun {
   readonly minutes: number | null;
   /** By default each seed chooses. */
   readonly mode?: Mode | undefined;
+  /** A busy machine needs a longer lease than the default's. */
+  readonly ttl: number;
   readonly roundsPerSeed: number;
   readonly slackSeconds: number;
   readonly print: (line: string) => void;
 }
 
+export interface Played {
+  readonly action: Action;
+  /** False if it was refused, or failed. */
+  readonly isDone: boolean;
+}
+
 export interface RandomResult {
-  /** How many were judged. */
-  readonly rounds: number;
+  /** One for each round that was judged. */
+  readonly played: readonly Played[];
+  /** How many backups were restored and compared. */
+  readonly restores: number;
   readonly findings: readonly string[];
 }
 
@@ -27,56 +41,90 @@ export async function runRandom(run: RandomRun): Promise<RandomResult> {
   const hasTime = (): boolean => run.minutes === null || elapsedMinutes() < run.minutes;
   const results: RandomResult[] = [];
   // Three labs in a row without a round mean that the machine lacks something.
-  const isFutile = (): boolean => results.length >= 3 && results.slice(-3).every(({ rounds }) => rounds === 0);
+  const isFutile = (): boolean => results.length >= 3 && results.slice(-3).every(({ played }) => played.length === 0);
   do {
     const result = await runSeed(run.firstSeed + results.length, run, hasTime);
     for (const finding of result.findings) run.print(`FINDING ${finding}`);
     results.push(result);
   } while (run.minutes !== null && hasTime() && !isFutile());
-  const rounds = results.reduce((sum, result) => sum + result.rounds, 0);
+  const played = results.flatMap((result) => result.played);
+  const restores = results.reduce((sum, result) => sum + result.restores, 0);
   const findings = results.flatMap((result) => result.findings);
   const seeds = `seeds ${run.firstSeed} to ${run.firstSeed + results.length - 1}`;
   run.print(
     [
-      `Summary: ${seeds}, ${elapsedMinutes().toFixed(1)} minutes, rounds: ${rounds}, findings: ${findings.length}`,
+      `Summary: ${seeds}, ${elapsedMinutes().toFixed(1)} minutes, rounds: ${played.length}, restores: ${restores}, findings: ${findings.length}`,
+      `Actions carried out, of those tried: ${describePlayed(played)}`,
       ...findings,
     ].join('\n'),
   );
-  return { rounds, findings };
+  return { played, restores, findings };
+}
+
+export function describePlayed(played: readonly Played[]): string {
+  const counts = actionNames.map((name) => {
+    const tried = played.filter(({ action }) => action === name);
+    return `${name} ${tried.filter(({ isDone }) => isDone).length}/${tried.length}`;
+  });
+  return counts.join(', ');
 }
 
 async function runSeed(
   seed: number,
-  { mode, roundsPerSeed, slackSeconds, print }: RandomRun,
+  { mode, ttl, roundsPerSeed, slackSeconds, print }: RandomRun,
   hasTime: () => boolean,
 ): Promise<RandomResult> {
   const plan = planOf(seed, roundsPerSeed, mode);
   print(`seed ${seed}: ${JSON.stringify(plan.options)}`);
   let lab: Lab | undefined;
-  let rounds = 0;
+  const played: Played[] = [];
   try {
-    lab = await Lab.start(plan.options);
+    const release = plan.rounds[0]?.action === 'upgrade' ? { agentBin: await agentOf(releases.at(-1)!) } : {};
+    lab = await Lab.start({ ...plan.options, ...release, dcs: { ttl } });
     for (const round of plan.rounds) {
-      const name = `seed ${seed} round ${rounds + 1}`;
-      print(`${name}: ${JSON.stringify(round)}`);
-      const { summary, failures, gaps, logs } = await runTrial(
-        lab,
-        name,
-        scenarioOfRound(round, lab.options),
-        slackSeconds,
-      );
-      rounds += 1;
+      const name = `seed ${seed} round ${played.length + 1}`;
+      const promises = promisesOf(round, lab.options, ttl);
+      print(`${name}: ${JSON.stringify(round)}\n  promises: ${describePromises(promises)}`);
+      // The fence of the release kills them.
+      if (round.action !== 'upgrade') await lab.addNeighbors();
+      let isDone = false;
+      const play = async (trial: Trial): Promise<void> => {
+        isDone = await playRound(trial, round);
+      };
+      const { summary, failures, gaps, logs } = await runTrial(lab, name, { ...promises, play }, slackSeconds);
+      played.push({ action: round.action, isDone });
       print(summary);
-      if (logs !== null) return { rounds, findings: [[`${name}, logs in ${logs}`, ...failures].join('\n  ')] };
+      if (logs !== null)
+        return { played, restores: 0, findings: [[`${name}, logs in ${logs}`, ...failures].join('\n  ')] };
       for (const { slot, why } of gaps) print(`${name}: permitted gap in ${slot}: ${why}`);
       // After a gap the consumer would need a new snapshot.
       if (gaps.length > 0 || !hasTime()) break;
     }
-    return { rounds, findings: [] };
+    const failures = await finalFailures(lab);
+    if (failures.length === 0) {
+      print(`seed ${seed}: the restored backup has exactly the primary's rows`);
+      return { played, restores: 1, findings: [] };
+    }
+    const name = `seed ${seed} restore`;
+    return {
+      played,
+      restores: 1,
+      findings: [[`${name}, logs in ${await lab.keepLogs(name)}`, ...failures].join('\n  ')],
+    };
   } catch (error) {
     const logs = lab === undefined ? '' : `, logs in ${await lab.keepLogs(`seed ${seed}`)}`;
-    return { rounds, findings: [`seed ${seed} was aborted${logs}\n  ${String(error)}`] };
+    return { played, restores: 0, findings: [`seed ${seed} was aborted${logs}\n  ${String(error)}`] };
   } finally {
     await lab?.close();
   }
+}
+
+async function finalFailures(lab: Lab): Promise<string[]> {
+  const { leader } = await untilHealthy(lab);
+  lab.writer.stop();
+  // The lock waits for the writer's last transaction.
+  await lab.sql(leader, 'LOCK TABLE numbers; REVOKE INSERT ON numbers FROM app');
+  const differences = await lab.backup.differencesFrom(leader);
+  await lab.checkNeighbors();
+  return [...differences, ...lab.failures];
 }

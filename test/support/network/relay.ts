@@ -8,6 +8,7 @@ import process from 'node:process';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { eventually } from '../eventually.ts';
+import type { Program } from './machine.ts';
 import type { Network } from './network.ts';
 
 export interface Route {
@@ -16,10 +17,15 @@ export interface Route {
   readonly port: number;
 }
 
+/** Runs a TypeScript file of this folder. */
+export function scriptAsRoot(name: string, ...args: readonly string[]): Program {
+  const main = fileURLToPath(new URL(name, import.meta.url));
+  const tsx = createRequire(import.meta.url).resolve('tsx');
+  return { command: process.execPath, args: ['--import', tsx, main, ...args], user: 'root' };
+}
+
 export async function startRelay(network: Network, routes: readonly Route[]): Promise<void> {
-  const main = fileURLToPath(new URL('relay-main.ts', import.meta.url));
-  const args = ['--import', createRequire(import.meta.url).resolve('tsx'), main, JSON.stringify(routes)];
-  await network.spawn('client', 'relay', { command: process.execPath, args, user: 'root' });
+  await network.spawn('client', 'relay', scriptAsRoot('relay-main.ts', JSON.stringify(routes)));
   await eventually(() => routes.every(({ path }) => existsSync(path)), { what: 'the relay', timeoutMs: 90_000 });
 }
 

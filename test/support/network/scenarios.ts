@@ -3,22 +3,23 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { eventually } from '../eventually.ts';
 import { untilConsumed } from './health.ts';
-import { members, postgresPort, without, type Host, type Member } from './hosts.ts';
+import { members, postgresPort, without, type Host } from './hosts.ts';
 import { addMovingSlots, measureCopies, runPgbench } from './load.ts';
 import { killServer, type Victims } from './kill.ts';
 import { watchRejoin } from './rejoin.ts';
 import type { Scenario, Trial } from './trial.ts';
+import type { Write } from './writer.ts';
 
 /** Consul ends a session within 20 s and then holds its lock for 10 s. The rest is for the promotion. */
-const failoverSeconds = 35;
+export const failoverSeconds = 35;
 /** An election takes up to two rounds of 10 s at Consul's default timing, and restarts every session's timer. */
-const electionSeconds = 20;
+export const electionSeconds = 20;
 export const electionFigure = "s for Consul's election";
 export const rejoinFigure = 's until the old primary streams';
 const switchoverSeconds = 6;
 
 /** Waits for a write, begun from now on, that one of the servers accepts. */
-async function nextWrite({ lab }: Trial, servers: readonly Member[] = members): Promise<Member> {
+async function nextWrite({ lab }: Trial, servers: readonly Write['server'][] = members): Promise<Write['server']> {
   const fromMs = performance.now();
   const write = await eventually(
     () => lab.writer.writes.find(({ server, requestedAtMs }) => requestedAtMs > fromMs && servers.includes(server)),
@@ -27,7 +28,7 @@ async function nextWrite({ lab }: Trial, servers: readonly Member[] = members): 
   return write.server;
 }
 
-function takeover(trial: Trial): Promise<Member> {
+function takeover(trial: Trial): Promise<Write['server']> {
   return nextWrite(trial, [trial.first, trial.second]);
 }
 

@@ -20,6 +20,8 @@ export interface Trial extends Roles {
   readonly failovers: Failover[];
   /** The scenario's own measurements. */
   readonly figures: Record<string, number>;
+  /** Added to the budget: the time for which the scenario's own pause kept the cluster from recovering. */
+  pausedSeconds: number;
 }
 
 export interface Scenario {
@@ -58,6 +60,7 @@ export interface Outcome {
 export async function runTrial(lab: Lab, name: string, scenario: Scenario, slackSeconds = 5): Promise<Outcome> {
   const trial = await arrange(lab, scenario);
   const earlier = await slotHistoryOf(lab);
+  const [onFirst, onSecond] = await Promise.all([lab.rowsOn(trial.first), lab.rowsOn(trial.second)]);
   const fromMs = performance.now();
   const record = (error: unknown): void => lab.fail(error instanceof Error ? error.message : String(error));
   lab.note(`=== ${name}: leader ${trial.leader}, first standby ${trial.first}, Consul's leader ${trial.consulLeader}`);
@@ -73,10 +76,17 @@ export async function runTrial(lab: Lab, name: string, scenario: Scenario, slack
   await untilConsumed(lab).catch(record);
   await tableEvidence(lab, writes).then((table) => tables.push(table), record);
 
-  const mayLose = scenario.losesRows === 'always' || (scenario.losesRows === 'if_asynchronous' && !trial.isSynchronous);
+  await lab.checkNeighbors();
+  // In any mode, only a change of the primary can lose rows, and only those that were not replicated.
+  const lost = tables.flatMap(({ kept }) => [...onFirst].filter((id) => onSecond.has(id) && !kept.has(id)));
+  if (lost.length > 0) lab.fail(`${lost.length} rows are lost that both standbys had before the scenario`);
+  const mayLose =
+    runs.some(({ server }) => server !== trial.leader) &&
+    (scenario.losesRows === 'always' || (scenario.losesRows === 'if_asynchronous' && !trial.isSynchronous));
   const { budgetSeconds, synchronousBudgetSeconds = budgetSeconds } = scenario;
+  const budget = (trial.isSynchronous ? synchronousBudgetSeconds : budgetSeconds) + trial.pausedSeconds;
   const allowance = {
-    withoutWritesMs: ((trial.isSynchronous ? synchronousBudgetSeconds : budgetSeconds) + slackSeconds) * 1_000,
+    withoutWritesMs: (budget + slackSeconds) * 1_000,
     takeoverSlackMs: slackSeconds * 1_000,
     lostRows: mayLose ? Infinity : 0,
     gapsIn: scenario.gapsIn ?? [],
@@ -119,7 +129,7 @@ async function arrange(lab: Lab, { leaders }: Scenario): Promise<Trial> {
       !isMember(consulLeader) ||
       (leaders === 'together') === (roles.leader === consulLeader)
     ) {
-      return { lab, ...roles, consulLeader, failovers: [], figures: {} };
+      return { lab, ...roles, consulLeader, failovers: [], figures: {}, pausedSeconds: 0 };
     }
     // A switchover would refuse an asynchronous candidate in synchronous mode.
     await lab.command(

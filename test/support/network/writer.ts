@@ -6,7 +6,8 @@ import type { Member } from './hosts.ts';
 import { withClient } from './sql.ts';
 
 export interface Write extends AcknowledgedRow {
-  readonly server: Member;
+  /** `old` is a replaced host that has returned. */
+  readonly server: Member | 'old';
   /** Changes when the server restarts, which a demotion requires. */
   readonly run: string;
   readonly requestedAtMs: number;
@@ -34,10 +35,11 @@ export class Writer {
     this.#onNewRun = onNewRun;
   }
 
-  /** The server that has just accepted a write. */
+  /** The member whose server has just accepted a write. */
   get primary(): Member | undefined {
     const last = this.writes.at(-1);
-    return last !== undefined && performance.now() - last.answeredAtMs < 1_500 ? last.server : undefined;
+    if (last === undefined || last.server === 'old') return undefined;
+    return performance.now() - last.answeredAtMs < 1_500 ? last.server : undefined;
   }
 
   /** Ends the writing for good. */
@@ -45,7 +47,7 @@ export class Writer {
     this.#isStopped = true;
   }
 
-  async keepWriting(server: Member, connectionString: string, stop: AbortSignal): Promise<void> {
+  async keepWriting(server: Write['server'], connectionString: string, stop: AbortSignal): Promise<void> {
     const write = async (client: pg.Client): Promise<void> => {
       while (!stop.aborted && !this.#isStopped) {
         const { rowCount } = await client.query('SELECT WHERE NOT pg_is_in_recovery()');
@@ -61,7 +63,7 @@ export class Writer {
     }
   }
 
-  async #insert(server: Member, client: pg.Client): Promise<void> {
+  async #insert(server: Write['server'], client: pg.Client): Promise<void> {
     const id = ++this.#lastId;
     const requestedAtMs = performance.now();
     const columns = 'pg_current_wal_insert_lsn() AS lsn, pg_postmaster_start_time()::text AS started';
