@@ -1,6 +1,7 @@
 import { describeError } from '../base/errors.ts';
 import { type Killed, type KillLimits, killServer } from '../postgres/control/kill-server.ts';
-import { processWith, signal, type ProcessIdentity } from '../process/process-table.ts';
+import { processWith, type ProcessIdentity } from '../process/process-table.ts';
+import { signal } from '../process/signals.ts';
 import { machineMs } from './message.ts';
 import { startersOn } from './starters.ts';
 

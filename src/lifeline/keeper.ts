@@ -97,9 +97,8 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     if (held !== null) watchdog.guardUntil(held.deadlineMs);
     const { pid, killed, trouble } = await fence(machine.root, machine.postmaster);
     const how = killed ? 'killed' : 'stopped in immediate mode';
-    say('fence', `${why}: ${pid === null ? 'no server is running' : `the server (process ${pid}) was ${how}`}`, {
-      wasDown: pid === null,
-    });
+    const result = pid === null ? 'no server is running' : `the server (process ${pid}) was ${how}`;
+    if (pid !== null || trouble === null) say('fence', `${why}: ${result}`, { wasDown: pid === null });
     say('trouble', trouble === null ? null : `could not stop the server: ${trouble}`);
     if (trouble === null && held !== null) keys.giveBack(held);
     // A newer guard may have arrived meanwhile.

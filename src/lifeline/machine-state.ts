@@ -1,17 +1,19 @@
 import { realpath } from 'node:fs/promises';
 import { nullWhenMissing } from '../postgres/files/durable-file.ts';
+import { findServer, isSingleUser } from '../postgres/files/server-processes.ts';
+import type { ProcessIdentity } from '../process/process-table.ts';
 import type { Situation } from './decision.ts';
 import { startersOn } from './starters.ts';
 import { type GuardRecord, readGuard } from './guard-file.ts';
 import { within } from './timeout.ts';
-import { postmasterOn, type RunningServer, startsAsStandby } from './postmaster.ts';
+import { startsAsStandby } from './postmaster.ts';
 
 /** What the process sees on the machine. */
 export interface MachineState {
   /** The data directory without symbolic links. */
   readonly root: string;
   readonly isRemoved: boolean;
-  readonly postmaster: RunningServer | null;
+  readonly postmaster: ProcessIdentity | null;
   readonly server: Situation['server'];
   readonly record: GuardRecord | null;
 }
@@ -27,17 +29,17 @@ export async function readMachineState(
 ): Promise<MachineState> {
   const found = await within(readMs, realpath(dataDir).catch(nullWhenMissing), last?.root ?? dataDir);
   const root = found ?? last?.root ?? dataDir;
-  const [postmaster, isStandby, record] = await Promise.all([
-    postmasterOn(root, readMs),
+  const [{ postmaster, isHidden }, isStandby, record] = await Promise.all([
+    findServer(root, readMs),
     within(readMs, startsAsStandby(root), last?.server === 'standby'),
     within(readMs, readGuard(root), last?.record ?? null),
   ]);
   const isStarting = postmaster === null && forStarters && (await startersOn(root, readMs)).length > 0;
-  const server = postmaster !== null ? kindOf(postmaster, isStandby) : isStarting ? 'starting' : 'none';
+  const server = postmaster !== null || isHidden ? kindOf(postmaster, isStandby) : isStarting ? 'starting' : 'none';
   return { root, isRemoved: found === null, postmaster, server, record };
 }
 
-function kindOf({ isAlone }: RunningServer, isStandby: boolean): Situation['server'] {
-  if (isAlone) return 'alone';
+function kindOf(postmaster: ProcessIdentity | null, isStandby: boolean): Situation['server'] {
+  if (postmaster !== null && isSingleUser(postmaster)) return 'alone';
   return isStandby ? 'standby' : 'primary';
 }

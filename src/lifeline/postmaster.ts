@@ -2,19 +2,6 @@ import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readLockFile } from '../postgres/files/lock-file.ts';
 import { isMarkedPrimary } from '../postgres/files/recovery-signal.ts';
-import { findServer, isSingleUser } from '../postgres/files/server-processes.ts';
-import type { ProcessIdentity } from '../process/process-table.ts';
-
-/** `isAlone`: it has no postmaster and takes no connections, as the recovery before pg_rewind (`postgres --single`). */
-export interface RunningServer extends ProcessIdentity {
-  readonly isAlone: boolean;
-}
-
-/** The server that runs on the data directory `root`; null = none does. Waits at most `readMs` for the disk. */
-export async function postmasterOn(root: string, readMs: number): Promise<RunningServer | null> {
-  const { postmaster } = await findServer(root, readMs);
-  return postmaster === null ? null : { ...postmaster, isAlone: isSingleUser(postmaster) };
-}
 
 /** Whether a server that starts there is a standby, and so accepts no writes. */
 export async function startsAsStandby(root: string): Promise<boolean> {

@@ -14,10 +14,15 @@ export interface VitalsQuestion {
   readonly isSilent: boolean;
 }
 
+export interface VitalsAnswer extends Vitals {
+  /** Present while a server runs whose processes are not visible. */
+  readonly hidden?: { readonly what: string; readonly fix: string };
+}
+
 /** Observes the server from outside. Both calls return within seconds, also when the disk or the server hangs. */
 export interface ServerMonitor {
   /** `trouble`: that of the failure, corrected by what the probe found. */
   probe(failure: LookFailure): Promise<{ readonly trouble: ServerTrouble; readonly probe: Probe }>;
   /** Each call is compared with the previous one. */
-  vitals(question: VitalsQuestion): Promise<Vitals>;
+  vitals(question: VitalsQuestion): Promise<VitalsAnswer>;
 }

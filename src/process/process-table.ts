@@ -22,9 +22,15 @@ interface Stat {
 /** Without /proc, processes can be neither listed nor inspected. */
 export const hasProc = process.platform === 'linux';
 
+/**
+ * Whether /proc belongs to our PID namespace. Otherwise, as after `unshare --pid` without a new mount, its numbers are not
+ * those that a signal would reach, and no process counts as visible.
+ */
+export const isOwnTable = hasProc && targetOf('/proc/self') === String(process.pid);
+
 /** The process with that number; null = there is none, or only a zombie. */
 export function processWith(pid: number): ProcessIdentity | null {
-  if (!hasProc) return isThere(pid) ? { pid, startedTicks: '' } : null;
+  if (!hasProc) return pid > 0 && isThere(pid) ? { pid, startedTicks: '' } : null;
   const stat = statOf(pid);
   return stat === null || isDead(stat) ? null : { pid, startedTicks: stat.startedTicks };
 }
@@ -70,18 +76,35 @@ export function isSame(a: ProcessIdentity | null, b: ProcessIdentity | null): bo
   return a?.pid === b?.pid && a?.startedTicks === b?.startedTicks;
 }
 
-/**
- * Whether the process is a zombie: it has ended, and its parent has not collected it. `program`: only a program with
- * such a name counts.
- */
-export function isUncollected(pid: number, program: RegExp): boolean {
-  const stat = hasProc ? statOf(pid) : null;
-  return stat !== null && isDead(stat) && program.test(stat.program);
+/** A child of this process that was just spawned. It may have ended already, but keeps its number until it is collected. */
+export function spawnedWith(pid: number): ProcessIdentity {
+  return { pid, startedTicks: statOf(pid)?.startedTicks ?? '' };
+}
+
+/** Whether its number now belongs to another process. */
+export function isNumberReused({ pid, startedTicks }: ProcessIdentity): boolean {
+  return (statOf(pid)?.startedTicks ?? startedTicks) !== startedTicks;
+}
+
+/** The real user of the process, zombie or thread with that number; null = there is none, or the system does not say. */
+export function userOf(pid: number): number | null {
+  const uid = statOf(pid) === null ? undefined : /^Uid:\s*(\d+)/m.exec(textOf(`/proc/${pid}/status`))?.[1];
+  return uid === undefined ? null : Number(uid);
+}
+
+/** Null = the process is gone. */
+export function parentOf(pid: number): number | null {
+  return statOf(pid)?.parent ?? null;
+}
+
+/** The file that its standard error goes to; null = it cannot be read. */
+export function errorOutputOf(pid: number): string | null {
+  return targetOf(`/proc/${pid}/fd/2`);
 }
 
 /** When it began, in milliseconds since 1970; null = it has ended, or the system does not say. */
 export function startedAtWallMs(pid: number): number | null {
-  const ticks = hasProc ? statOf(pid)?.startedTicks : undefined;
+  const ticks = statOf(pid)?.startedTicks;
   const boot = /^btime (\d+)$/m.exec(textOf('/proc/stat'))?.[1];
   if (ticks === undefined || boot === undefined) return null;
   const ticksPerSecond = 100;
@@ -117,6 +140,11 @@ export function sharesMounts(pid: number): boolean {
   return targetOf(`/proc/${pid}/ns/mnt`) === targetOf('/proc/self/ns/mnt');
 }
 
+/** Whether the process is in our network namespace, so that a port means the same to both. */
+export function sharesNetwork(pid: number): boolean {
+  return targetOf(`/proc/${pid}/ns/net`) === targetOf('/proc/self/ns/net');
+}
+
 /** Processes of such programs that work in that directory, as a server and each of its processes does. */
 export function processesIn(directory: string, program: RegExp): readonly ProcessIdentity[] {
   return processesNamed(program).filter(({ pid }) => workingDirectoryOf(pid) === directory);
@@ -145,17 +173,6 @@ function targetOf(link: string): string | null {
   }
 }
 
-/** Signals the process if it still is the same; false = it is gone. Throws when it may not be signalled. */
-export function signal(identity: ProcessIdentity, name: NodeJS.Signals): boolean {
-  if (!isAlive(identity)) return false;
-  try {
-    return process.kill(identity.pid, name);
-  } catch (error) {
-    if (codeOf(error) === 'ESRCH') return false;
-    throw error;
-  }
-}
-
 let knownBootId: string | null = null;
 
 /** Identifies the present boot of the machine, with which the monotonic clock begins. Empty if there is no /proc. */
@@ -173,7 +190,7 @@ function readBootId(): string {
 }
 
 function everyProcess(): readonly { readonly pid: number; readonly stat: Stat }[] {
-  if (!hasProc) return [];
+  if (!isOwnTable) return [];
   return readdirSync('/proc').flatMap((name) => {
     const pid = Number(name);
     const stat = Number.isInteger(pid) ? statOf(pid) : null;
@@ -187,6 +204,7 @@ function isDead({ state }: Stat): boolean {
 }
 
 function statOf(pid: number): Stat | null {
+  if (!isOwnTable) return null;
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
     // The program's name is in parentheses and may hold anything, spaces and parentheses included.

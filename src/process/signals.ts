@@ -1,28 +1,41 @@
+// The only file that sends signals to processes other than this one's own children. None is sent to a bare number.
+
 import type { Clock } from '../base/clock.ts';
 import { hasCode } from '../base/errors.ts';
-import { processWith } from './process-table.ts';
+import { isAlive, isNumberReused, type ProcessIdentity } from './process-table.ts';
+
+/** Signals the process if it still is the same; false = it is gone. Throws when it may not be signalled. */
+export function signal(identity: ProcessIdentity, name: NodeJS.Signals): boolean {
+  return isAlive(identity) && send(identity.pid, name);
+}
 
 /**
- * Whether there was such a process. A process of another user is there, too. Negative = the group.
- * Throws a RangeError for 0 (our own group), -1 (every process of the machine, see kill(2)) and what is no whole number:
- * they come from a file that was cut off or a row that was not there, and are never meant.
+ * Signals the process group that `leader` began; false = it is gone. The group may outlive its leader: the kernel does not
+ * reuse the number while it has members.
  */
-export function sendSignal(pid: number, signal: NodeJS.Signals | 0): boolean {
-  if (!Number.isInteger(pid) || pid === 0 || pid === -1) throw new RangeError(`no process to signal: ${pid}`);
+export function signalGroup(leader: ProcessIdentity, name: NodeJS.Signals): boolean {
+  // For kill(2), 0 is our own group and -1 is every process of the machine.
+  return leader.pid > 1 && !isNumberReused(leader) && send(-leader.pid, name);
+}
+
+function send(target: number, name: NodeJS.Signals): boolean {
   try {
-    return process.kill(pid, signal);
+    return process.kill(target, name);
   } catch (error) {
     if (hasCode(error, 'ESRCH')) return false;
-    if (signal === 0) return true;
     throw error;
   }
 }
 
 /** Whether all of them were gone within the time. */
-export async function untilGone(pids: readonly number[], clock: Clock, withinMs: number): Promise<boolean> {
+export async function untilGone(
+  processes: readonly ProcessIdentity[],
+  clock: Clock,
+  withinMs: number,
+): Promise<boolean> {
   const deadline = clock.monotonicMs() + withinMs;
   for (;;) {
-    if (pids.every((pid) => processWith(pid) === null)) return true;
+    if (!processes.some(isAlive)) return true;
     if (clock.monotonicMs() >= deadline) return false;
     await new Promise<void>((resolve) => clock.scheduler.schedule(() => resolve(), 10));
   }

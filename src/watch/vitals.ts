@@ -1,3 +1,4 @@
+import type { VitalsAnswer } from '../postgres/monitor-port.ts';
 import type { Emit, LocalPlace } from './local-look.ts';
 import { pause } from './timeout.ts';
 
@@ -15,15 +16,21 @@ export async function watchVitals(
 ): Promise<void> {
   if (monitor === undefined) return;
   let wasHealthy = true;
+  let wasHidden = false;
   for (;;) {
     await pause(clock, everyMs, stop);
     if (stop.aborted) return;
     // A check that fails, for example for lack of file descriptors, is no evidence of a fault.
-    const vitals = await monitor
+    const { hidden, ...vitals } = await monitor
       .vitals({ testsStorage: managed !== null, isSilent: isSilent() })
-      .catch(() => ({ fault: null, isIdle: false }));
+      .catch((): VitalsAnswer => ({ fault: null, isIdle: false }));
     const isHealthy = vitals.fault === null && !vitals.isIdle;
     if (!isHealthy || !wasHealthy) emit({ kind: 'vitals', vitals });
     wasHealthy = isHealthy;
+    // Observing needs only SQL.
+    const present = managed !== null && hidden !== undefined;
+    const problem = { code: 'server_not_visible', severity: 'error', what: '', fix: null, ...hidden } as const;
+    if (present !== wasHidden) emit({ kind: 'problem', present, problem });
+    wasHidden = present;
   }
 }

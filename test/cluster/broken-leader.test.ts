@@ -1,7 +1,8 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { isAlive, type ProcessIdentity, processWith, signal } from '../../src/process/process-table.ts';
+import { isAlive, type ProcessIdentity, processWith } from '../../src/process/process-table.ts';
+import { signal } from '../../src/process/signals.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { timeoutMs } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';

@@ -185,6 +185,13 @@ export const serverProblems = {
     means: 'The data directory contains files that are not a PostgreSQL cluster. The agent writes nothing there.',
     toDo: "Correct `postgresql.data_dir` in the agent's file, or move those files away.",
   },
+  server_not_visible: {
+    means:
+      'A server runs on the data directory, but the agent cannot see its processes. It runs in another PID namespace, or `/proc` hides it. The agent cannot stop or fence it, so a failover could leave two primaries.',
+    byItself:
+      'The agent neither signals that server nor starts another one, and does not count it as stopped. With `ha: manage` an agent refuses to start beside it.',
+    toDo: "Run the agent as the server's user and in its PID namespace: `--pid=container:NAME` with Docker, `shareProcessNamespace: true` with Kubernetes. Or stop the server and let the agent start it.",
+  },
   data_directory_unreadable: {
     means: 'The server is stopped, and the agent cannot read its data directory. The server is not started.',
     byItself: 'The agent retries.',

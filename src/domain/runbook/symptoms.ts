@@ -88,6 +88,7 @@ export const symptoms: readonly Symptom[] = [
       'down_in_pause',
       'down_after_copy',
       'server_start',
+      'server_not_visible',
       'data_directory_unreadable',
       'notes_unreadable',
     ],

@@ -1,7 +1,8 @@
+import { hasProc, isOwnTable } from '../../process/process-table.ts';
 import { type ConnectOptions, type Connection, connect } from '../connection/client.ts';
 import { dataDirectory, hasLockFile } from '../files/data-directory.ts';
 import { ServerError } from '../port.ts';
-import { findServer } from '../files/server-processes.ts';
+import { findServer, hiddenServerFix, uncertaintyOf } from '../files/server-processes.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
 import type { ManagedServerSettings } from '../managed-settings.ts';
@@ -18,8 +19,8 @@ export function connectLocally(
 }
 
 /**
- * Throws when the server that answers does not run on the data directory. The configuration may be wrong, or date from
- * before an upgrade. The agent would lead with that server, and could not stop it.
+ * Throws when a server runs that the agent would lead with, and could not stop. Its processes may not be visible. Or it
+ * runs on another data directory, because the configuration is wrong or dates from before an upgrade.
  */
 export async function refuseOtherServer({
   address,
@@ -27,17 +28,25 @@ export async function refuseOtherServer({
   dataDir,
   timeouts,
 }: Pick<ManagedServerSettings, 'address' | 'credentials' | 'dataDir' | 'timeouts'>): Promise<void> {
-  const isInUse = async (): Promise<boolean> =>
-    (await findServer(dataDir)).postmaster !== null || hasLockFile(dataDirectory(dataDir));
-  if (await isInUse()) return;
+  if (hasProc && !isOwnTable)
+    throw new Error('/proc is missing or belongs to another PID namespace, so no process is visible; mount it again');
+  const isVisible = async (): Promise<boolean> => {
+    const found = await findServer(dataDir);
+    if (found.isHidden) throw new Error(uncertaintyOf(found, dataDir));
+    return found.postmaster !== null;
+  };
+  if (await isVisible()) return;
   const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs };
   const connection = await connect(address, credentials, options, new AbortController().signal).catch(() => null);
   if (connection === null) return;
   await connection.close();
   // The server may have been started in between.
-  if (await isInUse()) return;
+  if (await isVisible()) return;
+  const advice = `correct postgresql.data_dir, or stop the other server`;
   throw new Error(
-    `the server on port ${address.port} does not use ${dataDir}; correct postgresql.data_dir, or stop the other server`,
+    (await hasLockFile(dataDirectory(dataDir)))
+      ? `the server on port ${address.port} does not use ${dataDir}, or its processes are not visible; ${advice}, or ${hiddenServerFix}`
+      : `the server on port ${address.port} does not use ${dataDir}; ${advice}`,
   );
 }
 

@@ -5,9 +5,8 @@ import type { Credential } from '../../credentials/credential.ts';
 import type { CredentialFile } from '../../credentials/files.ts';
 import { literal, rotating, type Source } from '../../credentials/rotating.ts';
 import { tlsSource, type TlsMaterial } from '../../credentials/tls.ts';
-import { sendSignal } from '../../process/signals.ts';
 import { connect } from './client.ts';
-import { dataDirectory, postmasterPid } from '../files/data-directory.ts';
+import { dataDirectory, reloadPostmaster } from '../files/data-directory.ts';
 import type { Address, Credentials } from '../settings.ts';
 import { sslSettings } from './ssl-settings.ts';
 
@@ -65,8 +64,7 @@ export function keepServerCertificate({
   const reload = async (): Promise<void> => {
     const newest = tls.peek();
     if (newest?.cert === undefined || newest === loaded) return;
-    const pid = await postmasterPid(dataDirectory(dataDir));
-    if (pid !== null) sendSignal(pid, 'SIGHUP');
+    await reloadPostmaster(dataDirectory(dataDir));
     loaded = newest;
   };
 

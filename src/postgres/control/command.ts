@@ -86,6 +86,11 @@ export async function runCommand(
   );
 }
 
+/** Whether a path in `/proc/PID/fd` is the output file of a program that an agent has started. */
+export function isProgramOutput(path: string): boolean {
+  return /\/slotkeeper-\w{6}\/output \(deleted\)$/.test(path);
+}
+
 /** A file without a name, which disappears when its last user closes it. An agent that is killed leaves nothing behind. */
 async function openNameless(): Promise<FileHandle> {
   const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-'));

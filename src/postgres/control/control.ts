@@ -2,8 +2,10 @@ import { readFile } from 'node:fs/promises';
 import { isAbsolute, join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
+import type { ProcessIdentity } from '../../process/process-table.ts';
+import { signal, untilGone } from '../../process/signals.ts';
 import { type Command, runCommand } from './command.ts';
-import type { DataDirectory } from '../files/data-directory.ts';
+import { type DataDirectory, runningPostmaster } from '../files/data-directory.ts';
 import { isMissing } from '../files/durable-file.ts';
 import { untilUnitHasEnded } from './server-unit.ts';
 import { serverUserOf } from '../files/server-user.ts';
@@ -12,7 +14,7 @@ import type { StartEnvironment } from './start-environment.ts';
 
 /** Stops and starts the server. Both throw with the output of what they ran; the server outlives the agent. */
 export interface ServerControl {
-  /** Fast: clients are cut off, nothing is lost. Resolves when the server is down. */
+  /** Fast: clients are cut off, nothing is lost. Resolves when the server is down. Throws if none is visible. */
   stop(): Promise<void>;
   /**
    * Resolves when the server accepts connections, or runs and does not accept them yet. `like`: the environment and
@@ -30,7 +32,10 @@ export function serverControl(
   if (settings.kind === 'commands') {
     const command = ([file, ...args]: CommandLine): Command => ({ file, args, user: null });
     return {
-      stop: () => runCommand(command(settings.stop), { clock, timeoutMs: timeouts.stopMs }),
+      stop: async () => {
+        await postmasterToStop(directory);
+        await runCommand(command(settings.stop), { clock, timeoutMs: timeouts.stopMs });
+      },
       start: () => runCommand(command(settings.start), { clock, timeoutMs: timeouts.startMs }),
     };
   }
@@ -46,7 +51,13 @@ export function serverControl(
     await runCommand(command, { clock, timeoutMs: timeoutMs + 5_000 });
   };
   return {
-    stop: () => pgCtl(['stop', '-m', 'fast'], timeouts.stopMs, null),
+    // Not by pg_ctl, which signals whatever `postmaster.pid` names.
+    stop: async () => {
+      const postmaster = await postmasterToStop(directory);
+      signal(postmaster, 'SIGINT');
+      if (!(await untilGone([postmaster], clock, timeouts.stopMs)))
+        throw new Error(`the server (process ${postmaster.pid}) did not stop within ${timeouts.stopMs} ms`);
+    },
     start: async (like) => {
       if (like !== null && like.unit !== null) await untilUnitHasEnded(like.unit, clock);
       const log = settings.logFile ?? like?.logFile ?? join(directory.root, storedFiles.log.name);
@@ -54,6 +65,12 @@ export function serverControl(
       await pgCtl(['start', '-s', '-l', log, ...(options === '' ? [] : ['-o', options])], timeouts.startMs, like);
     },
   };
+}
+
+async function postmasterToStop(directory: DataDirectory): Promise<ProcessIdentity> {
+  const postmaster = await runningPostmaster(directory);
+  if (postmaster === null) throw new Error(`no process of a server was found on ${directory.root}`);
+  return postmaster;
 }
 
 /**

@@ -1,8 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
-import { canRun, childrenOf, isAlive, type ProcessIdentity, signal } from '../../process/process-table.ts';
-import { findServer } from '../files/server-processes.ts';
+import { canRun, childrenOf, isAlive, type ProcessIdentity } from '../../process/process-table.ts';
+import { signal } from '../../process/signals.ts';
+import { findServer, uncertaintyOf } from '../files/server-processes.ts';
 
 export interface Killed {
   /** The postmaster that was stopped, or a process that had outlived it; null = nothing ran. */
@@ -54,7 +55,8 @@ export async function killServer(
   };
   quit(familyOf(last));
   for (;;) {
-    const { postmaster, orphans, isCertain } = await findServer(dataDir, readMs);
+    const found = await findServer(dataDir, readMs);
+    const { postmaster, orphans } = found;
     quit([...familyOf(postmaster), ...orphans]);
     const left = [...signalled.values()].filter(isAlive);
     if (left.length > 0 && clock.monotonicMs() - startedAtMs > quitMs) {
@@ -64,7 +66,8 @@ export async function killServer(
     // While the postmaster was alive in this round, it may have forked a child that only the next round finds.
     const isOver = left.length === 0 && postmaster === null;
     if (isOver || (killedAtMs !== null && clock.monotonicMs() - killedAtMs > exitMs)) {
-      const trouble = troubleOf(left.filter(canRun), refusal, isCertain || last !== null);
+      const isCertain = found.isCertain || (last !== null && !found.isHidden);
+      const trouble = troubleOf(left.filter(canRun), refusal) ?? (isCertain ? null : uncertaintyOf(found, dataDir));
       return { pid: [...signalled.keys()][0] ?? null, killed: killedAtMs !== null, trouble };
     }
     await delay(checkEveryMs);
@@ -76,7 +79,7 @@ export function familyOf(postmaster: ProcessIdentity | null): readonly ProcessId
   return postmaster !== null && isAlive(postmaster) ? [postmaster, ...childrenOf(postmaster)] : [];
 }
 
-function troubleOf(running: readonly ProcessIdentity[], refusal: string | null, isCertain: boolean): string | null {
-  if (running.length > 0) return refusal ?? `could not kill process ${running.map(({ pid }) => pid).join(', ')}`;
-  return isCertain ? null : 'could not determine whether a server is running: postmaster.pid is unreadable';
+function troubleOf(running: readonly ProcessIdentity[], refusal: string | null): string | null {
+  if (running.length === 0) return null;
+  return refusal ?? `could not kill process ${running.map(({ pid }) => pid).join(', ')}`;
 }

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { membersOf } from '../../process/process-table.ts';
-import { sendSignal } from '../../process/signals.ts';
+import { membersOf, type ProcessIdentity, spawnedWith } from '../../process/process-table.ts';
+import { signalGroup } from '../../process/signals.ts';
 import { runToEnd, type Command } from './command.ts';
 import { pause } from './pause.ts';
 import type { ManagedServerSettings, Program, ProgramOption } from '../managed-settings.ts';
@@ -26,7 +26,8 @@ export async function runProgram(run: ProgramRun, clock: Clock, signal: AbortSig
   signal.throwIfAborted();
   return runToEnd({ ...run, ...withPidFile(run), name: run.file }, async ({ pid }, exited) => {
     if (pid === undefined) return exited;
-    const onAbort = (): void => void endGroup(pid, clock);
+    const leader = spawnedWith(pid);
+    const onAbort = (): void => void endGroup(leader, clock);
     // The signal may have been aborted while the output file was being opened.
     if (signal.aborted) onAbort();
     else signal.addEventListener('abort', onAbort, { once: true });
@@ -53,10 +54,10 @@ function withPidFile({ file, args, pidFile }: ProgramRun): { readonly file: stri
   return { file: '/bin/sh', args: ['-c', 'echo $$ > "$0" && exec "$@"', pidFile, file, ...args] };
 }
 
-async function endGroup(group: number, clock: Clock): Promise<void> {
-  sendSignal(-group, 'SIGTERM');
+async function endGroup(leader: ProcessIdentity, clock: Clock): Promise<void> {
+  signalGroup(leader, 'SIGTERM');
   await pause(clock, endingMs);
-  if (membersOf(group).length > 0) sendSignal(-group, 'SIGKILL');
+  if (membersOf(leader.pid).length > 0) signalGroup(leader, 'SIGKILL');
 }
 
 async function untilGroupIsGone(group: number, clock: Clock): Promise<void> {

@@ -1,7 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import type { CopyResult } from '../../domain/local.ts';
-import { sendSignal } from '../../process/signals.ts';
 import type { ServerControl } from '../control/control.ts';
 import { keepWal, restoreKeptWal } from './copy-kept-wal.ts';
 import { placeMappings, stageMappings } from './copy-mappings.ts';
@@ -20,7 +19,13 @@ import {
   writeIntent,
   writeStartEnvironment,
 } from './copy-staging.ts';
-import { type DataDirectory, ownershipOf, postmasterPid, walFileSuffixes } from '../files/data-directory.ts';
+import {
+  type DataDirectory,
+  ownershipOf,
+  postmasterPid,
+  walFileSuffixes,
+  reloadPostmaster,
+} from '../files/data-directory.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../files/recovery-signal.ts';
 import type { MappingPart } from '../mappings/read-mappings.ts';
 import { pinSettings, unpinSettings } from '../conf/pinned-settings.ts';
@@ -235,8 +240,7 @@ async function startUnlessRunning(place: CopyPlace): Promise<void> {
 
 /** After the reload PostgreSQL lists the pinned settings as pending again. */
 export async function releasePins(directory: DataDirectory): Promise<void> {
-  const pid = (await unpinSettings(directory, 'copy')) ? await postmasterPid(directory) : null;
-  if (pid !== null) sendSignal(pid, 'SIGHUP');
+  if (await unpinSettings(directory, 'copy')) await reloadPostmaster(directory);
 }
 
 /** Undoes a copy after a failed step: deletes its files and starts the server. Always throws. */

@@ -6,8 +6,9 @@ import type { Clock } from '../../base/clock.ts';
 import type { UnfinishedWork } from '../../domain/disk.ts';
 import { NewerFormatError, parseStored, stamped } from '../../domain/stored-format.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
-import { membersOf, startedAtWallMs } from '../../process/process-table.ts';
-import { sendSignal, untilGone } from '../../process/signals.ts';
+import { isProgramOutput } from '../control/command.ts';
+import { errorOutputOf, membersOf, spawnedWith, startedAtWallMs } from '../../process/process-table.ts';
+import { signalGroup, untilGone } from '../../process/signals.ts';
 import { isMissing, renameDurably, syncDirectory, writeSynced, nullWhenMissing } from '../files/durable-file.ts';
 import { privateOwnership, type ServerUser } from '../files/server-user.ts';
 import { refuseNewerFile, removeStored } from '../files/stored-file.ts';
@@ -153,17 +154,23 @@ const sameMomentMs = 5_000;
 
 /**
  * Ends a program that an earlier agent started and left running. It would still write to data that is being removed or
- * made again. By the start time, a new process with the same id is recognised.
+ * made again. After a restart of the host or the container the number may be another program's. Ours began when the number was
+ * written, and its processes write to an agent's output file, also after their leader has exited.
  */
 export async function endLeftProgram(place: Place, clock: Clock): Promise<void> {
   const group = Number((await readFile(place.program, 'utf8').catch(() => '')).trim());
   if (!Number.isInteger(group) || group <= 1) return;
-  const members = membersOf(group).map(({ pid }) => pid);
+  const members = membersOf(group);
+  const leader = spawnedWith(group);
   if (members.length === 0) return;
   const startedAtMs = startedAtWallMs(group);
   const writtenAtMs = (await stat(place.program)).mtimeMs;
   if (startedAtMs !== null && Math.abs(startedAtMs - writtenAtMs) > sameMomentMs) return;
-  sendSignal(-group, 'SIGKILL');
+  const outputs = members.map(({ pid }) => errorOutputOf(pid));
+  // Root may not inspect the server's user if it lacks CAP_SYS_PTRACE.
+  const isOurs = outputs.some((path) => (path === null ? startedAtMs !== null : isProgramOutput(path)));
+  if (!isOurs) return;
+  signalGroup(leader, 'SIGKILL');
   if (!(await untilGone(members, clock, 10_000))) {
     throw new Error(`could not terminate process ${group}, which an earlier agent started on ${place.directory.root}`);
   }

@@ -4,8 +4,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type Lsn, snapshotFileName } from '../../domain/lsn.ts';
 import { bounded } from '../../process/bounded.ts';
 import { commandLineOf, hasProc, isAlive, type ProcessIdentity } from '../../process/process-table.ts';
+import { signal } from '../../process/signals.ts';
 import { isMissing, type Ownership } from './durable-file.ts';
-import { findServer } from './server-processes.ts';
+import { findServer, uncertaintyOf } from './server-processes.ts';
 
 /** The paths in a data directory. */
 export interface DataDirectory {
@@ -88,11 +89,23 @@ export async function walFileSuffixes(directory: DataDirectory): Promise<Readonl
   return new Set((await walFilesIn(directory.wal)).map((name) => name.slice(8)));
 }
 
-/** The process id of the postmaster that runs on the directory; null = none does. Throws if that cannot be determined. */
-export async function postmasterPid({ root }: DataDirectory): Promise<number | null> {
-  const { postmaster, isCertain } = await findServer(root, slowDiskMs);
-  if (isCertain) return postmaster === null || (await hasJustExited(root, postmaster)) ? null : postmaster.pid;
-  throw new Error(`could not determine whether a server is running on ${root}: postmaster.pid is unreadable`);
+/** The postmaster that runs on the directory; null = none does. Throws if that cannot be determined, or if it is not visible. */
+export async function runningPostmaster({ root }: DataDirectory): Promise<ProcessIdentity | null> {
+  const found = await findServer(root, slowDiskMs);
+  if (!found.isCertain) throw new Error(uncertaintyOf(found, root));
+  const { postmaster } = found;
+  return postmaster === null || (await hasJustExited(root, postmaster)) ? null : postmaster;
+}
+
+/** The same as a number, for messages and comparisons. */
+export async function postmasterPid(directory: DataDirectory): Promise<number | null> {
+  return (await runningPostmaster(directory))?.pid ?? null;
+}
+
+/** Makes a running server reload its configuration. Throws like `runningPostmaster`. */
+export async function reloadPostmaster(directory: DataDirectory): Promise<void> {
+  const postmaster = await runningPostmaster(directory);
+  if (postmaster !== null) signal(postmaster, 'SIGHUP');
 }
 
 const slowDiskMs = 10_000;

@@ -31,7 +31,7 @@ export interface Place {
   readonly walSpool: string;
 }
 
-export function placeOf(settings: ManagedServerSettings): Place {
+export function placeOf(settings: Pick<ManagedServerSettings, 'dataDir' | 'configDir' | 'pgpass'>): Place {
   const root = resolve(settings.dataDir);
   return {
     directory: dataDirectory(root),

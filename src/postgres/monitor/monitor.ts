@@ -3,7 +3,7 @@ import type { Fault } from '../../domain/health.ts';
 import { bounded } from '../../process/bounded.ts';
 import { type LockFile, readLockFile } from '../files/lock-file.ts';
 import type { ServerMonitor } from '../monitor-port.ts';
-import { findServer } from '../files/server-processes.ts';
+import { findServer, hiddenServerFix, hiddenServerText } from '../files/server-processes.ts';
 import { isHeldByBarrier } from '../promotion/suspension.ts';
 import type { LocalServerSettings } from '../settings.ts';
 import { type ActivitySample, hasWorked, hasWritten, sampleActivity } from './activity.ts';
@@ -33,7 +33,7 @@ export function createMonitor(
   return {
     probe: (failure) => probeServer(dataDir, access, failure),
     vitals: async ({ testsStorage, isSilent }) => {
-      const { postmaster } = await findServer(dataDir, readMs);
+      const { postmaster, isHidden } = await findServer(dataDir, readMs);
       const storage = testsStorage ? await checkStorage(postmaster) : null;
       const isHeld = await isHeldByBarrier(dataDir, postmaster);
       const process =
@@ -50,6 +50,7 @@ export function createMonitor(
       return {
         fault: (isExcused ? null : storage) ?? process,
         isIdle: isMeasured && !isHeld && !isBlind && !hasWorked(before, now),
+        ...(isHidden ? { hidden: { what: hiddenServerText(dataDir), fix: hiddenServerFix } } : {}),
       };
     },
   };

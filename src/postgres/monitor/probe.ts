@@ -27,7 +27,7 @@ export async function probeServer(
 ): ReturnType<ServerMonitor['probe']> {
   const [found, lock] = await Promise.all([findServer(dataDir, readMs), ifReadable(readLockFile(dataDir))]);
   const visible = processesOf(found, failure);
-  if (visible !== 'server' && failure.trouble === 'not_running') {
+  if (visible !== 'server' && !found.isHidden && failure.trouble === 'not_running') {
     const trouble = visible === 'orphans' ? 'stopping' : 'not_running';
     return { trouble, probe: { processes: visible, accepts: false, identity: null } };
   }
@@ -44,7 +44,9 @@ export async function probeServer(
   return { trouble: troubleOf(failure, probe, lock), probe };
 }
 
-function processesOf({ postmaster, orphans, isCertain }: ServerProcesses, failure: LookFailure): Probe['processes'] {
+function processesOf(found: ServerProcesses, failure: LookFailure): Probe['processes'] {
+  const { postmaster, orphans, isCertain, isHidden } = found;
+  if (isHidden) return 'unknown';
   if (postmaster !== null && canRun(postmaster)) return isPrivate(postmaster) ? 'private' : 'server';
   if ([...familyOf(postmaster), ...orphans].some(canRun)) return 'orphans';
   return isCertain || failure.trouble === 'not_running' ? 'none' : 'unknown';

@@ -1,4 +1,5 @@
-import { childrenOf, commandLineOf, type ProcessIdentity, signal as send } from '../../process/process-table.ts';
+import { childrenOf, commandLineOf, type ProcessIdentity } from '../../process/process-table.ts';
+import { signal as send } from '../../process/signals.ts';
 import type { Connection } from '../connection/client.ts';
 import { findServer, harmlessChild } from '../files/server-processes.ts';
 import type { DataDirectory } from '../files/data-directory.ts';

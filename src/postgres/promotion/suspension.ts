@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { bounded } from '../../process/bounded.ts';
-import { hasProc, type ProcessIdentity, processesOf, signal, usageOf } from '../../process/process-table.ts';
+import { hasProc, type ProcessIdentity, processesOf, usageOf } from '../../process/process-table.ts';
+import { signal } from '../../process/signals.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { writeSynced } from '../files/durable-file.ts';
 
@@ -18,11 +19,13 @@ const suspendWithinMs = 5_000;
 
 /**
  * The guard sends both signals itself, so the postmaster is never suspended without a process that will resume it. It
- * resumes it when its input ends or falls silent, that is, when its parent has finished, died or hangs.
+ * resumes it when its input ends or falls silent, that is, when its parent has finished, died or hangs. Before each signal
+ * it compares the start time, which is the 20th field after the program's name.
  */
 const guardScript = `trap : HUP INT QUIT TERM
-kill -STOP "$2" && while timeout ${silenceSeconds} sh -c 'read beat'; do :; done
-kill -CONT "$2"
+same() { read -r stat < "/proc/$1/stat" && set -- \${stat##*) } && [ "\${20}" = "$STARTED_TICKS" ]; }
+same "$2" && kill -STOP "$2" && while timeout ${silenceSeconds} sh -c 'read beat'; do :; done
+same "$2" && kill -CONT "$2"
 rm -f -- "$1"`;
 
 /**
@@ -38,7 +41,7 @@ export async function suspend(directory: DataDirectory, postmaster: ProcessIdent
   const guard = spawn('/bin/sh', ['-c', guardScript, guardName, mark, String(postmaster.pid)], {
     detached: true,
     cwd: '/',
-    env: { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? '/usr/local/bin'}` },
+    env: { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? '/usr/local/bin'}`, STARTED_TICKS: postmaster.startedTicks },
     stdio: ['pipe', 'ignore', 'ignore'],
   });
   // EPIPE only means that the guard has ended.

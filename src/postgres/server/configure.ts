@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import type { PendingRestart, ServerPlan, SettingsObjection } from '../../domain/managed.ts';
-import { sendSignal } from '../../process/signals.ts';
-import { postmasterPid } from '../files/data-directory.ts';
+import { postmasterPid, reloadPostmaster } from '../files/data-directory.ts';
 import { ServerError } from '../port.ts';
 import { revertedBecause } from './fallback.ts';
 import { unpinSettings } from '../conf/pinned-settings.ts';
@@ -143,8 +142,7 @@ async function reload(work: ManagedContext, readBefore: string | null, signal: A
 
 /** By a signal, not by SQL, because a standby that does not accept connections yet can reload, too. */
 export async function signalReload(work: ManagedContext): Promise<void> {
-  const pid = await postmasterPid(work.place.directory);
-  if (pid !== null) sendSignal(pid, 'SIGHUP');
+  await reloadPostmaster(work.place.directory);
 }
 
 /** On a new connection, which begins with the configuration that the postmaster has read. */

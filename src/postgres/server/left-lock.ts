@@ -1,35 +1,26 @@
-import { readFile, realpath } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isUncollected, processesIn } from '../../process/process-table.ts';
+import { userOf } from '../../process/process-table.ts';
+import { isSameFile } from '../../process/same-file.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { pause } from '../control/pause.ts';
 import { runProgram } from '../control/program.ts';
-
-const collectedMs = 500;
+import { readLockFile } from '../files/lock-file.ts';
+import { findServer } from '../files/server-processes.ts';
 
 /**
- * Runs before a start after a crash. PostgreSQL refuses to start while the process in its lock files exists, even if
- * that is only a zombie. Normally its parent collects it within a moment. In a container without an init process nobody
- * does. Then the lock files are deleted, once no process works in the data directory.
+ * Runs before a start. PostgreSQL refuses to start while the number in its lock files belongs to any process of its user:
+ * a zombie in a container without an init process, a stranger after a reboot, or the server that the data was copied from.
+ * Then the lock files are deleted, provided that no process of a server works in the data directory.
  */
 export async function clearLeftLock({ settings, place, user }: ManagedContext, signal: AbortSignal): Promise<void> {
   const { root } = place.directory;
-  const { clock } = settings;
-  const file = join(root, 'postmaster.pid');
-  // Its lines: process id, data directory, start, port, first directory of sockets, …
-  const [first = '', , , port = '', sockets = ''] = (await readFile(file, 'utf8').catch(() => '')).split('\n');
-  const pid = Math.abs(Number.parseInt(first, 10));
-  const deadline = clock.monotonicMs() + collectedMs;
-  while (isUncollected(pid, /^(postgres|postmaster)$/)) {
-    if (clock.monotonicMs() < deadline) {
-      await pause(clock, 10, signal);
-      continue;
-    }
-    // All processes of a server work in its data directory.
-    if (processesIn(await realpath(root), /./).length > 0) return;
-    const socket = join(sockets, `.s.PGSQL.${Number(port)}.lock`);
-    const isOfSame = Number.parseInt(await readFile(socket, 'utf8').catch(() => ''), 10) === pid;
-    await runProgram({ file: '/bin/rm', args: ['-f', file, ...(isOfSame ? [socket] : [])], user }, clock, signal);
-    return;
-  }
+  const lock = await readLockFile(root).catch(() => null);
+  if (lock === null || userOf(lock.pid) !== (await stat(root)).uid) return;
+  const { postmaster, orphans, isCertain } = await findServer(root);
+  if (postmaster !== null || orphans.length > 0 || !isCertain) return;
+  const socket = join(lock.socketDir, `.s.PGSQL.${lock.port}.lock`);
+  const [pid = '', dataDir = ''] = (await readFile(socket, 'utf8').catch(() => '')).split('\n');
+  const isOurs = Number(pid) === lock.pid && (await isSameFile(dataDir, root).catch(() => false));
+  const files = [join(root, 'postmaster.pid'), ...(isOurs ? [socket] : [])];
+  await runProgram({ file: '/bin/rm', args: ['-f', ...files], user }, settings.clock, signal);
 }

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { describeError } from '../../base/errors.ts';
-import { sendSignal } from '../../process/signals.ts';
+import { type ProcessIdentity, spawnedWith } from '../../process/process-table.ts';
 import { spawnProgram } from '../control/server-program.ts';
 import { untilUnitHasEnded } from '../control/server-unit.ts';
 import type { ServerUser } from '../files/server-user.ts';
@@ -10,8 +10,7 @@ import { programFile } from '../control/program.ts';
 import { savedStartEnvironment, startedByAgent } from '../conf/kept-environment.ts';
 
 /** A server that this agent has started. It outlives the agent. */
-export interface Postmaster {
-  readonly pid: number;
+export interface Postmaster extends ProcessIdentity {
   /** How it ended, in words; null = it runs. */
   ended(): string | null;
   /** The end of its standard output since its start. */
@@ -54,12 +53,10 @@ export async function launch(
       throw new Error(`could not run ${file}: ${describeError(error)}`);
     }
     return {
-      pid,
+      ...spawnedWith(pid),
       ended: () => end,
       said: () => textFrom(logFile, size),
-      signal: (signal) => {
-        if (end === null) sendSignal(pid, signal);
-      },
+      signal: (signal) => void child.kill(signal),
     };
   } finally {
     await log.close();

@@ -10,6 +10,7 @@ import { postmasterPid } from '../files/data-directory.ts';
 import { readLockFile } from '../files/lock-file.ts';
 import { readIdentity } from '../monitor/identity.ts';
 import { ServerError } from '../port.ts';
+import { requestPromotion } from '../promotion/promote-signal.ts';
 import { forgetSkip } from '../promotion/skip-window.ts';
 import { startWithFallback } from './fallback.ts';
 import { checkpoint, isInRecovery } from '../sql/recovery-state.ts';
@@ -22,7 +23,7 @@ import type { ManagedContext } from '../control/managed-context.ts';
 import { connectLocally, majorOf } from '../conf/own-server.ts';
 import { pause } from '../control/pause.ts';
 import { type Postmaster, launch } from './postmaster.ts';
-import { runProgram, programFile } from '../control/program.ts';
+import { runProgram } from '../control/program.ts';
 import { isMarkedPrimary, isStandbyOnDisk, markPrimary, unmarkPrimary } from '../files/recovery-signal.ts';
 import { configOptions, writeServerConf } from '../conf/server-conf.ts';
 import { startableAsStandby } from '../conf/standby-minimums.ts';
@@ -105,7 +106,7 @@ async function connectToNew(work: ManagedContext, { pid }: Postmaster, signal: A
 /** Ends the process directly, because it may not have written its lock file yet. */
 async function endAtOnce({ settings, place }: ManagedContext, postmaster: Postmaster): Promise<void> {
   postmaster.signal('SIGQUIT');
-  if (!(await untilGone([postmaster.pid], settings.clock, endingMs)))
+  if (!(await untilGone([postmaster], settings.clock, endingMs)))
     await stopImmediately(place.directory, settings.clock);
 }
 
@@ -187,9 +188,7 @@ export async function promoteServer(
   // Only after `pre_promote`: if that fails, the standby has written nothing in this term.
   await writeTerm(place.directory, settings.member, term);
   await takeTimelines(place.directory, newestTimeline);
-  const args = ['promote', '-W', '-D', place.directory.root];
-  const request = (): Promise<string> =>
-    runProgram({ file: programFile(settings, 'pg_ctl'), args, user }, settings.clock, signal);
+  const request = (): Promise<void> => requestPromotion(place.directory, signal);
   if (beyond === null) {
     await forgetSkip(place.directory);
     await request();

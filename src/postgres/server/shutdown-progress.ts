@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
-import { childrenOf, commandLineOf, signal } from '../../process/process-table.ts';
+import { childrenOf, commandLineOf } from '../../process/process-table.ts';
+import { signal } from '../../process/signals.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { type ShutdownPhase, shutdownPhaseIn } from './shutdown-phase.ts';
 

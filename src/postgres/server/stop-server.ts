@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
-import { sendSignal } from '../../process/signals.ts';
-import { type DataDirectory, postmasterPid } from '../files/data-directory.ts';
+import { signal as send } from '../../process/signals.ts';
+import { type DataDirectory, postmasterPid, runningPostmaster } from '../files/data-directory.ts';
 import { type KillLimits, killServer } from '../control/kill-server.ts';
 import { ServerError } from '../port.ts';
 import { findServer } from '../files/server-processes.ts';
@@ -21,10 +21,11 @@ export async function stopFast(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  const pid = await postmasterPid(directory);
-  if (pid === null) return stopOrphans(directory, clock);
+  const postmaster = await runningPostmaster(directory);
+  if (postmaster === null) return stopOrphans(directory, clock);
   signal.throwIfAborted();
-  sendSignal(pid, 'SIGINT');
+  send(postmaster, 'SIGINT');
+  const { pid } = postmaster;
   const isOnlyArchiving = superviseShutdown(directory, pid, awaited ?? everything, clock);
   while ((await postmasterPid(directory)) === pid) {
     if (signal.aborted)

@@ -110,7 +110,7 @@ describe.each(await postgresUnderTest())('stopping and starting PostgreSQL $vers
     const broken = controlBy({ kind: 'pg_ctl', binDir: postgres.binDir, logFile: '/nonexistent/log' });
     await controlBy({ kind: 'pg_ctl', binDir: postgres.binDir, logFile: null }).stop();
     await expect(broken.start(null)).rejects.toThrow(/pg_ctl failed with exit status 1: .*could not start/s);
-    await expect(broken.stop()).rejects.toThrow(/PID file .* does not exist/);
+    await expect(broken.stop()).rejects.toThrow('no process of a server was found');
     const missing = controlBy({ kind: 'pg_ctl', binDir: '/nonexistent', logFile: null });
     await expect(missing.start(null)).rejects.toThrow(
       /could not be run: .*ENOENT|failed to execute \/nonexistent\/pg_ctl/,

@@ -1,0 +1,34 @@
+// Tries what an agent does to a server, from wherever this process was started, and prints each result.
+
+import { describeError } from '../../../src/base/errors.ts';
+import { fence } from '../../../src/lifeline/fence.ts';
+import { readMachineState } from '../../../src/lifeline/machine-state.ts';
+import { refuseOtherServer } from '../../../src/postgres/conf/own-server.ts';
+import { dataDirectory, postmasterPid, reloadPostmaster } from '../../../src/postgres/files/data-directory.ts';
+import { probeServer } from '../../../src/postgres/monitor/probe.ts';
+import type { ManagedServerSettings } from '../../../src/postgres/managed-settings.ts';
+import { requestPromotion } from '../../../src/postgres/promotion/promote-signal.ts';
+import { stopFast } from '../../../src/postgres/server/stop-server.ts';
+import { systemClock } from '../../support/system-clock.ts';
+
+const settings = JSON.parse(process.argv[2] ?? '') as ManagedServerSettings;
+const { dataDir } = settings;
+const directory = dataDirectory(dataDir);
+const never = new AbortController().signal;
+const attempts = {
+  admit: () => refuseOtherServer(settings),
+  find: () => postmasterPid(directory),
+  probe: async () => (await probeServer(dataDir, settings, { trouble: 'not_running', sqlstate: null })).probe.processes,
+  lifeline: async () => (await readMachineState(dataDir, null, false)).server,
+  reload: () => reloadPostmaster(directory),
+  promote: () => requestPromotion(directory, never),
+  stop: () => stopFast(directory, null, systemClock, never),
+  fence: async () => (await fence(dataDir, null)).trouble,
+};
+
+export type Attempt = keyof typeof attempts;
+
+const results: Partial<Record<Attempt, unknown>> = {};
+for (const name of process.argv.slice(3) as Attempt[])
+  results[name] = (await attempts[name]().catch(describeError)) ?? null;
+process.stdout.write(JSON.stringify(results));
