@@ -1,4 +1,6 @@
+import { Socket } from 'node:net';
 import { join } from 'node:path';
+import process from 'node:process';
 import { pino, stdTimeFunctions, type DestinationStream, type LevelWithSilent, type Logger } from 'pino';
 import { ignoreElements, tap, type Observable } from 'rxjs';
 import { equal } from '../../base/equal.ts';
@@ -8,6 +10,7 @@ import type { AgentEvent, EventKind } from '../event/event.ts';
 import type { LogFallback, LogFile } from './log-file.ts';
 import { jsonLine, plainLine } from './log-line.ts';
 import type { TransportEvent, TransportOptions } from './log-transport.ts';
+import { pipeOutput } from './standard-output.ts';
 import { redact } from '../../base/redact.ts';
 import { fieldsOf, wordsOf } from '../words/wording.ts';
 
@@ -66,7 +69,11 @@ export interface Log {
  */
 export function openLog(options: LogOptions, fileName = 'patroni.log', open = openTransport): Log {
   let settings: LogSettings = options;
-  const output: DestinationStream = options.destination ?? pino.destination({ fd: 1, sync: true });
+  const output: DestinationStream =
+    options.destination ??
+    standardOutput((lines) =>
+      logger.warn({ lines }, `Dropped ${lines} log lines, because standard output was not read`),
+    );
   const lineOf = (json: string): string => (settings.format === 'plain' ? plainLine : jsonLine)(json, settings);
   const openFile = ({ files }: LogSettings): LogFile | null => {
     if (files === undefined) return null;
@@ -89,6 +96,11 @@ export function openLog(options: LogOptions, fileName = 'patroni.log', open = op
       logger.level = next.level;
     },
   };
+}
+
+function standardOutput(lost: (lines: number) => void): DestinationStream {
+  const { stdout } = process;
+  return stdout instanceof Socket && !stdout.isTTY ? pipeOutput(stdout, lost) : pino.destination({ fd: 1, sync: true });
 }
 
 function openTransport(path: string, files: LogFiles, fallback: LogFallback): LogFile {
