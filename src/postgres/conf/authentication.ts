@@ -1,10 +1,10 @@
-import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { replaceFile, writeSynced } from '../files/durable-file.ts';
+import { exists } from '../files/exists.ts';
 import { settingLine } from './conf-text.ts';
 import { lastStartOptions } from './layout.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
@@ -34,13 +34,16 @@ export const authenticationSettings: readonly string[] = [
  * Lines for the top of `postgresql.conf`, which every later line overrides. Without them PostgreSQL looks for these
  * files in the data directory, wherever `postgresql.conf` is.
  */
-export function authenticationDefaults({ place, settings }: ManagedContext): readonly string[] {
+export async function authenticationDefaults({ place, settings }: ManagedContext): Promise<readonly string[]> {
   const { root } = place.directory;
   if (place.configDir === root) return [];
-  return Object.entries({ hba_file: 'pg_hba.conf', ident_file: 'pg_ident.conf' })
-    .filter(([, name]) => existsSync(join(place.configDir, name)))
-    .filter(([, name]) => settings.configDir !== null || !existsSync(join(root, name)))
-    .map(([setting, name]) => `${settingLine(setting, join(place.configDir, name))} # default`);
+  const lines: string[] = [];
+  for (const [setting, name] of Object.entries({ hba_file: 'pg_hba.conf', ident_file: 'pg_ident.conf' })) {
+    const path = join(place.configDir, name);
+    if ((await exists(path)) && (settings.configDir !== null || !(await exists(join(root, name)))))
+      lines.push(`${settingLine(setting, path)} # default`);
+  }
+  return lines;
 }
 
 /**
@@ -62,7 +65,7 @@ export async function carryAuthentication(
   const owner = await ownershipOf(directory);
   const draft = join(configDir, storedFiles.authenticationDraft.name);
   try {
-    await writeSynced(draft, `${[...authenticationDefaults(work), ...included].join('\n')}\n`, owner);
+    await writeSynced(draft, `${[...(await authenticationDefaults(work)), ...included].join('\n')}\n`, owner);
     const [before, after] = await Promise.all([
       configuredValues(work, options, names, signal),
       configuredValues(work, ['-c', `config_file=${draft}`], names, signal),

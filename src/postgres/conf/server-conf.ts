@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { equal } from '../../base/equal.ts';
@@ -6,6 +5,7 @@ import type { ServerPlan } from '../../domain/managed.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { ownershipOf } from '../files/data-directory.ts';
 import { isMissing, replaceFile, syncDirectory, writeSynced } from '../files/durable-file.ts';
+import { exists } from '../files/exists.ts';
 import { acceptedSettings } from './accepted-settings.ts';
 import { acceptsFile } from './configured-values.ts';
 import { writeClosedFile } from './closed-file.ts';
@@ -67,9 +67,9 @@ async function writeFiles(
     await replaceFile(path, text, await ownershipOf(work.place.directory));
     return true;
   };
-  if (!existsSync(join(configDir, storedFiles.closed.name))) await writeClosedFile(work, 'open');
+  if (!(await exists(join(configDir, storedFiles.closed.name)))) await writeClosedFile(work, 'open');
   // PostgreSQL logs a missing include file at every reload, and a primary that was taken over has never had an upstream.
-  if (major >= signalFilesSince && !existsSync(join(configDir, storedFiles.upstream.name)))
+  if (major >= signalFilesSince && !(await exists(join(configDir, storedFiles.upstream.name))))
     await write(storedFiles.upstream.name, '');
   const changes: boolean[] = [];
   const { hba, ident } = planned;
@@ -85,16 +85,18 @@ async function writeFiles(
   const usable = await usableParameters(work, planned.parameters, former, signal);
   const plan = { ...planned, parameters: usable.parameters };
   const wanted = wantedSettings(work, plan, major);
-  const { settings, refused, isChecked } = equal(confFiles(work, plan, wanted, major), {
+  const { settings, refused, isChecked } = equal(await confFiles(work, plan, wanted, major), {
     main: present,
     ofMember: presentOfMember,
   })
     ? { settings: wanted, refused: [], isChecked: true }
-    : await acceptedSettings(former, wanted, (draft) => isAccepted(work, serverConf(work, draft, major), signal));
+    : await acceptedSettings(former, wanted, async (draft) =>
+        isAccepted(work, await serverConf(work, draft, major), signal),
+      );
   const isEnforced = ([name]: readonly [string, string]): boolean =>
     name === 'synchronous_standby_names' ? plan.synchronousStandbyNames !== null : !isChecked && isOfRole(name);
   const taken = new Map([...[...settings].filter((one) => !isEnforced(one)), ...[...wanted].filter(isEnforced)]);
-  const { main: text, ofMember } = confFiles(work, plan, taken, major);
+  const { main: text, ofMember } = await confFiles(work, plan, taken, major);
   // First, so that the synchronous standbys are never missing from both files.
   if (ofMember !== null) changes.push(await write(storedFiles.memberConf.name, ofMember));
   const isOthers = (name: string): boolean =>
@@ -147,17 +149,17 @@ export function wantedSettings(
 }
 
 /** The texts of `postgresql.conf` and of the member's own file; null = the latter is not needed. */
-function confFiles(
+async function confFiles(
   work: ManagedContext,
   plan: ServerPlan,
   values: ReadonlyMap<string, string>,
   major: number,
-): { readonly main: string; readonly ofMember: string | null } {
+): Promise<{ readonly main: string; readonly ofMember: string | null }> {
   const own = memberSettings(work.place, plan, values);
-  if (own.size === 0) return { main: serverConf(work, values, major), ofMember: null };
+  if (own.size === 0) return { main: await serverConf(work, values, major), ofMember: null };
   const shared = new Map([...values].filter(([name]) => !own.has(name)));
   return {
-    main: serverConf(work, shared, major, [`include_if_exists ${quoted(storedFiles.memberConf.name)}`]),
+    main: await serverConf(work, shared, major, [`include_if_exists ${quoted(storedFiles.memberConf.name)}`]),
     ofMember: fileOf([memberConfHeader, ...sortedLines(own)]),
   };
 }
@@ -166,17 +168,17 @@ function sortedLines(values: ReadonlyMap<string, string>): readonly string[] {
   return [...values].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, value]) => settingLine(name, value));
 }
 
-export function serverConf(
+export async function serverConf(
   work: ManagedContext,
   values: ReadonlyMap<string, string>,
   major: number,
   includes: readonly string[] = [],
-): string {
+): Promise<string> {
   return fileOf([
     ownHeader,
-    ...authenticationDefaults(work),
+    ...(await authenticationDefaults(work)),
     `include ${quoted(work.settings.customConf ?? baseName)}`,
-    ...(existsSync(join(work.place.configDir, storedFiles.authentication.name))
+    ...((await exists(join(work.place.configDir, storedFiles.authentication.name)))
       ? [`include_if_exists ${quoted(storedFiles.authentication.name)}`]
       : []),
     ...sortedLines(values),
@@ -199,8 +201,9 @@ async function isAccepted(work: ManagedContext, text: string, signal: AbortSigna
 
 /** Lines that include the operator's configuration, before `keepOriginal` has run. */
 async function originalLines({ settings, place }: ManagedContext): Promise<readonly string[]> {
-  const name = settings.customConf ?? [baseName, mainName].find((one) => existsSync(join(place.configDir, one)));
-  if (name !== undefined) return [`include ${quoted(name)}`];
+  if (settings.customConf !== null) return [`include ${quoted(settings.customConf)}`];
+  for (const name of [baseName, mainName])
+    if (await exists(join(place.configDir, name))) return [`include ${quoted(name)}`];
   return place.otherConf === null ? [] : reading(place.otherConf);
 }
 

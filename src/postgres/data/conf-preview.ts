@@ -112,7 +112,7 @@ async function withDraft<T>(
     if (work.user !== null) await chown(folder, owner.uid, owner.gid);
     return await use(async (settings) => {
       const path = join(folder, 'postgresql.conf');
-      await writeSynced(path, serverConf(elsewhere, settings, major), owner);
+      await writeSynced(path, await serverConf(elsewhere, settings, major), owner);
       return path;
     });
   } finally {
