@@ -31,6 +31,7 @@ import type { LeadConfig } from './domain/config.ts';
 import type { Leaving } from './domain/lead.ts';
 import type { AgentRequest } from './domain/request.ts';
 import { noCallbacks } from './domain/server-commands.ts';
+import { memberAddresses } from './names/member-addresses.ts';
 import { agentSettings, callbackUser, expectOwnServer, holdManagedData, openLifeline, openPorts } from './ports.ts';
 import { readAgain, type AgentFile } from './reload.ts';
 import type { AgentEvent } from './report/event/event.ts';
@@ -201,6 +202,7 @@ export async function runAgent(
   if (stop.aborted) onStop();
   else stop.addEventListener('abort', onStop, { once: true });
 
+  const keepAddresses = memberAddresses();
   const turns$ = agent(settings, ports, stopped(ending)).pipe(
     tap((turn) => {
       const { keys } = turn.view.consul;
@@ -211,6 +213,7 @@ export async function runAgent(
         said$.next({ kind: 'patroni_found' });
         patroni.abort();
       }
+      if (config.managed !== null) keepAddresses(keys);
       rest.show(turn);
       manager.tell({ status: statusOf(turn) });
     }),

@@ -11,7 +11,7 @@ export async function askOthers(
 ): Promise<ReadonlyMap<string, FailsafeAnswer>> {
   const answers = [...members].map(async ([name, url]): Promise<readonly [string, FailsafeAnswer]> => {
     try {
-      return [name, await peers.askFailsafe(url, call, signal)];
+      return [name, await peers.askFailsafe(name, url, call, signal)];
     } catch (error) {
       return [name, { kind: 'refused', why: describeError(error) }];
     }

@@ -1,6 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { describeError } from '../base/errors.ts';
 import type { HostPort } from '../config/address.ts';
+import { lookup } from '../names/lookup.ts';
 
 /** Half-open: when one direction ends, the other stays open. Keep-alive detects a host that has disappeared. */
 export const socketOptions = {
@@ -65,7 +66,7 @@ export function reach(
   ...signals: readonly AbortSignal[]
 ): Promise<Socket | string> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port, ...socketOptions });
+    const socket = connect({ host, port, lookup, ...socketOptions });
     const timeoutMs = Math.min(connectTimeoutMs, mostMs);
     const timer = setTimeout(() => giveUp(`no answer within ${Math.round(timeoutMs)} ms`), timeoutMs);
     const giveUp = (why: string): void => {

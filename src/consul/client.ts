@@ -4,6 +4,7 @@ import { Agent as HttpsAgent, type RequestOptions } from 'node:https';
 import Consul from 'consul';
 import { waitAtMost } from '../credentials/coalesced.ts';
 import { combined, type Credential } from '../credentials/credential.ts';
+import { keepAddress } from '../names/lookup.ts';
 import { isAccessDenied, toConsulError, toTtlRefusal } from './failure.ts';
 import { localServicesIn, type LocalService } from './local-services.ts';
 import { ConsulError, type ConsulPort, type TxnResult } from './port.ts';
@@ -51,6 +52,7 @@ export function createConsulClient(
   config: ConsulClientConfig,
   latest: () => ConsulEndpoint = () => config,
 ): ConsulClient {
+  keepAddress(config.host, 'removal');
   const secure = config.scheme === 'https';
   const agent = new (secure ? HttpsAgent : HttpAgent)({ keepAlive: true });
   // The agent pools connections by their TLS options, so those with a replaced certificate are never used again.

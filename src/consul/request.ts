@@ -3,6 +3,7 @@ import type { RequestOptions } from 'node:https';
 import { isIP } from 'node:net';
 import type { TlsMaterial } from '../credentials/tls.ts';
 import type { ConsulEndpoint } from '../domain/consul-endpoint.ts';
+import { lookup } from '../names/lookup.ts';
 
 export type { ConsulEndpoint };
 
@@ -42,6 +43,7 @@ export function withAccess(
   return {
     ...options,
     socketPath,
+    lookup,
     path: tenant.size === 0 ? path : `${path}${path.includes('?') ? '&' : '?'}${tenant.toString()}`,
     auth: httpAuth === undefined || httpAuth.includes(':') ? httpAuth : `${httpAuth}:`,
     ...(endpoint.scheme === 'https' ? { ...tls, ...expectedName(endpoint), rejectUnauthorized: endpoint.verify } : {}),

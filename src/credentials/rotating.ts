@@ -1,5 +1,5 @@
 import { describeError } from '../base/errors.ts';
-import { coalesced } from './coalesced.ts';
+import { coalesced, waitAtMost } from './coalesced.ts';
 import type { CertificateValidity, Credential } from './credential.ts';
 import {
   CredentialError,
@@ -39,6 +39,9 @@ export interface RotatingOptions<T> {
   readonly onReplaced?: (value: T) => void;
   readonly read?: ReadCredential;
 }
+
+/** The wait for files that have failed before. A login may not need them, and must not hang with their disk. */
+const rereadMs = 200;
 
 /**
  * Keeps the last working value of a credential in memory, so that using it never waits for a disk. `refresh` replaces the value
@@ -82,7 +85,7 @@ export function rotating<T>(
     }),
     peek: () => inUse?.value,
     get: async () => {
-      if (inUse === null) await refresh();
+      if (inUse === null) await (error === null ? refresh() : waitAtMost(rereadMs, refresh()));
       if (inUse === null) throw new CredentialError(error ?? 'the credential is not loaded');
       return inUse.value;
     },

@@ -28,11 +28,11 @@ export function createPeers(accessNow: () => RestAccess): Peers & Credential {
       return tls.refresh();
     },
     state: () => tls.state(),
-    askFailsafe: async (apiUrl, call, signal) => {
+    askFailsafe: async (member, apiUrl, call, signal) => {
       notePassword();
       const asked = { method: 'POST', path: '/failsafe', body: encodeFailsafeCall(call), timeoutMs: answerMs } as const;
       const ask = (credentials: RestAccess['credentials']): Promise<MemberReply> =>
-        askMember({ ...accessNow(), credentials, tls }, apiUrl, asked, signal);
+        askMember({ ...accessNow(), credentials, tls }, apiUrl, { ...asked, member }, signal);
       const first = await ask(newest);
       const { status, text, headers } = first.status === 401 && previous !== null ? await ask(previous) : first;
       if (status !== 200 || text !== 'Accepted') return { kind: 'refused', why: `${status}: ${text.slice(0, 200)}` };

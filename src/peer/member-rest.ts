@@ -6,6 +6,7 @@ import { withTimeout } from '../base/with-timeout.ts';
 import type { RestAccess } from '../config/sections/ctl.ts';
 import { loadOnce, type Rotating } from '../credentials/rotating.ts';
 import type { TlsMaterial } from '../credentials/tls.ts';
+import { lookup } from '../names/lookup.ts';
 import { peerTls } from './tls.ts';
 
 export interface MemberAccess extends RestAccess {
@@ -53,6 +54,7 @@ export async function askMember(
     method: asked.method,
     signal: withTimeout(signal, asked.timeoutMs),
     agent: false,
+    lookup,
     headers: {
       ...(body === null ? {} : { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) }),
       ...(asked.member === undefined ? {} : { [memberHeader]: encodeURIComponent(asked.member) }),

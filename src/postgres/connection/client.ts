@@ -2,15 +2,19 @@ import pg from 'pg';
 import type { Wire } from './handshake.ts';
 import { silenceMs } from './liveness.ts';
 import { keepLogin } from './login.ts';
+import { NamedSocket } from './named-socket.ts';
 import { negotiate } from './negotiation.ts';
 import { passwordIn } from './passfile.ts';
 import { ServerError } from '../port.ts';
+import { computeScramInline } from './scram.ts';
 import { sessionOptions, withoutNewerTimeouts } from './session.ts';
 import type { Address, Credentials, LoginSecrets } from '../settings.ts';
 import { sqlstate } from './sqlstate.ts';
 import type { Statement } from './statement.ts';
 import { OwnersSocket, ownerForRoot } from './owners-socket.ts';
 import { givenUp, serverError } from './trouble.ts';
+
+computeScramInline();
 
 export interface ConnectOptions {
   readonly connectTimeoutMs: number;
@@ -113,8 +117,9 @@ async function connectWith(
       ...(options.replication === true ? { replication: 'database' } : {}),
       ...(options.replication === 'physical' ? { replication: 'true' } : {}),
     };
-    const owner = await ownerForRoot(address);
+    const owner = ownerForRoot(address);
     if (owner !== null) base.stream = () => new OwnersSocket(owner);
+    else if (!address.host.startsWith('/')) base.stream = () => new NamedSocket();
     const { known = {} } = options;
     const host = address.certifiedName ?? address.host;
     const attempt = (config: pg.ClientConfig): Promise<OpenConnection> =>

@@ -1,13 +1,19 @@
-import { stat } from 'node:fs/promises';
+import { statSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { socketFile } from './local-sockets.ts';
 import type { Address } from '../settings.ts';
 
 /** The uid of the server's user, if the agent runs as root and connects through the server's Unix socket; else null. */
-export async function ownerForRoot({ host, port }: Address): Promise<number | null> {
+export function ownerForRoot({ host, port }: Address): number | null {
   if (!host.startsWith('/') || process.geteuid?.() !== 0) return null;
-  const file = await stat(socketFile({ folder: host, port })).catch(() => null);
-  return file === null || file.uid === 0 ? null : file.uid;
+  try {
+    // Not in the thread pool, which a hung disk may occupy. The connection looks up the same path on this thread anyway.
+    const { uid } = statSync(socketFile({ folder: host, port }));
+    return uid === 0 ? null : uid;
+  } catch {
+    // The connection attempt reports it.
+    return null;
+  }
 }
 
 /**

@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net';
+import { lookup } from '../../names/lookup.ts';
 import { socketFile } from '../connection/local-sockets.ts';
 import type { Address } from '../settings.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
@@ -40,7 +41,7 @@ export function knock(address: Address): Socket {
 }
 
 function socketTo({ host, port }: Address): Socket {
-  const socket = host.startsWith('/') ? connect(socketFile({ folder: host, port })) : connect(port, host);
+  const socket = host.startsWith('/') ? connect(socketFile({ folder: host, port })) : connect({ port, host, lookup });
   // `close` follows every error.
   return socket.on('error', () => undefined);
 }

@@ -1,6 +1,6 @@
-import { lookup } from 'node:dns/promises';
 import { BlockList, isIP } from 'node:net';
 import { restAddressOf } from '../../domain/url.ts';
+import { addressesOf } from '../../names/lookup.ts';
 
 /** From where unsafe requests are taken: addresses, networks (`10.0.0.0/8`) and host names. */
 export interface Allowlist {
@@ -11,7 +11,7 @@ export interface Allowlist {
 
 /**
  * Whether `address` may ask for something that changes things. `memberUrls`: the members' REST interfaces, where they
- * count. Names are looked up each time, since what they mean may change; one that can't be resolved allows nobody.
+ * count. Names are looked up each time, since what they mean may change; one without an address allows nobody.
  */
 export async function isAllowed(
   allowlist: Allowlist,
@@ -24,8 +24,13 @@ export async function isAllowed(
   const hosts = includeMembers ? memberUrls.flatMap(hostIn) : [];
   const { networks, names } = sorted([...entries, ...hosts]);
   if (contains(networks, address)) return true;
-  const found = await Promise.all(names.map(addressesOf));
-  return found.flat().some((one) => contains(sorted([one]).networks, address));
+  const match = async (name: string): Promise<true> => {
+    const found = (await addressesOf(name)).map((one) => one.address);
+    if (contains(sorted(found).networks, address)) return true;
+    throw new Error(`${name} is another host`);
+  };
+  // The first match decides, so that a dead member's name does not delay the leader's failsafe call.
+  return Promise.any(names.map(match)).catch(() => false);
 }
 
 function sorted(entries: readonly string[]): { readonly networks: BlockList; readonly names: readonly string[] } {
@@ -54,31 +59,6 @@ function familyOf(host: string): 'ipv4' | 'ipv6' | null {
 /** A socket that takes both kinds shows IPv4 clients as `::ffff:10.0.0.1`. */
 function plain(address: string): string {
   return address.replace(/^::ffff:(?=[0-9]+\.)/i, '');
-}
-
-const addressesOf = oneAtATime(async (name) => {
-  try {
-    return (await lookup(name, { all: true })).map(({ address }) => address);
-  } catch {
-    return [];
-  }
-});
-
-/**
- * Until DNS answers, a lookup occupies one of the four threads that the agent's file operations need, too. Strangers
- * can cause any number of lookups. So only one runs at a time, and requests for the same name share its answer.
- */
-export function oneAtATime<T>(find: (name: string) => Promise<T>): (name: string) => Promise<T> {
-  const pending = new Map<string, Promise<T>>();
-  let last: Promise<unknown> = Promise.resolve();
-  return (name) => {
-    const known = pending.get(name);
-    if (known !== undefined) return known;
-    const found = last.then(() => find(name)).finally(() => pending.delete(name));
-    pending.set(name, found);
-    last = found.catch(() => undefined);
-    return found;
-  };
 }
 
 /** The host of a URL, an IPv6 address without brackets; none = it is no URL. */

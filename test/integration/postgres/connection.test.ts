@@ -1,10 +1,14 @@
-import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { closeSync, openSync } from 'node:fs';
+import { chmod, mkdtemp, open as openFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { describeError } from '../../../src/base/errors.ts';
+import { connect as logIn } from '../../../src/postgres/connection/client.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { defaultTimeouts } from '../../../src/postgres/settings.ts';
+import { isInRecovery } from '../../../src/postgres/sql/recovery-state.ts';
 import { freePort } from '../../sandbox/ports.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
@@ -73,6 +77,27 @@ describe.each(await postgresUnderTest())('connections to PostgreSQL $version', (
     await refused.look(never).catch(() => undefined);
     await server.close();
     expect(lost).toBe(1);
+  });
+
+  test('log in with SCRAM while the thread pool is blocked', async () => {
+    // Opening a FIFO blocks a thread as a hung disk does.
+    const fifo = join(primary.home, 'fifo');
+    execFileSync('mkfifo', [fifo]);
+    const blocked = Array.from({ length: 64 }, () => openFile(fifo, 'r').then((file) => file.close()));
+    try {
+      for (const host of ['127.0.0.1', primary.home]) {
+        const address = { host, port: primary.port, database: 'postgres' };
+        const limits = { connectTimeoutMs: 20_000, statementTimeoutMs: 20_000 };
+        const ssl = { ...superuser.ssl, mode: 'disable' as const };
+        const connection = await logIn(address, { ...superuser, password, ssl }, limits, never);
+        expect(await connection.run(isInRecovery(), never)).toBe(false);
+        await connection.close();
+      }
+    } finally {
+      const writer = openSync(fifo, 'r+');
+      await Promise.all(blocked);
+      closeSync(writer);
+    }
   });
 
   test('are told apart from the others by their name, and see only pg_catalog', async () => {

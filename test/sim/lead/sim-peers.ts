@@ -15,7 +15,7 @@ const tripMs = 20;
 export function simPeers(world: LeadWorld, asker: LeadMember, self: SimProcess, random: Random): Peers {
   const { time } = world;
   return {
-    askFailsafe: (apiUrl, call, signal) =>
+    askFailsafe: (_member, apiUrl, call, signal) =>
       new Promise<FailsafeAnswer>((resolve, reject) => {
         const give = (why: string): void => {
           self.whenAwake(() => {

@@ -26,6 +26,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/lease.md': 'nothing leads: test/cluster/lease.test.ts',
   'docs/switchover.md': 'nothing leads: test/cluster/handover.test.ts',
   'docs/promotion.md': 'the primary stays up: test/cluster/promote.test.ts',
+  'docs/name-servers.md': 'it has no commands',
   'docs/restarts.md': 'nothing leads: test/cluster/restart.test.ts',
   'docs/security.md': 'there are no certificates: test/cluster/rotation.test.ts',
   'docs/data-directory.md': 'nothing leads: test/cluster/former-primary.test.ts',

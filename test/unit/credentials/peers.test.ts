@@ -32,7 +32,8 @@ test('failsafe requests are accepted before and after a member has the new passw
     ceiling: null,
     bindsMs: null,
   };
-  const ask = async (): Promise<string> => (await peers!.askFailsafe(url, call, new AbortController().signal)).kind;
+  const ask = async (): Promise<string> =>
+    (await peers!.askFailsafe('beta', url, call, new AbortController().signal)).kind;
 
   config = configWith('second');
   expect(await ask()).toBe('accepted');

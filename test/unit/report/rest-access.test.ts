@@ -8,11 +8,10 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { RestTls } from '../../../src/config/sections/restapi.ts';
 import { isOpenToAll, refuseAccess, type Access } from '../../../src/report/rest/access.ts';
-import { isAllowed, oneAtATime } from '../../../src/report/http/allowlist.ts';
+import { isAllowed } from '../../../src/report/http/allowlist.ts';
 import { CredentialError } from '../../../src/credentials/files.ts';
 import { loadTls } from '../../../src/report/http/tls.ts';
 import { askMember } from '../../../src/peer/member-rest.ts';
-import { eventually } from '../../support/eventually.ts';
 import { managedRest } from '../../support/managed-rest.ts';
 import { openAccess, startRest } from '../../support/rest.ts';
 import { aTurn } from '../../support/turns.ts';
@@ -43,23 +42,6 @@ describe('who may change something, by where the request comes from', () => {
     expect(await from([], 'fd00::5', members)).toBe(true);
     expect(await from([], '10.0.0.6', members)).toBe(false);
     expect(await from(['10.0.0.6'], '10.0.0.5')).toBe(false);
-  });
-
-  test('names are looked up one at a time, however many ask', async () => {
-    const asked: string[] = [];
-    const answers: (() => void)[] = [];
-    const find = oneAtATime((name) => {
-      asked.push(name);
-      return new Promise<string>((resolve) => answers.push(() => resolve(`address of ${name}`)));
-    });
-    const found = [...Array.from({ length: 100 }, () => find('a')), find('b')];
-    await Promise.resolve();
-    expect(asked).toEqual(['a']);
-    answers[0]?.();
-    expect(await found[99]).toBe('address of a');
-    await eventually(() => asked.length === 2, { what: 'the other name' });
-    answers[1]?.();
-    expect(await found[100]).toBe('address of b');
   });
 
   test('a client without an address is nobody', async () => {
