@@ -1,5 +1,6 @@
 import { syncLeaderIn } from '../../cluster/sync.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
+import type { Term } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { boundBecause } from '../../view/lead/failsafe.ts';
 import { hasLeaseLeft, leadingTerm } from '../../view/lead/lease.ts';
@@ -36,13 +37,22 @@ export function planPromotion(view: View, config: DynamicConfig): readonly Inten
 /**
  * The highest timeline number that any leader may have used. A listed leader without a timeline may have been promoted unnoticed.
  * A second timeline with the same number could not be told from the first (L7).
+ *
+ * Such a leader took at most the newest number of its time, plus one for each term without a timeline up to its own. Agents of
+ * earlier releases skip that many.
  */
 function newestTaken(view: View): number {
-  const terms = view.consul.keys?.terms?.value ?? [];
-  return (
-    newestTimeline(view.consul) +
-    terms.filter(({ timeline, term }) => timeline === null && term !== leadingTerm(view)).length
+  const terms = (view.consul.keys?.terms?.value ?? []).filter(
+    ({ timeline, term }) => timeline !== null || term !== leadingTerm(view),
   );
+  const newest = newestTimeline(view.consul);
+  const listed = (some: readonly Term[]): readonly number[] => some.flatMap(({ timeline }) => timeline ?? []);
+  const last = terms.findLastIndex(({ timeline }) => timeline === null);
+  if (last < 0) return newest;
+  const [before, after] = [listed(terms.slice(0, last)), listed(terms.slice(last))];
+  // The list knows nothing of the time before it began, nor of a Patroni that has led since its last timeline.
+  const newestThen = after.length === 0 ? newest : Math.max(...(before.length === 0 ? after.slice(0, 1) : before));
+  return Math.max(newest, newestThen + terms.length - before.length - after.length);
 }
 
 /**

@@ -37,6 +37,21 @@ describe('a promotion', () => {
     expect(newestOf(aTerm({ term: 20, timeline: 3 }), aTerm({ term: 30, timeline: null }))).toBe(4);
   });
 
+  test.each([
+    [[1, null, 3], 3],
+    [[1, null, null, 4, 5], 5],
+    // An agent of an earlier release counts both terms without a timeline, and may have taken 5.
+    [[1, null, 3, null], 5],
+    // The same primary has continued, or another one was promoted by hand.
+    [[3, null, 3], 4],
+    [[1, null, null, 2], 3],
+    [[null, 5], 6],
+    [[null, 5, 7], 7],
+  ])('after the timelines %j takes the number after %i (L7)', (timelines, newest) => {
+    const terms = timelines.map((timeline, at) => aTerm({ term: 10 + at, timeline }));
+    expect(actionsOf(elected({ terms: aKey([...terms, own]) }), 'promote')[0]?.newestTimeline).toBe(newest);
+  });
+
   test('follows a restart if replay is paused for a setting that the former primary raised', () => {
     const stepsFor = (to: string, replayPaused: boolean): readonly string[] => {
       const configured = { pendingRestart: new Map([['max_connections', { from: '100', to }]]) };
