@@ -12,8 +12,67 @@ import type { Archive } from '../wal/archive.ts';
 const unarchivedBytes = 512n * 1024n * 1024n;
 /** 2^20 files are 16 TiB. */
 const mostDoublings = 20;
-/** How many timelines in a row may be missing in the archive. A leader skips numbers that a member had used which was cut off. */
-const mostMissingTimelines = 5;
+/** How many numbers in a row may be missing in the archive, because leaders have skipped them. */
+const mostMissingTimelines = 10;
+/** The likeliest numbers are asked for twice, because the archive may fail for a moment. */
+const askedTwice = 5;
+/** The limit where a promotion is known to have happened. One number is skipped for each term that Consul lists. */
+const mostSkippedTimelines = 201;
+
+/** A timeline in the archive: where it begins, and the end of its last archived file. */
+export interface ArchivedTimeline {
+  readonly timeline: number;
+  readonly from: Lsn;
+  readonly end: Lsn;
+}
+
+export interface ArchivedTimelines {
+  /** Oldest first, beginning with the backup's. */
+  readonly found: readonly ArchivedTimeline[];
+  /** The numbers between them that have no history file. PostgreSQL does not look beyond the first of these. */
+  readonly missing: readonly number[];
+  /** The newest one has ended in a promotion whose timeline was not found. */
+  readonly lacksSuccessor: boolean;
+}
+
+/** The timelines from that of a backup on, also beyond numbers that the archive lacks. */
+export async function archivedTimelines(
+  archive: Archive,
+  start: Pick<BackupStart, 'timeline' | 'lsn'>,
+  segmentBytes: number,
+): Promise<ArchivedTimelines> {
+  const timelineFrom = async (timeline: number, from: Lsn): Promise<ArchivedTimeline> => ({
+    timeline,
+    from,
+    end: await endOfTimeline(archive, timeline, from, segmentBytes),
+  });
+  // A promoted server archives the last file of the timeline that it left under this name.
+  const hasEnded = async ({ timeline, end }: ArchivedTimeline): Promise<boolean> => {
+    const has = async (lsn: Lsn): Promise<boolean> =>
+      (await archive.get(`${walFileName(timeline, lsn, segmentBytes)}.partial`))?.length === segmentBytes;
+    return (await has(end)) || has(end - 1n);
+  };
+  let newest = await timelineFrom(start.timeline, start.lsn);
+  const found = [newest];
+  const missing: number[] = [];
+  let isKnownToEnd = false;
+  for (let timeline = start.timeline + 1; timeline - newest.timeline <= mostSkippedTimelines; timeline += 1) {
+    const distance = timeline - newest.timeline;
+    if (distance === mostMissingTimelines + 2) {
+      isKnownToEnd = await hasEnded(newest);
+      if (!isKnownToEnd) break;
+    }
+    const name = historyFileName(timeline);
+    const history = (await archive.get(name)) ?? (distance <= askedTwice ? await archive.get(name) : null);
+    const branch = switchesIn(history?.toString('utf8') ?? '').at(-1);
+    if (history === null) missing.push(timeline);
+    if (branch === undefined) continue;
+    newest = await timelineFrom(timeline, branch.lsn);
+    found.push(newest);
+    isKnownToEnd = false;
+  }
+  return { found, missing: missing.filter((timeline) => timeline < newest.timeline), lacksSuccessor: isKnownToEnd };
+}
 
 export interface OriginalEnd {
   /** The end of the last archived file. */
@@ -25,7 +84,8 @@ export interface OriginalEnd {
 /**
  * How far the cluster that a backup came from has written, on any timeline: no consumer has read more. The archive is
  * asked, because a failover may have followed the backup, and the original may be gone. Null = the archive cannot tell.
- * `stopInBackup`: the end of the backup by its own files, in case the archive has not noted it.
+ * `stopInBackup`: the end of the backup by its own files, in case the archive has not noted it. `timelines`: null = not
+ * searched yet.
  *
  * Retention deletes what no backup needs, and keeps all WAL since one of the backups. So if the file after this backup
  * is gone, there may be newer WAL anywhere, and only chance would find it.
@@ -35,6 +95,7 @@ export async function endOfOriginal(
   start: BackupStart,
   major: number,
   stopInBackup: () => Promise<Lsn | null>,
+  timelines: ArchivedTimelines | null = null,
 ): Promise<OriginalEnd | null> {
   const first = await archive.get(start.file);
   const firstLsn = (segmentBytes: number): Lsn => start.lsn - (start.lsn % BigInt(segmentBytes));
@@ -47,17 +108,10 @@ export async function endOfOriginal(
   const next = ((stop - 1n) / BigInt(segmentBytes) + 1n) * BigInt(segmentBytes);
   const goesOn = async (timeline: number): Promise<boolean> =>
     (await archive.get(walFileName(timeline, next, segmentBytes)))?.length === segmentBytes;
-  let isKept = await goesOn(start.timeline);
-  let end = await endOfTimeline(archive, start.timeline, start.lsn, segmentBytes);
-  for (let timeline = start.timeline + 1, missing = 0; missing < mostMissingTimelines; timeline += 1) {
-    const name = historyFileName(timeline);
-    const history = (await archive.get(name)) ?? (await archive.get(name));
-    const branch = history === null ? undefined : switchesIn(history.toString('utf8')).at(-1);
-    missing = branch === undefined ? missing + 1 : 0;
-    if (branch === undefined) continue;
-    isKept ||= await goesOn(timeline);
-    end = maxLsn(end, await endOfTimeline(archive, timeline, branch.lsn, segmentBytes));
-  }
+  const { found } = timelines ?? (await archivedTimelines(archive, start, segmentBytes));
+  const end = found.map((timeline) => timeline.end).reduce(maxLsn);
+  let isKept = false;
+  for (const { timeline } of found) isKept ||= await goesOn(timeline);
   if (!isKept || (await archive.get(start.file)) === null) return null;
   return { archived: end, written: end + maxLsn(unarchivedBytes, 2n * BigInt(segmentBytes)) };
 }

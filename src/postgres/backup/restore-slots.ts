@@ -37,6 +37,7 @@ import {
 } from './recover.ts';
 import { rememberSlots } from './remember-slots.ts';
 import { measureReplay } from '../data/replay-progress.ts';
+import { bridgeHoles, refuseEarlyEnd, searchTimelines } from './restored-timelines.ts';
 import { type RestoredWal, restoredWal } from './restored-wal.ts';
 import { type SavedSlot, readSlotBackup } from './slot-backup.ts';
 import { slotBackupsSince } from './note-pace.ts';
@@ -59,7 +60,7 @@ export interface RestoredSlots {
   readonly consumersAt: Lsn;
   /** Whether the server will archive WAL. With the restored settings, it does so to the same place as the original. */
   readonly archives: boolean;
-  /** About settings of the operator that depend on the original. */
+  /** About holes in the archive, and settings of the operator that depend on the original. */
   readonly warnings?: readonly string[];
 }
 
@@ -98,11 +99,14 @@ export async function restoreSlots(
         return null;
       },
     );
-  const original = beyond !== null || start === null ? null : await endOfOriginal(archive, start, major, stopInBackup);
+  const timelines = asksArchive ? await searchTimelines(work, archive, start, signal) : null;
+  const original =
+    beyond !== null || start === null ? null : await endOfOriginal(archive, start, major, stopInBackup, timelines);
   const consumersAt = beyond ?? original?.written ?? null;
   if (consumersAt === null) throw new Error(unknownEnd);
   const quiet = await undisturbed(work, major, signal);
   await removeFuturePrepared(work, major, signal);
+  const holes = timelines === null ? [] : await bridgeHoles(directory, timelines);
   if (!isRecovered) {
     measureReplay(work, { archiveEnd: original?.archived ?? null, isTargeted: asksArchive }, signal);
     await recover(work, restoreCommand, quiet, signal);
@@ -111,6 +115,7 @@ export async function restoreSlots(
   const systemIdentifier = await systemIdentifierIn(directory);
   const wal = await restoredWal(directory, steady(archive, known), { systemIdentifier, major }, signal);
   const { end } = wal;
+  if (timelines !== null) await refuseEarlyEnd(work, timelines, end, signal);
   const inBackup = await readSlotBackup(directory);
   const isOwn = inBackup?.systemIdentifier === systemIdentifier;
   const last = await lastNote(wal, start?.lsn ?? 0n, isOwn ? inBackup : null, major);
@@ -178,7 +183,7 @@ export async function restoreSlots(
     slots,
     consumersAt,
     archives: quiet['archive_mode'] === 'on',
-    warnings: await inheritedSettings(work, signal),
+    warnings: [...holes, ...(await inheritedSettings(work, signal))],
   };
 }
 

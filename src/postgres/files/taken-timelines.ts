@@ -7,8 +7,11 @@ import { isMissing, replaceFile } from './durable-file.ts';
 // earlier leader lacks that leader's file, and would use the same number for different WAL. Servers on the one timeline
 // would then continue with the other, because PostgreSQL compares only the numbers (FACTS 6).
 
-/** A history file without a parent timeline. No recovery can follow it; it only reserves the number. */
-const placeholder = '# slotkeeper: another server has this timeline\n';
+/**
+ * A history file without a parent timeline. No recovery can follow it; it only reserves the number. Archives contain this
+ * text and refuse another under the same name, so it must never change.
+ */
+export const placeholder = '# slotkeeper: another server has this timeline\n';
 
 /** Reserves the numbers from 2 to `newest`, so that a promotion of this standby takes a higher one. */
 export async function takeTimelines(directory: DataDirectory, newest: number): Promise<void> {

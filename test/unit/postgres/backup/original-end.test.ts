@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Archive } from '../../../../src/postgres/wal/archive.ts';
 import { stopInManifest } from '../../../../src/postgres/files/backup-label.ts';
-import { endOfOriginal } from '../../../../src/postgres/backup/original-end.ts';
+import { archivedTimelines, endOfOriginal } from '../../../../src/postgres/backup/original-end.ts';
 import { dataDirectory, historyFileName, walFileName } from '../../../../src/postgres/files/data-directory.ts';
 
 const mebibyte = 1024 * 1024;
@@ -124,6 +124,34 @@ describe('how far the original of a backup has got', () => {
     expect(await writtenEnd({ get: () => Promise.resolve(null) }, start, 17, noStandby)).toBeNull();
     const others: Archive = { get: () => Promise.resolve(Buffer.from('not found')) };
     expect(await writtenEnd(others, start, 17, noStandby)).toBeNull();
+  });
+});
+
+describe("the archive's timelines", () => {
+  const first = { files: range(7, 9) };
+  const later = { branch: 10, files: [10] };
+  /** With the file that a promotion leaves of timeline 1. */
+  const ended = (archive: Archive): Archive => ({
+    get: async (name) => (name === `${walFileName(1, at(10), segmentBytes)}.partial` ? anyFile : archive.get(name)),
+  });
+
+  test('are found beyond missing numbers, which are listed', async () => {
+    expect(await archivedTimelines(archiveWith({ 1: first, 3: later, 14: later }), start, segmentBytes)).toMatchObject({
+      found: [{ timeline: 1 }, { timeline: 3 }, { timeline: 14 }],
+      missing: [2, ...range(4, 13)],
+      lacksSuccessor: false,
+    });
+  });
+
+  test('are searched much further after a timeline that ended in a promotion', async () => {
+    expect(await archivedTimelines(ended(archiveWith({ 1: first, 90: later })), start, segmentBytes)).toMatchObject({
+      missing: range(2, 89),
+      lacksSuccessor: false,
+    });
+    expect(await archivedTimelines(ended(archiveWith({ 1: first })), start, segmentBytes)).toMatchObject({
+      missing: [],
+      lacksSuccessor: true,
+    });
   });
 });
 
