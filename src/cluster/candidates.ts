@@ -1,3 +1,4 @@
+import { redact } from '../base/redact.ts';
 import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts';
 import type { DynamicConfig, Tags } from '../domain/config.ts';
 import type { Candidacy } from '../domain/lead.ts';
@@ -50,7 +51,7 @@ export function isTaggedOut({ nofailover, failoverPriority }: Tags): boolean {
 export function reportOf(unfit: Reason | null): Pick<Candidacy, 'unfit' | 'unfitCode'> {
   if (unfit === null) return { unfit: null };
   const unfitCode = unfit.code === 'lacks_data' ? unfit.cause.code : codeOf(unfit);
-  return { unfit: sentenceOf(unfit), ...(unfitCode === null ? {} : { unfitCode }) };
+  return { unfit: redact(sentenceOf(unfit)), ...(unfitCode === null ? {} : { unfitCode }) };
 }
 
 function reportedBy({ extras }: Member): Extract<Reason, { code: 'told' }> | null {
