@@ -8,6 +8,7 @@ import { localAddress } from '../../postgres/connection/local-address.ts';
 import { type UnreadSlot, type Upkeep, upkeep } from '../../postgres/sql/upkeep.ts';
 import { freshLook } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
+import { archiveFindings } from './archive-checkup.ts';
 import type { Finding } from './checkup.ts';
 import { failoverFindings } from './failover/checkup.ts';
 import { ignoreSkipped, type Skip } from './skipped.ts';
@@ -26,6 +27,7 @@ export async function upkeepFindings(
 ): Promise<readonly Finding[]> {
   return [
     ...(await growthFindings(config, signal, freshLook(view.local) === null ? ignoreSkipped : skip)),
+    ...(await archiveFindings(config, view, skip, signal)),
     ...(await failoverFindings(view, config, signal)),
   ];
 }

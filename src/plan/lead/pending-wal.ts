@@ -6,7 +6,10 @@ import { act, type Intent } from '../intent.ts';
 import { foreignBecause } from '../refusal.ts';
 import { relationOnDisk } from './history-relation.ts';
 
-/** Archives the WAL that this server left unarchived as a primary, once it is known to belong to the cluster's history. */
+/**
+ * Archives the WAL that this server left unarchived as a primary, once it is known to belong to the cluster's history. A primary
+ * also adds what the archive lacks of earlier timelines.
+ */
 export function planPendingWal(view: View): readonly Intent[] {
   const look = freshLook(view.local);
   const hasRejoined = look?.role === 'primary' || look?.receiver?.status === 'streaming';
@@ -18,8 +21,8 @@ export function planPendingWal(view: View): readonly Intent[] {
 export function pendingWalProblems(failures: View['failures']): readonly Problem[] {
   const failure = failures.get('archive_wal');
   if (failure === undefined) return [];
-  const what = `WAL from this server's time as a primary is not archived: ${failure.message}`;
-  const fix = 'fix archive_command; or save the files yourself, and delete them from the spool directory';
+  const what = `the WAL archive is incomplete: ${failure.message}`;
+  const fix = 'fix the reported cause; files in a spool directory can also be saved elsewhere, and then deleted there';
   return [{ code: 'wal_not_archived', severity: 'warning', what, fix }];
 }
 

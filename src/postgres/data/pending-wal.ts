@@ -4,16 +4,15 @@ import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
-import { withNames } from '../wal/archive-timeline.ts';
+import { archiveCommands, runArchiveCommand } from '../wal/archive-commands.ts';
 import { archiveOf } from '../wal/archive.ts';
+import { archiveCompleter } from '../wal/complete-archive.ts';
 import { makeDirectory, nullWhenMissing } from '../files/durable-file.ts';
 import { freeBytesAt, sparedBytes } from '../files/free-space.ts';
 import { privateOwnership } from '../files/server-user.ts';
 import { systemIdentifierIn } from '../files/control-data.ts';
-import { savedStartEnvironment } from '../conf/kept-environment.ts';
 import { type ManagedContext, oneAtATime } from '../control/managed-context.ts';
-import { runProgram } from '../control/program.ts';
-import { hasBeenStandby, majorOnDisk } from '../files/recovery-signal.ts';
+import { hasBeenStandby } from '../files/recovery-signal.ts';
 import { configOptions } from '../conf/server-conf.ts';
 import { serverShell } from '../control/server-shell.ts';
 import { configuredValues } from '../conf/configured-values.ts';
@@ -59,7 +58,7 @@ export async function spoolBeforeFollowing(
 ): Promise<void> {
   if (!(await isLeftInPgWal(work))) return;
   // Without an upstream the server may be about to lead again: it must start soon, and can call its `archive_library`.
-  if (upstream === null && (await commandsOf(work, signal)).archive === '') return;
+  if (upstream === null && (await archiveCommands(work, signal)).archive === '') return;
   const limit = upstream === null ? withTimeout(signal, leaderlessMs) : signal;
   await spool(work, await systemIdentifierIn(work.place.directory), limit);
 }
@@ -70,19 +69,31 @@ export async function hasPendingWal(work: ManagedContext): Promise<boolean> {
 }
 
 export interface Archiver {
+  /** Archives the pending WAL. On a primary, then adds what the archive lacks of earlier timelines. */
   run(work: ManagedContext, signal: AbortSignal): Promise<void>;
   /** Interrupts `run`, whose command may hang, for a task that uses the same files. */
   without(task: () => Promise<void>): Promise<void>;
 }
 
 export function createArchiver(): Archiver {
+  const complete = archiveCompleter();
   const alone = oneAtATime();
   let interruption = new AbortController();
   return {
     run: (work, signal) => {
       interruption = new AbortController();
       const limited = AbortSignal.any([signal, interruption.signal]);
-      return alone(() => archivePendingWal(work, limited));
+      return alone(async () => {
+        await archivePendingWal(work, limited).catch(async (error: unknown) => {
+          // It must not wait, because the pending WAL needs a retry.
+          await complete(work, false, limited).catch(() => undefined);
+          throw error;
+        });
+        await complete(work, true, limited).catch((error: unknown) => {
+          // An interruption means that this server is no longer the primary.
+          if (signal.aborted || !limited.aborted) throw error;
+        });
+      });
     },
     without: (task) => {
       interruption.abort();
@@ -167,22 +178,8 @@ async function spool(work: ManagedContext, folder: string, signal: AbortSignal):
   for (const name of names) await serverShell(work, script, [directory.wal, name, join(walSpool, folder)], signal);
 }
 
-/** Empty = there is none. */
-async function commandsOf(work: ManagedContext, signal: AbortSignal): Promise<Record<'archive' | 'restore', string>> {
-  const { directory } = work.place;
-  const major = (await majorOnDisk(directory)) ?? 0;
-  const names = [
-    'archive_command',
-    ...(major >= 12 ? ['restore_command'] : []),
-    ...(major >= 15 ? ['archive_library'] : []),
-  ];
-  const values = await configuredValues(work, configOptions(work), names, signal);
-  const archive = (values.get('archive_library') ?? '') === '' ? (values.get('archive_command') ?? '') : '';
-  return { archive, restore: values.get('restore_command') ?? '' };
-}
-
 async function archiveFolder(work: ManagedContext, folder: string, signal: AbortSignal): Promise<void> {
-  const { archive, restore } = await commandsOf(work, signal);
+  const { archive, restore } = await archiveCommands(work, signal);
   const failures: string[] = [];
   for (const name of await readyIn(folder)) {
     const limit = withTimeout(signal, fileMs);
@@ -203,25 +200,4 @@ async function archiveFolder(work: ManagedContext, folder: string, signal: Abort
     throw new Error(
       `${(await readyIn(folder)).length} files are waiting in ${folder}; archive_command for ${failures[0]}`,
     );
-}
-
-/** As the server runs it: in the data directory, and with the server's environment. */
-async function runArchiveCommand(
-  work: ManagedContext,
-  command: string,
-  folder: string,
-  name: string,
-  signal: AbortSignal,
-): Promise<void> {
-  if (command === '') throw new Error('it is not set, and only the server can call an archive_library');
-  const { root, wal } = work.place.directory;
-  const line = withNames(command, name, join(folder === wal ? 'pg_wal' : folder, name));
-  const program = {
-    file: '/bin/sh',
-    args: ['-c', 'cd "$PGDATA" && eval "$ARCHIVE_COMMAND"'],
-    user: work.user,
-    like: await savedStartEnvironment(work),
-    environment: { PGDATA: root, ARCHIVE_COMMAND: line },
-  };
-  await runProgram(program, work.settings.clock, signal);
 }

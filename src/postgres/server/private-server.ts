@@ -1,10 +1,8 @@
-import { lchown, mkdtemp } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Connection, connect } from '../connection/client.ts';
 import { postmasterPid } from '../files/data-directory.ts';
 import { removeTree, writeSynced } from '../files/durable-file.ts';
-import { mayReach } from '../control/server-program.ts';
+import { privateFolder } from '../control/private-folder.ts';
 import { privateOwnership } from '../files/server-user.ts';
 import { ServerError } from '../port.ts';
 import type { Address } from '../settings.ts';
@@ -21,9 +19,6 @@ export interface PrivateServer {
   readonly address: Address;
   readonly connect: (signal: AbortSignal) => Promise<Connection>;
 }
-
-/** A socket's path must not be longer than 107 bytes. */
-const longestFolder = 80;
 
 /**
  * Runs the server on a socket in a private folder while `use` runs, so that only slotkeeper reaches it. Nobody can take
@@ -114,14 +109,4 @@ async function isPrimary(server: PrivateServer, signal: AbortSignal): Promise<bo
   } finally {
     await connection.close();
   }
-}
-
-/** A folder of the server's user that nobody else may enter, with a path that is short enough for a socket. */
-export async function privateFolder({ user }: Pick<ManagedContext, 'user'>): Promise<string> {
-  // With libpam-tmpdir, only root may enter root's temporary folder.
-  const isOpen = user === null || mayReach(user, tmpdir());
-  const parent = isOpen && tmpdir().length <= longestFolder ? tmpdir() : '/tmp';
-  const folder = await mkdtemp(join(parent, 'slotkeeper-'));
-  if (user !== null) await lchown(folder, user.uid, user.gid);
-  return folder;
 }

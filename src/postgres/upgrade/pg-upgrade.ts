@@ -5,7 +5,7 @@ import { storedFiles } from '../../domain/stored-files.ts';
 import { writeSynced } from '../files/durable-file.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { passfileOf } from '../conf/pgpass.ts';
-import { privateFolder } from '../server/private-server.ts';
+import { privateFolder } from '../control/private-folder.ts';
 import { inEnglish, runProgram } from '../control/program.ts';
 import { configOptions } from '../conf/server-conf.ts';
 import { privateOwnership } from '../files/server-user.ts';

@@ -1,7 +1,8 @@
 import { readFile, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { resolve } from 'node:path';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { withNames } from './archive-timeline.ts';
+import { savedStartEnvironment } from '../conf/kept-environment.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { inEnglish, runProgram } from '../control/program.ts';
 
@@ -14,27 +15,37 @@ export interface Archive {
 const draftName = storedFiles.archiveDraft.name;
 
 export function archiveOf(work: ManagedContext, restoreCommand: string, signal: AbortSignal): Archive {
-  const { place, settings, user } = work;
-  const { root, wal } = place.directory;
-  const draft = join(wal, draftName);
   return {
     get: async (name) => {
-      if (restoreCommand === '') return null;
-      const command = withNames(restoreCommand, name, `pg_wal/${draftName}`);
-      const program = { file: '/bin/sh', args: ['-c', 'cd "$1" && eval "$2"', 'sh', root, command], user };
-      await rm(draft, { force: true });
-      try {
-        await runProgram({ ...program, environment: inEnglish }, settings.clock, signal);
-        const bytes = await readFile(draft);
-        return bytes.length === 0 ? null : bytes;
-      } catch {
-        signal.throwIfAborted();
-        return null;
-      } finally {
-        await rm(draft, { force: true });
-      }
+      const bytes = await fetchFromArchive(work, restoreCommand, name, `pg_wal/${draftName}`, signal);
+      return bytes?.length === 0 ? null : bytes;
     },
   };
+}
+
+/** Runs the command as the server does; null = it fails. `draft`: its `%p`, absolute or in the data directory. */
+export async function fetchFromArchive(
+  work: ManagedContext,
+  restoreCommand: string,
+  name: string,
+  draft: string,
+  signal: AbortSignal,
+): Promise<Buffer | null> {
+  if (restoreCommand === '') return null;
+  const { place, settings, user } = work;
+  const path = resolve(place.directory.root, draft);
+  const args = ['-c', 'cd "$1" && eval "$2"', 'sh', place.directory.root, withNames(restoreCommand, name, draft)];
+  const program = { file: '/bin/sh', args, user, like: await savedStartEnvironment(work), environment: inEnglish };
+  await rm(path, { force: true });
+  try {
+    await runProgram(program, settings.clock, signal);
+    return await readFile(path);
+  } catch {
+    signal.throwIfAborted();
+    return null;
+  } finally {
+    await rm(path, { force: true });
+  }
 }
 
 /**

@@ -1,6 +1,13 @@
 import { join } from 'node:path';
 import process from 'node:process';
 import { describe, expect, test } from 'vitest';
+import { archiveHoles } from '../../../src/postgres/wal/archive-holes.ts';
+import { archiveCompleter } from '../../../src/postgres/wal/complete-archive.ts';
+import { workOn } from '../../../src/postgres/conf/work-on.ts';
+import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
+import { takeTimelines } from '../../../src/postgres/files/taken-timelines.ts';
+import { managedMember } from '../../integration/postgres/managed-members.ts';
+import { never } from '../../integration/postgres/servers.ts';
 import { Consumer } from '../../demo/consumer.ts';
 import { makeOwned, writeOwned } from '../../sandbox/base-backup.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
@@ -80,10 +87,29 @@ describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (_,
     expect(await tool.backups()).toBe(1);
   });
 
-  test('a restored backup has its slot, and the consumer misses nothing', async () => {
+  test('a timeline number that a promotion has skipped is found, and added to the archive', async () => {
     await writeAndArchive(100);
     await tool.backup();
+    const { server, agent } = alpha();
+    await agent.stop();
+    await server.stop();
+    await writeOwned(join(server.dataDir, 'standby.signal'), '');
+    await server.start();
+    await takeTimelines(dataDirectory(server.dataDir), 2);
+    await server.promote();
+    await agent.start();
     await writeAndArchive(100);
+    const recoveryConf = { restore_command: tool.restoreCommand(server.dataDir) };
+    const place = { dataDir: server.dataDir, recoveryConf };
+    const { settings } = await managedMember(cluster().sandbox, await findPostgres(15), 'managed', place);
+    const work = await workOn(settings);
+    expect(await archiveHoles(work, { timeline: 3, segmentBytes: 2 ** 24 }, never)).toMatchObject({ missing: [2] });
+    // The next test restores across it.
+    await archiveCompleter()(work, true, never);
+    await tool.takeIn();
+  });
+
+  test('a restored backup has its slot, and the consumer misses nothing', async () => {
     const { sandbox } = cluster();
     const postgres = await findPostgres(15);
     const server = await emptyServer(sandbox, { name: 'restored', postgres });
@@ -96,7 +122,9 @@ describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (_,
     );
     // Barman takes seconds for each file.
     const command = [slotkeeperScript(), 'restore-slots', '-D', server.dataDir];
-    console.info(await run(process.execPath, command, { timeoutMs: 3 * timeoutMs }));
+    const said = await run(process.execPath, command, { timeoutMs: 3 * timeoutMs });
+    console.info(said);
+    expect(said).not.toContain('00000002.history');
     await server.start();
     const findPrimary = (): Promise<string> => Promise.resolve(server.connUrl());
     const consumer = new Consumer({ slot: 'orders', publication: 'orders', findPrimary });

@@ -18,6 +18,8 @@ export interface BackupTool {
   readonly archiveCommand: string;
   /** For a server with its data there. */
   readonly restoreCommand: (dataDir: string) => string;
+  /** Lets the tool accept or reject what the archive command has delivered. */
+  readonly takeIn: () => Promise<unknown>;
   readonly backup: () => Promise<unknown>;
   /** Keeps the newest backup, whoever needs WAL from before it. */
   readonly expireBlindly: () => Promise<unknown>;
@@ -65,6 +67,7 @@ exec '${package_}/usr/bin/pgbackrest' --config='${config}' "$@"`,
     name: 'pgBackRest',
     archiveCommand: `${file} --stanza=shop archive-push %p`,
     restoreCommand: (dataDir) => `${file} --stanza=shop --pg1-path=${dataDir} archive-get %f "%p"`,
+    takeIn: () => Promise.resolve(),
     backup: () => call('--type=full', 'backup'),
     expireBlindly: () => call('--repo1-retention-full=1', 'expire'),
     expire: () => runSample('expire-pgbackrest.sh', bin, home),
@@ -109,6 +112,7 @@ exec /usr/bin/python3 '${package_}/usr/bin/barman' --config '${config}' "$@"`,
     name: 'Barman',
     archiveCommand: `cp %p ${incoming}/%f`,
     restoreCommand: () => `${file} get-wal shop %f > "%p"`,
+    takeIn: () => call('archive-wal', 'shop'),
     backup: async () => {
       // `barman cron` would return before this has run.
       await call('archive-wal', 'shop');
