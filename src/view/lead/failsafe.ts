@@ -1,8 +1,10 @@
+import { equal } from '../../base/equal.ts';
 import type { Action, Outcome } from '../../domain/action.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { FailsafeCall, FailsafeMemory } from '../../domain/failsafe.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { AgentRequest } from '../../domain/request.ts';
+import { restAddressOf } from '../../domain/url.ts';
 import { freshLook, hasBidSinceVacant, isUnconfirmed, timesOf } from '../select.ts';
 import type { View } from '../view.ts';
 import { acceptanceOf } from './acceptance.ts';
@@ -28,19 +30,39 @@ export function noFailsafe(nowMs: number): FailsafeMemory {
 export function failsafeOthers(view: View): ReadonlyMap<string, string> | null {
   const listed = view.consul.keys?.failsafe?.value ?? null;
   if (listed?.has(view.self.name) !== true) return null;
-  const others = new Map([...listed, ...view.memory.lead.failsafe.attempted]);
-  others.delete(view.self.name);
-  return others;
+  const { name } = view.self;
+  const isOther = ([member]: readonly [string, string]): boolean => member !== name && !member.startsWith(`${name}/`);
+  return new Map([...joined(listed, view.memory.lead.failsafe.attempted)].filter(isOther));
+}
+
+/** Both lists. One name at two addresses may be two hosts, so the second is kept as `name/url`; no name has a slash. */
+function joined(first: ReadonlyMap<string, string>, second: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  const all = new Map(first);
+  for (const [name, url] of second) all.set(isSameAgent(all.get(name), url) ? name : `${name}/${url}`, url);
+  return all;
+}
+
+/** Without Consul there are no sessions, so an agent is known by its REST address. A missing address contradicts nothing. */
+export function isSameAgent(a: string | null | undefined, b: string | null | undefined): boolean {
+  return a == null || b == null || equal(restAddressOf(a), restAddressOf(b));
 }
 
 /**
- * Why this member must not lead although nobody does: the key `failsafe` does not list it. So a leader that goes on without
- * Consul has not asked it. As in Patroni, an empty or unreadable key excludes nobody.
+ * Why this member must not lead although nobody does: the key `failsafe` does not list it, or only a host that it has replaced. So a
+ * leader that goes on without Consul has not asked it. As in Patroni, an empty or unreadable key excludes nobody.
  */
 export function unlistedBecause(view: View): Reason | null {
   const listed = view.consul.keys?.failsafe?.value ?? null;
-  if (listed === null || listed.size === 0 || listed.has(view.self.name)) return null;
-  return { code: 'failsafe_unlisted' };
+  if (listed === null || listed.size === 0) return null;
+  const url = listed.get(view.self.name);
+  const isListed = url !== undefined && (isSameAgent(url, view.self.apiUrl) || hasLastLeadersData(view));
+  return isListed ? null : { code: 'failsafe_unlisted' };
+}
+
+/** Then no other server can be the one that continues, so a cluster also starts after all its addresses have changed. */
+function hasLastLeadersData({ consul, memory }: View): boolean {
+  const { recordedTerm, writtenUnder } = memory.lead.data;
+  return (recordedTerm ?? writtenUnder?.term ?? 0) >= (consul.keys?.terms?.value?.at(-1)?.term ?? 0);
 }
 
 /** Why this member's server must not accept writes, even if the member holds the leader key; null = no agreement binds it. */
@@ -54,10 +76,11 @@ export function boundBecause(view: View): Reason | null {
  * agreement.
  */
 export function boundInRace(view: View): Reason | null {
-  const leader = acceptanceOf(view)?.call.leader ?? null;
-  if (leader === null) return null;
-  const isAlive = view.consul.keys?.members.get(leader)?.session != null;
-  return isAlive && hasBidSinceVacant(view, leader) ? null : boundBecause(view);
+  const call = acceptanceOf(view)?.call;
+  if (call === undefined) return null;
+  const key = view.consul.keys?.members.get(call.leader);
+  const isAlive = key?.session != null && isSameAgent(key.value?.apiUrl, call.apiUrl);
+  return isAlive && hasBidSinceVacant(view, call.leader) ? null : boundBecause(view);
 }
 
 /** A restarted agent does not know what its earlier run has agreed to, so it waits as long as such an agreement could last. */
@@ -78,14 +101,18 @@ function acceptanceMs(view: View, bindsMs: number | null): number {
 }
 
 /** Why this member does not agree that the asking leader goes on; null = it agrees. */
-export function objectionTo(view: View, { leader: asker }: FailsafeCall): string | null {
+export function objectionTo(view: View, { leader: asker, apiUrl }: FailsafeCall): string | null {
   if (asker === view.self.name) return 'the caller has the same name as this member';
   if (freshLook(view.local)?.role === 'primary') return 'Running as a leader';
   if (mayWrite(view)) return 'the server here is not known to be a standby';
   const { keys } = view.consul;
   const leader = keys === null ? null : leaderName(keys);
   // Without a session, this member has not heard from Consul for at least a lease, so its keys are too old to object.
-  if (leader !== null && leader !== asker && view.session.kind === 'held') return `${leader} is the leader`;
+  if (leader !== null && view.session.kind === 'held') {
+    if (leader !== asker) return `${leader} is the leader`;
+    if (!isSameAgent(keys?.members.get(leader)?.value?.apiUrl, apiUrl))
+      return `another agent named ${leader} is the leader`;
+  }
   const { seen } = view.memory.lead.lease;
   if (seen.kind === 'extended' && seen.hasConsented && seen.terms.term === view.memory.lead.lastLeader?.term)
     return 'this member has consented to an eviction';
@@ -119,7 +146,7 @@ export function failsafeAfterStart({ memory, nowMs }: View, action: Action): Fai
       return { ...failsafe, askedAtMs: nowMs };
     case 'publish_failsafe':
       // From now on Consul may contain these members, even if the answer is lost.
-      return { ...failsafe, attempted: new Map([...failsafe.attempted, ...(action.members ?? [])]) };
+      return { ...failsafe, attempted: joined(failsafe.attempted, action.members ?? new Map()) };
     case 'acquire_leader':
     case 'take_over_leader':
       // This action is planned only when no agreement binds this member any more.
@@ -143,7 +170,9 @@ export function failsafeAfterOutcome(view: View, outcome: Outcome): FailsafeMemo
   const { term, ttlSeconds } = action;
   // Members that were added to the key since then have not been asked.
   const others = failsafeOthers(view);
-  const isWhole = others !== null && [...others.keys()].every((name) => result.has(name));
+  const isWhole =
+    others !== null &&
+    [...others].every(([name, url]) => result.has(name) && isSameAgent(action.members.get(name), url));
   if (objections.size > 0 || !isWhole || leadingTerm(view) !== term) return asked;
   // Counted from before the request was sent, so the others are bound for longer than this leader counts on. Never longer than a
   // lease: a member that is added later can't get the lock before that.

@@ -10,7 +10,11 @@ const on = {
   config: { failsafe_mode: true },
   keys: { failsafe: '{"alpha":"http://alpha.test:8008/patroni"}' },
 };
-const asks = (name: string) => ({ name, conn_url: 'postgres://x:5432/postgres', api_url: 'http://x:8008/patroni' });
+const asks = (name: string) => ({
+  name,
+  conn_url: 'postgres://x:5432/postgres',
+  api_url: `http://${name}.test:8008/patroni`,
+});
 
 test('502 where it is off', async () => {
   const rest = await managedRest(beta);

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { ActionOf } from '../../../../src/domain/action.ts';
 import type { FailsafeAnswer } from '../../../../src/domain/failsafe.ts';
 import { leadProblems } from '../../../../src/plan/lead/problems.ts';
-import { isFailsafeActive } from '../../../../src/view/lead/failsafe.ts';
+import { isFailsafeActive, unlistedBecause } from '../../../../src/view/lead/failsafe.ts';
 import { guardOf, leadingTerm } from '../../../../src/view/lead/lease.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
@@ -25,6 +25,7 @@ const config = leadConfig({ failsafeMode: true }, { slots: new Map([['orders', d
 const urlOf = (name: string): string => `http://${name}.test:8008/patroni`;
 const topology = (...names: readonly string[]) =>
   aKey(new Map(names.map((name) => [name, urlOf(name)])), { modifyIndex: 77 });
+const elsewhere = 'http://elsewhere.test:8008/patroni';
 const accepted: FailsafeAnswer = { kind: 'accepted', position: null };
 const refused: FailsafeAnswer = { kind: 'refused', why: 'it does not answer' };
 
@@ -182,6 +183,14 @@ describe('L11: a leader without Consul', () => {
     expect([...question(later(lost, 3_000)).members.keys()]).toEqual(['beta']);
   });
 
+  test('asks both hosts while it replaces the address of a name', () => {
+    const members = new Map([...membersKey('alpha'), ['beta', memberKeyOf('beta', { apiUrl: elsewhere })]]);
+    const view = managed('alpha', { config, keys: managedKeys({ failsafe: topology('alpha', 'beta'), members }) });
+    const [action] = actionsOf(view, 'publish_failsafe');
+    const lost = after(view, [{ kind: 'started', action: action! }, failed(action!)]);
+    expect([...question(later(lost, 3_000)).members.values()]).toEqual([urlOf('beta'), elsewhere]);
+  });
+
   test('an agreement of fewer than are listed by now counts for nothing', () => {
     const before = cutOff();
     const action = question(before);
@@ -302,6 +311,19 @@ describe('L11: a member that is asked', () => {
     expect(kindsOf(after(bound, [{ kind: 'keys', keys: unsaid }]))).not.toContain('acquire_leader');
   });
 
+  test("does not take another host with the leader's name for the leader", () => {
+    const members = new Map([
+      ...membersKey('beta'),
+      ['alpha', bidding('alpha', { position: 0x4000n }, { apiUrl: elsewhere })],
+    ]);
+    const keys = vacantKeys({ failsafe, members, index: 300 });
+    expect(kindsOf(after(ask(vacant()), [{ kind: 'keys', keys }]))).not.toContain('acquire_leader');
+    expect(answerOf(ask(managed('beta', { config }), { apiUrl: elsewhere }))).toEqual({
+      kind: 'refused',
+      why: 'another agent named alpha is the leader',
+    });
+  });
+
   test('lets its server not write when it finds that it holds the key all the same', () => {
     const leader = aKey('beta', { createIndex: 210, modifyIndex: 210, session: sessionOf('beta') });
     const terms = aKey([{ term: 210, leader: 'beta', timeline: null, from: null }]);
@@ -381,6 +403,18 @@ describe('L11: whom nobody asks', () => {
       // The same cause once more.
       expect(codes).not.toContain('no_leader');
     }
+  });
+
+  test("does not lead in the place of a listed host, except with the last leader's data", () => {
+    const terms = aKey([{ term, leader: 'alpha', timeline: null, from: null }]);
+    const moved = (name: string): View =>
+      managed(name, {
+        config,
+        keys: vacantKeys({ failsafe: topology('alpha', 'beta'), terms }),
+        self: { apiUrl: elsewhere },
+      });
+    expect(unlistedBecause(moved('beta'))).toEqual({ code: 'failsafe_unlisted' });
+    expect(unlistedBecause(moved('alpha'))).toBeNull();
   });
 
   test('a key without anything in it says nothing', () => {
