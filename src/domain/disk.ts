@@ -44,6 +44,8 @@ export interface NotesOnDisk {
   readonly configText: string | null;
   /** WAL from this server's time as a primary waits to be archived. */
   readonly hasPendingWal?: true;
+  /** The term was noted for the postmaster that runs now, so it is a primary or was asked to become one. */
+  readonly isPromoted?: true;
 }
 
 /** What the data directory contains while no server runs there. */

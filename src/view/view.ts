@@ -295,6 +295,8 @@ export interface LeadMemory {
   readonly guard: { readonly term: number; readonly deadlineMs: number; readonly session: string } | null;
   /** Since when the server here may accept writes, as far as is known; null = it was last seen as a standby, or stopped. */
   readonly mayWriteSinceMs: number | null;
+  /** An earlier run has requested a promotion, which cannot be recalled. So a server in recovery may accept writes at any time. */
+  readonly isPromoting: boolean;
   readonly data: DataMemory;
   readonly configured: ConfiguredMemory;
   /** The term in which this leader began to stop its broken server. It then releases the key instead of restarting it. */

@@ -6,6 +6,7 @@ import { parseStored, stamped } from '../../domain/stored-format.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, ownershipOf, postmasterPid } from './data-directory.ts';
 import { isMissing } from './durable-file.ts';
+import { readLockFile } from './lock-file.ts';
 import { refuseNewerFile, replaceStored } from './stored-file.ts';
 import { ServerError } from '../port.ts';
 import { systemIdentifierIn } from './control-data.ts';
@@ -15,6 +16,8 @@ const termFile = z.object({
   systemIdentifier: z.string(),
   /** Null = the data was made here, and nobody has led with it yet. */
   term: z.number().int().nonnegative().nullable(),
+  /** The postmaster that ran when the term was noted. */
+  postmaster: z.string().optional(),
 });
 
 type TermFile = z.infer<typeof termFile>;
@@ -27,7 +30,7 @@ type TermFile = z.infer<typeof termFile>;
 export async function readLastTerm(
   directory: DataDirectory,
   member: string,
-): Promise<Pick<NotesOnDisk, 'term' | 'isUnled'>> {
+): Promise<Pick<NotesOnDisk, 'term' | 'isUnled' | 'isPromoted'>> {
   const path = join(directory.root, storedFiles.term.name);
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     if (isMissing(error)) return null;
@@ -37,14 +40,23 @@ export async function readLastTerm(
   await refuseNewerFile('term', path);
   const file = parse(text);
   if (file === null) throw new Error(`${path} has an invalid format`);
-  const { term, ...place } = file;
+  const { term, postmaster, ...place } = file;
   const isOurs = file.member === member && file.systemIdentifier === (await systemIdentifierIn(directory));
-  return { term: isOurs && term !== null ? { ...place, term } : null, isUnled: isOurs && term === null };
+  if (!isOurs || term === null) return { term: null, isUnled: isOurs };
+  const isPromoted = postmaster !== undefined && postmaster === (await postmasterOf(directory));
+  return { term: { ...place, term }, isUnled: false, ...(isPromoted ? { isPromoted } : {}) };
+}
+
+/** Identifies one run of the server. The lock file of a crashed one is harmless, because its next start replaces it. */
+async function postmasterOf({ root }: DataDirectory): Promise<string | undefined> {
+  const lock = await readLockFile(root);
+  return lock === null ? undefined : `${lock.pid}@${lock.startedAtWallMs}`;
 }
 
 /** On disk when this resolves. `term`: null = made here by initdb, and led by nobody yet. */
 export async function writeTerm(directory: DataDirectory, member: string, term: number | null): Promise<void> {
-  const contents: TermFile = { member, systemIdentifier: await systemIdentifierIn(directory), term };
+  const postmaster = await postmasterOf(directory);
+  const contents: TermFile = { member, systemIdentifier: await systemIdentifierIn(directory), term, postmaster };
   const path = join(directory.root, storedFiles.term.name);
   await replaceStored('term', path, `${JSON.stringify(stamped('term', contents))}\n`, await ownershipOf(directory));
 }

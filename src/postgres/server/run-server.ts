@@ -188,14 +188,22 @@ export async function promoteServer(
   // Only after `pre_promote`: if that fails, the standby has written nothing in this term.
   await writeTerm(place.directory, settings.member, term);
   await takeTimelines(place.directory, newestTimeline);
-  const request = (): Promise<void> => requestPromotion(place.directory, signal);
+  let isRequested = false;
+  const request = async (): Promise<void> => {
+    await requestPromotion(place.directory, signal);
+    isRequested = true;
+  };
   if (beyond === null) {
     await forgetSkip(place.directory);
     await request();
     await untilPromoted(work, signal);
     if (await isClosedForWrites(work)) await openForWrites(work, null, signal);
   } else {
-    await promoteClosed(work, beyond, request, signal, warn);
+    await promoteClosed(work, beyond, request, signal, warn).catch(async (error: unknown) => {
+      // The request cannot be recalled. If this action ended now, the server would pass for a standby, and the key be released.
+      if (isRequested && !signal.aborted) await untilPromoted(work, signal);
+      throw error;
+    });
   }
   // So that pg_rewind, which reads the timeline from the control file, can be used at once. The checkpoint is not awaited.
   void checkpointLocally(work, new AbortController().signal).catch(() => undefined);

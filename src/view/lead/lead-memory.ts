@@ -40,6 +40,7 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     guard: null,
     // At its start the agent does not know yet whether its server accepts writes.
     mayWriteSinceMs: nowMs,
+    isPromoting: false,
     data: { ...newData, savedConfig: null },
     configured: { plan: null, atMs: nowMs, isSeen: false, pendingRestart: new Map() },
     gaveUp: null,
@@ -218,8 +219,9 @@ export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number)
   // A server that streams has the same cluster as its upstream, so its data is not a new cluster of its own.
   const data = { ...before.data, rewound: null, isUnled: false };
   const lead = isStreaming ? { ...known, data, streamedRun: look.startedAtWallMs } : known;
-  if (look.role === 'primary') return { ...lead, mayWriteSinceMs: lead.mayWriteSinceMs ?? view.nowMs };
-  const isNews = lead.mayWriteSinceMs !== null && startedAtMs >= lead.mayWriteSinceMs;
+  if (look.role === 'primary')
+    return { ...lead, mayWriteSinceMs: lead.mayWriteSinceMs ?? view.nowMs, isPromoting: false };
+  const isNews = !lead.isPromoting && lead.mayWriteSinceMs !== null && startedAtMs >= lead.mayWriteSinceMs;
   const isOver = lead.handover !== null && heldTerm(view) !== lead.handover.term;
   if (!isNews && !isOver) return lead;
   return {
@@ -231,9 +233,11 @@ export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number)
 
 /** What a probe that began at `startedAtMs` proves about writes: a standby accepts none, nor does a server without processes. */
 export function leadAfterProbe({ memory: { lead }, nowMs }: View, probe: Probe, startedAtMs: number): LeadMemory {
-  if (probe.identity?.role === 'primary') return { ...lead, mayWriteSinceMs: lead.mayWriteSinceMs ?? nowMs };
-  const isHarmless = probe.processes === 'none' || probe.identity?.role === 'standby';
-  return isHarmless && startedAtMs >= (lead.mayWriteSinceMs ?? Infinity) ? { ...lead, mayWriteSinceMs: null } : lead;
+  if (probe.identity?.role === 'primary')
+    return { ...lead, mayWriteSinceMs: lead.mayWriteSinceMs ?? nowMs, isPromoting: false };
+  const isHarmless = probe.processes === 'none' || (probe.identity?.role === 'standby' && !lead.isPromoting);
+  const isNews = isHarmless && startedAtMs >= (lead.mayWriteSinceMs ?? Infinity);
+  return isNews ? { ...lead, mayWriteSinceMs: null, isPromoting: false } : lead;
 }
 
 /**
@@ -241,14 +245,15 @@ export function leadAfterProbe({ memory: { lead }, nowMs }: View, probe: Probe, 
  * have been a primary, and must be treated as one (L7).
  */
 export function leadAfterNotes(
-  { memory: { lead } }: View,
-  { term, isUnled, ledUnder, configText, hasPendingWal }: NotesOnDisk,
+  { memory: { lead }, nowMs }: View,
+  { term, isUnled, ledUnder, configText, hasPendingWal, isPromoted }: NotesOnDisk,
 ): LeadMemory {
   const { data } = lead;
   const isKnown = data.recordedTerm !== null || data.writtenUnder !== null;
   const noted = isKnown ? {} : { writtenUnder: term, isUnled: data.isUnled || isUnled };
   return {
     ...lead,
+    ...(isPromoted === true ? { isPromoting: true, mayWriteSinceMs: lead.mayWriteSinceMs ?? nowMs } : {}),
     data: {
       ...data,
       ...noted,
@@ -265,7 +270,12 @@ export function leadAfterDisk(memory: Memory, disk: DiskState): LeadMemory {
   const term = disk.kind === 'cluster' ? disk.term : null;
   // A custom bootstrap method leaves no note, and its data may be a copy that other members have too.
   const isUnled = disk.kind === 'cluster' && term === null && (disk.isUnled || lead.data.isUnled);
-  return { ...lead, mayWriteSinceMs: null, data: { ...lead.data, recordedTerm: null, writtenUnder: term, isUnled } };
+  return {
+    ...lead,
+    mayWriteSinceMs: null,
+    isPromoting: false,
+    data: { ...lead.data, recordedTerm: null, writtenUnder: term, isUnled },
+  };
 }
 
 /**
