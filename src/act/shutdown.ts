@@ -101,7 +101,8 @@ export async function shutDown(
 async function isLastAgent(view: View, keys: ScopeKeys, consul: ConsulPort, signal: AbortSignal): Promise<boolean> {
   const known = view.consul.keys;
   const names = [...(known?.members.keys() ?? []), ...(known?.roster?.value?.keys() ?? [])];
-  if (names.every((name) => name === view.self.name)) return false;
+  // Keys that were never read do not show that this member is alone.
+  if (known !== null && names.every((name) => name === view.self.name)) return false;
   const { entries } = await consul.readPrefix(keys.membersPrefix, { index: 0, waitMs: 0, signal });
   return entries.every(({ key, session }) => session === null || key === memberKey(keys, view.self.name));
 }
