@@ -7,7 +7,8 @@ import type { Lifeline, ManagedServer } from '../postgres/managed-port.ts';
 import type { LocalServer } from '../postgres/port.ts';
 import { answerWithin, within } from '../watch/timeout.ts';
 import { leaseDeadlineMs, leaseToRelease, mayWrite } from '../view/lead/lease.ts';
-import { holdsLeader, isPaused, sessionId } from '../view/select.ts';
+import { isLeftUnfenced } from '../view/lead/unfenced.ts';
+import { holdsLeader, sessionId } from '../view/select.ts';
 import type { Self, View } from '../view/view.ts';
 import { handBack } from './executors.ts';
 import { withdrawMonitoring, withdrawRouting, type ServiceConfig } from './service.ts';
@@ -59,7 +60,7 @@ export async function shutDown(
   const session = sessionId(view.session);
   // During a pause the server runs on without a lease, as operators expect.
   const left =
-    managed === null || isPaused(view)
+    managed === null || isLeftUnfenced(view)
       ? 'running'
       : (await isStopped(view, successors, managed, clock))
         ? 'stopped'
@@ -68,7 +69,9 @@ export async function shutDown(
   const steps: ((signal: AbortSignal) => Promise<unknown>)[] = [];
   // A server that could not be stopped may still accept writes, so the key stays locked until its lease is over.
   if (session !== null && holdsLeader(view) && !isGuarded) {
-    const released = leaseReleased(keys, leaseToRelease(view).term);
+    // The lease key keeps saying that a server which runs on is not fenced.
+    const isUnfenced = managed !== null && left === 'running' && mayWrite(view);
+    const released = isUnfenced ? [] : leaseReleased(keys, leaseToRelease(view).term);
     steps.push((signal) => consul.transact([...released, ...handBack(keys.leader, session)], signal));
   }
   if (session !== null) {

@@ -8,6 +8,7 @@ import { whyNot } from './candidates.ts';
 import { configIn, isPausedIn } from './config.ts';
 import { bidsMs, favouredSites, guardMs, isBefore, type Rival } from './election.ts';
 import { failsafeLeaderIn } from './failsafe-leader.ts';
+import { awaitedLeaderIn } from './former-leader.ts';
 import { requestIn } from './handover.ts';
 import { afterHostLossMsIn } from './lease.ts';
 import { type ManualPromotion, manualPromotionIn } from './manual-promotion.ts';
@@ -130,6 +131,8 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   }
   const isManaged = promotesItself(keys);
   if (isManaged && isPausedIn(keys)) return { ...nobody(keys, { code: 'paused' }), ...known };
+  const awaited = isManaged && leader === null ? awaitedLeaderIn(keys) : null;
+  if (awaited !== null) return { ...nobody(keys, awaited), ...known };
   const sites = favouredSites(keys);
   const rivals = standbys
     .flatMap(({ name, key, unfit }) => (unfit === null && key.value !== null ? [rivalOf(keys, name, key.value)] : []))

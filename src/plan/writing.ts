@@ -2,7 +2,8 @@ import type { Writing } from '../cluster/outlook.ts';
 import { leaderName } from '../domain/cluster.ts';
 import { acceptanceOf } from '../view/lead/acceptance.ts';
 import { agreedTerm, leadingTerm } from '../view/lead/lease.ts';
-import { configOf, isPaused } from '../view/select.ts';
+import { isLeftUnfenced } from '../view/lead/unfenced.ts';
+import { configOf } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 
 /** Null = Consul answers. */
@@ -10,7 +11,7 @@ export function writingWithoutConsul(view: View): Writing | null {
   const { self, consul } = view;
   if (consul.contact.kind === 'good') return null;
   if (configOf(view)?.patroni != null) return 'patroni';
-  if (self.ha !== 'manage' || isPaused(view)) return 'free';
+  if (self.ha !== 'manage' || isLeftUnfenced(view)) return 'free';
   if (consul.keys === null || leaderName(consul.keys) !== self.name)
     return acceptanceOf(view) === null ? 'primary' : 'agreement';
   if (agreedTerm(view) !== null) return 'agreement';

@@ -8,7 +8,7 @@ import type { DiskState } from '../domain/disk.ts';
 import type { FailsafeMemory } from '../domain/failsafe.ts';
 import type { Health } from '../domain/health.ts';
 import type { ClockJump, RestartRequest, Upstream, MemberAddress } from '../domain/lead.ts';
-import type { LeaseMemory } from '../domain/lease.ts';
+import type { LeaseMemory, Unfenced } from '../domain/lease.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { ManagedSelf, PendingRestart, ServerPlan, SettingsReview } from '../domain/managed.ts';
@@ -293,6 +293,10 @@ export interface LeadMemory {
   readonly clockJump: ClockJump | null;
   /** What the lifeline guards: the newest term in which the server may still accept writes; null = it accepts none. */
   readonly guard: { readonly term: number; readonly deadlineMs: number; readonly session: string } | null;
+  /** Whether this member has read in the present pause that the lease key names it as unfenced. */
+  readonly hasStoppedFencing: boolean;
+  /** The leader that the lease key names as unfenced, and the version of that key. `isObsolete`: an older program has led since. */
+  readonly unfenced: (Unfenced & { readonly index: number; readonly isObsolete: boolean }) | null;
   /** Since when the server here may accept writes, as far as is known; null = it was last seen as a standby, or stopped. */
   readonly mayWriteSinceMs: number | null;
   /** An earlier run has requested a promotion, which cannot be recalled. So a server in recovery may accept writes at any time. */

@@ -77,6 +77,9 @@ export const leaderReasons = {
     `the former leader ${leader} may still accept writes: Consul was restored from a snapshot`,
   former_may_write_paused: ({ leader }: Leader) =>
     `the former leader ${leader} may still accept writes: it is not fenced while the cluster is paused`,
+  former_unfenced: ({ leader }: Leader) =>
+    `the former leader ${leader} may still accept writes: it stopped fencing during a pause, and has not reported since`,
+  former_starts: ({ leader }: Leader) => `waiting for the server of ${leader} to start: it may have the last commits`,
   former_streams: ({ leader }: Leader) => `it still receives WAL from ${leader}`,
   former_streams_without_patroni: ({ leader }: Leader) =>
     `it still receives WAL from ${leader}, whose Patroni is gone: start that Patroni, or stop the server`,

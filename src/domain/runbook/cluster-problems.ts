@@ -82,7 +82,8 @@ export const clusterProblems = {
     toDo: 'Migrate the remaining members, the leader last. With quorum commit, first run `patronictl edit-config -s synchronous_mode=on`.',
   },
   unguarded: {
-    means: 'The cluster is paused, and this primary has no lease. It is not fenced if another server is promoted.',
+    means:
+      'The cluster is paused, and this primary has no lease. No member replaces it automatically, but it is not fenced if you promote another server.',
     toDo: 'Run `slotkeeper resume` as soon as the maintenance is finished.',
   },
   failsafe_active: {

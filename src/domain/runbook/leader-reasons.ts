@@ -137,7 +137,20 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
   },
   former_may_write_paused: {
     means: 'The former leader is not fenced while the cluster is paused, so no member takes over.',
-    toDo: 'Run `slotkeeper resume`. Or, once that server is stopped, run `slotkeeper failover --candidate <member>`.',
+    toDo: 'Run `slotkeeper resume`. Or, once that server is stopped, run `slotkeeper failover --candidate <member> --unready-slots`.',
+  },
+  former_unfenced: {
+    means:
+      'The former leader stopped fencing during a pause, and may not know that the pause has ended. No member takes over, however long it is silent.',
+    byItself: 'The wait ends when its agent reaches Consul again.',
+    toDo: 'If its host is lost or was replaced, make sure that the old server is stopped. Then run `slotkeeper failover --candidate <member>`. Add `--unready-slots` if a failover was already requested during the pause.',
+  },
+  former_starts: {
+    means:
+      "The former leader's agent is alive and its data is intact, but its server is not running yet. It may have commits that no standby has.",
+    byItself:
+      'The election follows when the server has recovered, has failed to start three times, or makes no progress after `primary_start_timeout`.',
+    toDo: 'Wait. `slotkeeper failover --candidate <member>` ends the wait, but can lose those commits.',
   },
   former_streams: {
     means:

@@ -3,7 +3,8 @@ import { answeringServer } from '../../view/health.ts';
 import { boundBecause, unlistedBecause } from '../../view/lead/failsafe.ts';
 import { hasLeaseLeft } from '../../view/lead/lease.ts';
 import { ledElsewhere } from '../../view/lead/takeover.ts';
-import { holdsLeader, isPaused, sessionId } from '../../view/select.ts';
+import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
+import { holdsLeader, sessionId } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { hold } from '../intent.ts';
@@ -27,8 +28,7 @@ export function planPrimaryAcquires(view: View): readonly Intent[] {
 /** Why a primary that runs without the lock must not go on as the leader; null = it may. */
 export function cannotLeadOn(view: View): Reason | null {
   const { deposed } = view.memory.lead;
-  const pause = isPaused(view);
-  if (!pause && deposed !== null && (deposed.why === 'lease' || deposed.why === 'session')) {
+  if (!isLeftUnfenced(view) && deposed !== null && (deposed.why === 'lease' || deposed.why === 'session')) {
     return { code: 'lease_over_stop_first' };
   }
   const refusal = refusalOf(view) ?? ledElsewhere(view) ?? boundBecause(view) ?? unlistedBecause(view);

@@ -3,7 +3,8 @@ import { lifelineGraceMs } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { leadingTerm, mayWrite, usualLeaseMs } from '../../view/lead/lease.ts';
 import { ledElsewhere } from '../../view/lead/takeover.ts';
-import { configOf, freshLook, isPaused } from '../../view/select.ts';
+import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
+import { configOf, freshLook } from '../../view/select.ts';
 import type { View, Running } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -14,7 +15,7 @@ import { beingBootstrapped, unusedBootstrap, isUnusedBootstrap } from './unused-
 
 /**
  * Stops a server that may accept writes while its agent does not lead (L1). While the lease is still valid this is a fast
- * shutdown, so that standbys receive all WAL; later it is an immediate one. During a pause, only if another member leads.
+ * shutdown, so that standbys receive all WAL; later it is an immediate one. Once a pause is on record, only if another member leads.
  */
 export function planFence(view: View): readonly Intent[] {
   if (!mayWrite(view) || leadingTerm(view) !== null) return [];
@@ -52,7 +53,7 @@ function stopBecause(view: View): Reason | null {
   // Until somebody leads, the lock on `initialize` decides which server may accept writes.
   if (isMadeElsewhere(view) && isUnusedBootstrap(view)) return beingBootstrapped;
   if (isMaking(view.running) && !isInitializing(view)) return { code: 'initialize_lock_gone' };
-  if (isPaused(view)) return null;
+  if (isLeftUnfenced(view)) return null;
   // The server may be the primary of the scope that its data names. A wrong scope in the agent's file must not stop it.
   if (guard === null && ledElsewhere(view) !== null) return null;
   if (deposed?.why === 'lease') return { code: 'lease_over' };

@@ -3,7 +3,7 @@ import { compareData } from '../../cluster/election.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
 import type { Member } from '../../domain/cluster.ts';
 import type { Bid } from '../../domain/lead.ts';
-import { configOf, freshLook } from '../../view/select.ts';
+import { configOf, freshLook, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 
 /** Whether this run of the server has streamed. If not, it may lack any amount of WAL. */
@@ -23,7 +23,9 @@ export function mayHaveMoreData(view: View, own: Bid): readonly string[] {
     const { extras, state } = member;
     if (extras === null || extras.observes === true || isTaggedOut(member.tags)) return false;
     const bid = extras.bid !== null && extras.bid.after >= own.after ? extras.bid : null;
-    if (bid?.unfit === null && !bid.isProvisional) return compareData(bid, own) > 0;
+    // A member that has yet to read of the resume is about to become eligible.
+    const isResuming = bid?.unfitCode === 'paused' && !isPaused(view);
+    if (bid !== null && (isResuming || (bid.unfit === null && !bid.isProvisional))) return compareData(bid, own) > 0;
     // An eligible member has every acknowledged commit, so a guess does not justify the wait.
     if (isSynchronous) return false;
     const isStarting = state === 'starting' || state === 'restarting';

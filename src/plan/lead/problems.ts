@@ -2,12 +2,13 @@ import { shell, typed } from '../../base/command.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import type { Problem } from '../../domain/problem.ts';
-import { sentenceOf } from '../../domain/reason.ts';
+import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { leadingTerm, mayWrite } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { receivesNoWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
+import { isLeftUnfenced, unfencedLeader } from '../../view/lead/unfenced.ts';
 import { answeredFailure, freshLook, isPaused, timesOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { restartCommand } from '../advice.ts';
@@ -203,14 +204,29 @@ function vacancyProblems(view: View): readonly Problem[] {
   const isTold = unlistedBecause(view) !== null;
   if (held === undefined || isTold || !isStuck(view)) return [];
   const what = `there is no leader, and this member cannot take over: ${sentenceOf(held.hold.why)}`;
-  const { scope, name } = view.self;
-  const anyhow = typed(shell`slotkeeper failover ${scope} --candidate ${name}`);
-  const fix = isPaused(view) ? `${typed(shell`slotkeeper resume ${scope}`)}, or ${anyhow}` : null;
+  const fix = vacancyFix(view, held.hold.why);
   return [{ code: 'no_leader', subject: held.hold.why.code, severity: 'error', what, fix }];
 }
 
+function vacancyFix(view: View, why: Reason): string | null {
+  const { scope, name } = view.self;
+  const plain = typed(shell`slotkeeper failover ${scope} --candidate ${name}`);
+  const forced = typed(shell`slotkeeper failover ${scope} --candidate ${name} --unready-slots`);
+  const unfenced = unfencedLeader(view)?.leader;
+  const isSilent = unfenced !== undefined && view.consul.keys?.members.get(unfenced)?.session == null;
+  if (isPaused(view)) {
+    const failover = isSilent ? `stop PostgreSQL on ${unfenced} and run ${forced}` : plain;
+    return `${typed(shell`slotkeeper resume ${scope}`)}, or ${failover}`;
+  }
+  if (why.code === 'former_starts') return `wait, or run ${plain}, which can lose the last commits`;
+  if (why.code !== 'former_unfenced') return null;
+  // Repeating a request that is already there would change nothing.
+  const failover = view.consul.keys?.failover == null ? plain : forced;
+  return `let the agent of ${why.leader} reach Consul, or make sure that its server is stopped and run ${failover}`;
+}
+
 function pauseProblems(view: View): readonly Problem[] {
-  const isUnguarded = isPaused(view) && mayWrite(view) && freshLook(view.local)?.role === 'primary';
+  const isUnguarded = isLeftUnfenced(view) && mayWrite(view) && freshLook(view.local)?.role === 'primary';
   if (!isUnguarded || leadingTerm(view) !== null) return [];
   const what = 'the cluster is paused and this primary has no lease; it is not fenced if another server is promoted';
   return [{ code: 'unguarded', severity: 'warning', what, fix: '`slotkeeper resume`' }];

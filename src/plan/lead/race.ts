@@ -18,6 +18,7 @@ import { missedShutdown } from './failed-handover.ts';
 import { furthest, requestedCandidate, requestedForMs, unfitBecause, unreadySlots } from './fitness.ts';
 import { hasStreamed, mayHaveMoreData } from './more-data.ts';
 import { lacksQuorumOfBids } from './quorum-votes.ts';
+import { withholdsBid } from './withheld-bid.ts';
 
 /** How long each candidate waits for a better one. */
 const turnMs = 1_000;
@@ -28,12 +29,13 @@ const turnMs = 1_000;
 const patroniMs = 5_000;
 
 /**
- * This member's bid; null = there is no race, or its server may accept writes. A member that can't lead makes a bid too, because
+ * This member's bid; null = there is no race, its server may accept writes, or it is withheld. A member that can't lead makes a bid too, because
  * the bid says that its server accepts no writes from earlier terms.
  */
 export function ownBid(view: View): Bid | null {
   const bid = dataBid(view);
-  return bid === null ? null : { ...bid, awaitsFormer: awaitsFormerLeader(view) !== null, ...failsafeReport(view) };
+  if (bid === null || withholdsBid(view) !== null) return null;
+  return { ...bid, awaitsFormer: awaitsFormerLeader(view) !== null, ...failsafeReport(view) };
 }
 
 /** The part of the bid that decides the order. */
@@ -56,7 +58,7 @@ function dataBid(view: View): Bid | null {
 
 /** What this member publishes instead of a bid while somebody leads; null = it never takes part in elections, or has made a bid. */
 export function ownCandidacy(view: View): Candidacy | null {
-  if (view.self.ha !== 'manage' || dataBid(view) !== null) return null;
+  if (view.self.ha !== 'manage' || ownBid(view) !== null) return null;
   const unfit = holdsLeader(view) ? null : unfitBecause(view);
   return { ...reportOf(unfit), ...replayReport(view) };
 }
@@ -88,8 +90,8 @@ function isCatchingUp(view: View, vacantSinceMs: number): boolean {
 export function planRace(view: View): readonly Intent[] {
   const session = sessionId(view.session);
   const bid = ownBid(view);
-  if (session === null || bid === null) return [];
-  const why = unfitBecause(view) ?? waitsBecause(view, bid);
+  if (session === null || dataBid(view) === null) return [];
+  const why = bid === null ? withholdsBid(view) : (unfitBecause(view) ?? waitsBecause(view, bid));
   return why === null ? [acquireLeader(view, session)] : [hold('leader key', why)];
 }
 

@@ -3,6 +3,7 @@ import type { ServerLook } from '../../domain/server.ts';
 import { leadingTerm, leaseToRelease, mayWrite } from '../../view/lead/lease.ts';
 import { startTimeoutSecondsOf } from '../../view/lead/requests.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
+import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
 import { configOf, freshLook, holdsLeader, isPaused, sessionId } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
@@ -16,7 +17,7 @@ import { lostBallot } from './quorum-votes.ts';
 import { planFinalPosition } from './switchover.ts';
 
 /** After this many failed starts, another member should lead. */
-const mostStarts = 3;
+export const mostStarts = 3;
 
 /** Releases the leader key when this member does not, or should not, lead with it; never while its server may accept writes. */
 export function planRelease(view: View): readonly Intent[] {
@@ -25,9 +26,11 @@ export function planRelease(view: View): readonly Intent[] {
   const why = releaseBecause(view);
   if (why === null) return [];
   // During a pause the server is not stopped. It takes the key again in a new term, and no other member races for it then.
-  if (mayWrite(view) && !isPaused(view)) return [hold('leader key', { code: 'release_waits', cause: why })];
+  if (mayWrite(view) && !isLeftUnfenced(view)) return [hold('leader key', { code: 'release_waits', cause: why })];
   const final = [...planFinalPosition(view), ...planSyncRestore(view, session)];
-  return final.length > 0 ? final : [act({ kind: 'release_leader', session, ...leaseToRelease(view) })];
+  // The lease key keeps saying that a running server is not fenced.
+  const lease = mayWrite(view) ? {} : leaseToRelease(view);
+  return final.length > 0 ? final : [act({ kind: 'release_leader', session, ...lease })];
 }
 
 /** Why this member must stop leading; null = it may go on. */

@@ -1,5 +1,6 @@
 import { isCurrentIn, isEmptied, isOnDefaults } from '../../cluster/config.ts';
 import { scopeToNote } from '../../view/lead/takeover.ts';
+import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
 import { savedTextOf, splitSavedText } from '../../view/lost-slot-keys.ts';
 import { isOutdated } from '../../view/restored.ts';
 import { freshLook, isPaused } from '../../view/select.ts';
@@ -18,14 +19,16 @@ export function planSavedConfig(view: View): readonly Intent[] {
 
 /**
  * `pause` for the member key, which `pause --wait` and `resume --wait` read. A change is in effect at once, but is published only
- * after the attempt to save it. Otherwise it would be undone if the agents stopped and Consul lost its keys.
+ * after the attempt to save it. Otherwise it would be undone if the agents stopped and Consul lost its keys. A leader
+ * also waits until it has stopped fencing, so that Consul may be stopped as soon as the command returns.
  */
 export function acknowledgedPause(view: View): boolean {
   const inForce = isPaused(view);
   const published = view.consul.keys?.members.get(view.self.name)?.value?.pause === true;
   if (inForce === published || view.self.ha !== 'manage') return inForce;
   const isSaving = unsavedConfig(view) !== null && !ongoingFailures(view).has('save_config');
-  return isSaving ? published : inForce;
+  const isFencing = inForce && !isLeftUnfenced(view);
+  return isSaving || isFencing ? published : inForce;
 }
 
 /** The text to save; null = it is saved, or cannot be saved on this member now. */

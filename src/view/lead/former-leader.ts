@@ -1,3 +1,4 @@
+import { isStartingIn } from '../../cluster/former-leader.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { configOf, freshLook, hasBidSinceVacant, isPaused, ownUpstream } from '../select.ts';
@@ -6,15 +7,41 @@ import { boundByEarlierRun } from './failsafe.ts';
 import { dueRequest } from './handover.ts';
 import { usualLeaseMs } from './lease.ts';
 import { holderOf, isEvicted, mayLeaseLast } from './seen-lease.ts';
+import { standbyClusterOf } from './standby-cluster.ts';
+import { unfencedLeader } from './unfenced.ts';
 
 /**
  * Why nobody may take the vacant leader key yet (L8); null = any member may. While the former leader's agent is alive, only its
  * bid proves that its server accepts no more writes. The key alone proves nothing, since somebody may have deleted it. Without
  * that agent, a stream from its server shows that the server is still running. Then the other members wait until its lease is
- * over, because the lifeline has stopped the server by then.
+ * over, because the lifeline has stopped the server by then. No time is long enough for a leader that has stopped fencing.
  */
 export function formerLeaderLives(view: View): Reason | null {
-  return lastLeaderLives(view) ?? leaseLasts(view);
+  return isStarting(view) ?? isNotFenced(view) ?? lastLeaderLives(view) ?? leaseLasts(view);
+}
+
+/** Names the reason for which a live former leader makes no bid, if that is a server that has yet to start (`withheld-bid.ts`). */
+function isStarting(view: View): Reason | null {
+  const leader = formerOf(view);
+  if (leader === null || leader === view.self.name) return null;
+  return isStartingIn(view.consul.keys, leader) ? { code: 'former_starts', leader } : null;
+}
+
+function isNotFenced(view: View): Reason | null {
+  const leader = unfencedLeader(view)?.leader ?? view.self.name;
+  if (leader === view.self.name || hasBidSinceVacant(view, leader) || isForced(view)) return null;
+  return { code: 'former_unfenced', leader };
+}
+
+/**
+ * Whether an operator overrules the wait for an unfenced leader. A plain request that a pause has held back does not become such
+ * an order just because the pause ends.
+ */
+export function isForced(view: View): boolean {
+  const { keys } = view.consul;
+  const isAfterPause = !isPaused(view) && (keys?.failover?.modifyIndex ?? 0) > (keys?.config?.modifyIndex ?? 0);
+  const request = dueRequest(view);
+  return request?.leader === null && (request.force || isAfterPause);
 }
 
 /** The holder of the lease is not the last leader seen here if this member has missed a whole term (L16). */
@@ -29,7 +56,7 @@ function formerOf({ memory, consul }: View): string | null {
 }
 
 function lastLeaderLives(view: View): Reason | null {
-  const { vacant, lastLeader } = view.memory.lead;
+  const { vacant } = view.memory.lead;
   const pausedUntilMs = vacant?.pausedUntilMs ?? null;
   const patroni = primaryOfPatroni(view);
   if (patroni !== null) return { code: 'patroni_is_primary', member: patroni };
@@ -48,7 +75,7 @@ function lastLeaderLives(view: View): Reason | null {
   const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;
   if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
   // A receiver keeps reporting a stream from a dead host.
-  if (isEvicted(view)) return null;
+  if (isEvicted(view) && !wasPatroni(view)) return null;
   // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the
   // former leader.
   const isStreaming =
@@ -58,13 +85,19 @@ function lastLeaderLives(view: View): Reason | null {
   // During a pause, or if its Patroni is dead, nothing stops the former leader when its lease ends. It may accept writes for any
   // time. In synchronous mode it acknowledges none of them once its standbys have left it. With quorum commit, a standby
   // that has voted could still acknowledge them.
-  const isUnstopped = pausedUntilMs !== null || lastLeader?.isPatroni === true;
+  const isPatroni = wasPatroni(view);
+  const isUnstopped = pausedUntilMs !== null || unfencedLeader(view) !== null || isPatroni;
   const isUnending =
     isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
-  if (isStreaming && isUnending && lastLeader?.isPatroni === true)
-    return { code: 'former_streams_without_patroni', leader: former };
+  if (isStreaming && isUnending && isPatroni) return { code: 'former_streams_without_patroni', leader: former };
   if (isStreaming && (isEarly || isUnending)) return { code: 'former_streams', leader: former };
   return isEarly && pausedUntilMs !== null ? { code: 'former_may_miss_resume', leader: former } : null;
+}
+
+/** An agent that started during the vacancy has seen no leader. The key `status` shows which program wrote it last. */
+function wasPatroni(view: View): boolean {
+  const isPatronis = view.consul.keys?.status?.value?.extras === null && standbyClusterOf(view) === null;
+  return view.memory.lead.lastLeader?.isPatroni ?? isPatronis;
 }
 
 /** A Patroni that is alive and has lost the key takes it again in its next loop. Otherwise it stops its server and reports that. */

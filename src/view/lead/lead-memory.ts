@@ -29,6 +29,7 @@ import { repliesAfter } from './replies.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 import { slotAdvantagesAfter } from './slot-advantages.ts';
 import { synchronousAfter } from './synchronous.ts';
+import { hasStoppedFencingAfter, unfencedAfter } from './unfenced.ts';
 import { withVacancy } from './vacancy.ts';
 
 export function noLeadMemory(nowMs: number): LeadMemory {
@@ -38,6 +39,8 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     lastLeader: null,
     vacant: null,
     guard: null,
+    hasStoppedFencing: false,
+    unfenced: null,
     // At its start the agent does not know yet whether its server accepts writes.
     mayWriteSinceMs: nowMs,
     isPromoting: false,
@@ -289,7 +292,8 @@ export function rememberLead(before: View, view: View): View {
     ...afterClocks(before, view),
     deposed: deposedAfter(before, view),
     lastLeader: lastLeaderAfter(view),
-    downSinceMs: servingServer(view.local) !== null ? null : (view.memory.lead.downSinceMs ?? view.nowMs),
+    unfenced: unfencedAfter(view),
+    downSinceMs: downSinceAfter(before, view),
     interruption: interruptionAfter(before, view),
     streamless: streamlessAfter(view),
     request: requestAfter(view),
@@ -307,6 +311,12 @@ export function rememberLead(before: View, view: View): View {
       memory: { ...led.memory, lead: { ...lead, failsafe, leaderAddress: leaderAddressOf(led) } },
     }),
   );
+}
+
+/** No server is started during a pause, so the time for a start counts from its end. */
+function downSinceAfter(before: View, view: View): number | null {
+  if (servingServer(view.local) !== null) return null;
+  return isPaused(before) && !isPaused(view) ? view.nowMs : (view.memory.lead.downSinceMs ?? view.nowMs);
 }
 
 /** What a jump of the wall clock changes: agreements from before it may end earlier. */
@@ -371,14 +381,14 @@ export function withGuard(view: View): View {
   const session = heldTerm(view) === term ? sessionId(view.session) : (lead.guard?.session ?? null);
   // The leader of a standby cluster accepts no writes, so there is nothing to fence.
   const isWritten = standbyClusterOf(view) === null || mayWrite(view);
-  // During a pause nothing stops a server, so that people can work on Consul. This gives up a guarantee (N6).
-  const pause = isPaused(view);
-  const isLeading = isWritten && !pause && term !== null && deadlineMs !== null && session !== null;
-  const kept = mayWrite(view) && !pause ? lead.guard : null;
+  // During a pause nothing stops a server, so that people can work on Consul. The other members must be able to know that first.
+  const hasStoppedFencing = hasStoppedFencingAfter(view);
+  const isLeading = isWritten && !hasStoppedFencing && term !== null && deadlineMs !== null && session !== null;
+  const kept = mayWrite(view) && !hasStoppedFencing ? lead.guard : null;
   const making = isWritten ? guardOfMaking(view) : null;
   const guard = isLeading ? { term, deadlineMs: deadlineMs + lifelineGraceMs, session } : (making ?? kept);
   const handover = lead.handover !== null && term !== null && lead.handover.term !== term ? null : lead.handover;
-  return { ...view, memory: { ...view.memory, lead: { ...lead, guard, handover } } };
+  return { ...view, memory: { ...view.memory, lead: { ...lead, guard, hasStoppedFencing, handover } } };
 }
 
 /** A new cluster accepts writes during its bootstrap, before anybody leads. The lock on `initialize` protects it like a lease. */

@@ -1,19 +1,15 @@
 // A paused leader stops fencing only after the lease key says so, and is then not replaced on a timeout (L10).
 
-import type { ClusterKeys } from '../../domain/cluster.ts';
+import { unfencedIn } from '../../cluster/former-leader.ts';
+import { leaderName } from '../../domain/cluster.ts';
 import type { Unfenced } from '../../domain/lease.ts';
 import { isPaused } from '../select.ts';
-import type { View } from '../view.ts';
+import type { LeadMemory, View } from '../view.ts';
 import { mayWrite } from './lease.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 
-function unfencedIn(keys: ClusterKeys | null): Unfenced | null {
-  const record = keys?.lease?.value;
-  return record?.state === 'basic' ? (record.unfenced ?? null) : null;
-}
-
 /** The last term in which the data here may have been written; 0 = none is known. */
-function dataTerm({ memory }: View): number {
+export function dataTerm({ memory }: View): number {
   const { recordedTerm, writtenUnder } = memory.lead.data;
   return recordedTerm ?? writtenUnder?.term ?? 0;
 }
@@ -36,4 +32,40 @@ function isRecorded({ consul: { keys }, memory, self }: View): boolean {
   const { own } = memory.lead.lease;
   const isReplacing = own.kind === 'changing' && own.over === keys?.lease?.modifyIndex;
   return unfencedIn(keys)?.leader === self.name && !isReplacing;
+}
+
+/** The record also stays true for a running server when Consul loses it, so that maintenance of Consul never stops the server. */
+export function hasStoppedFencingAfter(view: View): boolean {
+  return isPaused(view) && (isRecorded(view) || (view.memory.lead.hasStoppedFencing && mayWrite(view)));
+}
+
+/** Whether the server here keeps running without a lease, and when the agent exits. A guard ends only after the record is stored. */
+export function isLeftUnfenced(view: View): boolean {
+  return isPaused(view) && view.memory.lead.guard === null;
+}
+
+/** A record that was deleted, damaged or undone by a restore still counts, until a leader is seen that is not paused. */
+export function unfencedAfter({ consul: { keys }, memory: { lead } }: View): LeadMemory['unfenced'] {
+  if (keys === null) return lead.unfenced;
+  const record = unfencedIn(keys);
+  const leader = keys.members.get(leaderName(keys) ?? '')?.value ?? null;
+  if (record !== null) {
+    const index = keys.lease?.modifyIndex ?? 0;
+    // Patroni and release 0.1.0 know no lease key, so they neither remove the record nor depend on it.
+    const wasObsolete = lead.unfenced?.index === index && lead.unfenced.isObsolete;
+    return { ...record, index, isObsolete: leader === null ? wasObsolete : leader.extras?.leaseConsent === undefined };
+  }
+  const isLost = keys.lease?.value == null || lead.lease.seen.kind === 'uncertain';
+  return isLost && leader?.pause !== false ? lead.unfenced : null;
+}
+
+/** The former leader that may still run without a lease; null = none. An older successor leaves the record in place. */
+export function unfencedLeader({ consul: { keys }, memory: { lead } }: View): LeadMemory['unfenced'] {
+  const { unfenced, lastLeader } = lead;
+  if (unfenced === null || unfenced.isObsolete) return null;
+  const seen = lastLeader === null ? [] : [{ leader: lastLeader.name, term: lastLeader.term }];
+  const isReplaced = [...(keys?.terms?.value ?? []), ...seen].some(
+    ({ leader, term }) => term > unfenced.index && leader !== unfenced.leader,
+  );
+  return isReplaced ? null : unfenced;
 }

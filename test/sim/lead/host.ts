@@ -60,6 +60,8 @@ export class Host {
   defect: (typeof defects)[number] | null = null;
   systemIdentifier = '';
   term: TermOnDisk | null = null;
+  /** The run of the server (`starts`) in which the term was noted; null = none ran. */
+  termRun: number | null = null;
   /** What initdb's cluster is noted as until a term takes the note's place. */
   isUnled = false;
   /** The scope that is noted beside the data. */
@@ -318,6 +320,10 @@ export class Host {
         false,
       );
     });
+  }
+
+  get isPromoting(): boolean {
+    return this.#work === 'promote';
   }
 
   reload(): void {

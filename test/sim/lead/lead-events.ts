@@ -2,7 +2,7 @@ import { encodeFailover } from '../../../src/consul/codec/lead.ts';
 import { simKeys } from '../sim-agent.ts';
 import { usualFaults } from './host.ts';
 import { isHealthy, type LeadEvent, someFaultMs, toMember } from './lead-event.ts';
-import type { LeadMember, LeadWorld } from './lead-world.ts';
+import type { LeadWorld } from './lead-world.ts';
 import { leaderOf, runAlone } from './scene-moves.ts';
 
 const someDelays = [10, 500, 500, 3_000, 12_000] as const;
@@ -159,9 +159,6 @@ export const sessionDestroyed: LeadEvent = (world, random) => {
   state.endSession(id);
 };
 
-/** Whoever hears of a change at all has heard of it by then. */
-const hearingMs = 2_000;
-
 /**
  * By hand, where the member that leads can see it: a key that is deleted has no lock delay, so nothing but its holder's
  * own watch keeps a second one from leading.
@@ -197,21 +194,9 @@ export const paused: LeadEvent = (world, random) => {
   });
 };
 
-/**
- * The pause is over once whoever accepts writes can hear of it: a primary whose lease ran out in pause goes on, and nobody
- * stops it before it knows (N6). Nothing goes wrong until it has heard.
- */
+/** Needs only Consul: the leader may be cut off, frozen or without an agent. */
 export function resumed(world: LeadWorld): void {
   if (!world.config.pause) return;
-  const { time, consul, members } = world;
-  const hears = ({ process, agent, consulLink }: LeadMember): boolean =>
-    process?.isFrozen === false && isHealthy(consulLink) && agent?.turn?.view.consul.contact.kind === 'good';
-  if (!consul.running || members.some((member) => member.host.isWritable && !hears(member))) {
-    time.in(200, () => {
-      resumed(world);
-    });
-    return;
-  }
-  world.writeConfig({ ...world.config, pause: false });
-  world.sparedUntilMs = time.nowMs() + hearingMs;
+  if (world.consul.running && !world.consul.isFrozen) world.writeConfig({ ...world.config, pause: false });
+  else world.time.in(200, () => resumed(world));
 }

@@ -207,10 +207,8 @@ function trouble(world: LeadWorld, random: Random, untilMs: number): void {
   const next = (): void => {
     if (world.time.nowMs() >= untilMs) return;
     const [what, event] = pickEvent(random);
-    if (world.sparedUntilMs <= world.time.nowMs()) {
-      world.tally.count(what);
-      event(world, random);
-    }
+    world.tally.count(what);
+    event(world, random);
     world.time.in(random.int(50, 2 * calmMs), next);
   };
   next();

@@ -39,6 +39,7 @@ import { electionMutants } from './election-mutants.ts';
 import { basicLease, leaseMutants } from './lease-mutants.ts';
 import { livenessMutants } from './liveness-mutants.ts';
 import { noHarmMutants } from './no-harm-mutants.ts';
+import { pauseMutants } from './pause-mutants.ts';
 import { quorumMutants } from './quorum-mutants.ts';
 
 /** A rule that is broken on purpose: `finds` = what the checks then may find, in histories of the scene. */
@@ -66,7 +67,10 @@ function withLead(view: View, changes: Partial<LeadMemory>): View {
 function withoutPause(view: View): View {
   const before = view.memory.lead.vacant;
   const vacant = before && { ...before, pausedUntilMs: null };
-  return { ...withLead(view, { vacant }), config: view.config === null ? null : { ...view.config, pause: false } };
+  return {
+    ...withLead(view, { vacant, unfenced: null }),
+    config: view.config === null ? null : { ...view.config, pause: false },
+  };
 }
 
 /** The same plan, in which every action of that kind says something else. */
@@ -409,6 +413,7 @@ export const leadMutants: readonly LeadMutant[] = [
   },
   ...leadSlotMutants,
   ...leaseMutants,
+  ...pauseMutants,
   ...livenessMutants,
   ...electionMutants,
   ...noHarmMutants,

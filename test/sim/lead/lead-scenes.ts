@@ -6,6 +6,7 @@ import { leaseScenes } from './lease-scenes.ts';
 import { livenessScenes } from './liveness-scenes.ts';
 import { noHarmScenes } from './no-harm-scenes.ts';
 import { outlookScenes } from './outlook-scenes.ts';
+import { pauseScenes } from './pause-scenes.ts';
 import { quorumScenes } from './quorum-scenes.ts';
 import { returnScenes } from './return-scenes.ts';
 import { ruleScenes } from './rule-scenes.ts';
@@ -46,6 +47,7 @@ export const leadScenes = {
   ...siteScenes,
   ...outlookScenes,
   ...leaseScenes,
+  ...pauseScenes,
   ...livenessScenes,
   ...electionScenes,
   ...noHarmScenes,

@@ -114,8 +114,6 @@ export class LeadWorld {
   healedAtMs: number | null = null;
   /** WAL that whoever leads in the end has to have, and how often a server had been copied by then. */
   kept: { readonly branch: Branch; readonly end: Lsn; readonly copies: number; readonly leader: string } | null = null;
-  /** Until then nothing goes wrong anywhere. */
-  sparedUntilMs = 0;
   /** An operator has told PostgreSQL to wait for nobody: until then no agent need have put that right. */
   switchedOffUntilMs = 0;
   #systems = 0;

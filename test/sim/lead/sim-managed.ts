@@ -74,6 +74,7 @@ export function simManaged({ time, random, cluster, host, process, newSystemIden
   };
   const written = (term: number): void => {
     host.term = { member: host.name, systemIdentifier: host.systemIdentifier, term };
+    host.termRun = server.state === 'up' ? server.starts : null;
     host.isUnled = false;
   };
   const started = async (isPrimary: boolean, signal: AbortSignal): Promise<void> => {
@@ -113,7 +114,8 @@ export function simManaged({ time, random, cluster, host, process, newSystemIden
     },
     recall: async (signal) => {
       await passed(signal, 5);
-      return { term: host.term, isUnled: host.isUnled, ledUnder: host.ledUnder, configText: host.savedConfig };
+      const notes = { term: host.term, isUnled: host.isUnled, ledUnder: host.ledUnder, configText: host.savedConfig };
+      return server.state === 'up' && host.termRun === server.starts ? { ...notes, isPromoted: true } : notes;
     },
     saveConfig: async (text, signal) => {
       await passed(signal, 5);

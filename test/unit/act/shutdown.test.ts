@@ -2,16 +2,22 @@ import { expect, test } from 'vitest';
 import { shutDown } from '../../../src/act/shutdown.ts';
 import { scopeKeys } from '../../../src/consul/keys.ts';
 import type { Leaving } from '../../../src/domain/lead.ts';
+import { slotsCheckId } from '../../../src/domain/service.ts';
 import type { ConsulPort } from '../../../src/consul/port.ts';
 import type { ManagedServer } from '../../../src/postgres/managed-port.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import type { View } from '../../../src/view/view.ts';
-import { managed } from '../../support/lead.ts';
-import { nowMs } from '../../support/turns.ts';
+import { leadConfig, managed, managedKeys } from '../../support/lead.ts';
+import { aKey, nowMs } from '../../support/turns.ts';
 import { untilAborted, VirtualRun } from '../watch/virtual.ts';
 
 /** What an agent does when it ends while its server never ends by itself, each with the time that has passed. */
-async function leaving(view: View, canStop: boolean, how: Leaving = 'in_order'): Promise<readonly string[]> {
+async function leaving(
+  view: View,
+  canStop: boolean,
+  how: Leaving = 'in_order',
+  catalog: Partial<ConsulPort> | null = null,
+): Promise<readonly string[]> {
   const run = new VirtualRun();
   const told: string[] = [];
   const tell = (what: string): void => void told.push(`${run.time.nowMs()} ${what}`);
@@ -20,7 +26,8 @@ async function leaving(view: View, canStop: boolean, how: Leaving = 'in_order'):
     if (mode === 'fast') return untilAborted(signal);
     return canStop ? Promise.resolve() : Promise.reject(new Error('it can not be killed'));
   };
-  const transact: ConsulPort['transact'] = ([operation]) => {
+  const transact: ConsulPort['transact'] = ([operation, ...others]) => {
+    if (others.some((other) => other.verb === 'set')) tell('replaces the lease');
     if (operation !== undefined && 'key' in operation) tell(`gives back ${operation.key}`);
     return Promise.resolve({ kind: 'done', entries: [] });
   };
@@ -30,11 +37,11 @@ async function leaving(view: View, canStop: boolean, how: Leaving = 'in_order'):
     {
       keys: scopeKeys('service', 'main'),
       service: { id: 'x', monitoring: null },
-      self: { registerService: false },
+      self: { registerService: catalog !== null },
       leaving: how,
     },
     {
-      consul: { transact, destroySession: () => Promise.resolve() } as unknown as ConsulPort,
+      consul: { transact, destroySession: () => Promise.resolve(), ...catalog } as unknown as ConsulPort,
       server: { close: () => Promise.resolve() } as unknown as LocalServer,
       managed: { stop } as unknown as ManagedServer,
       lifeline: {
@@ -76,4 +83,34 @@ test('a standby may take longer than any lease', async () => {
 test('an agent that makes way for another one stops nothing and gives nothing back', async () => {
   expect(await leaving(managed('alpha'), true, 'for_successor')).toEqual([]);
   expect(await leaving(managed('beta'), true, 'for_successor')).toEqual([]);
+});
+
+test('a paused primary runs on once it has stopped fencing, and its record stays', async () => {
+  const pieces = {
+    config: leadConfig({}, { pause: true }),
+    keys: managedKeys({ lease: aKey({ state: 'basic', over: 1 }) }),
+  };
+  expect(await leaving(managed('alpha', pieces), true)).toEqual(
+    expect.arrayContaining(['0 fast', expect.stringContaining('replaces the lease')]),
+  );
+  expect(await leaving(managed('alpha', { ...pieces, lead: { guard: null } }), true)).toEqual([
+    '0 gives back service/main/leader',
+    '0 gives back service/main/members/alpha',
+    '0 guards none',
+  ]);
+});
+
+test('an agent that has never read the keys does not take itself for a lone member', async () => {
+  const statuses: string[] = [];
+  const unread = managed('beta', { view: { consul: { contact: { kind: 'never' }, keys: null } } });
+  await leaving(unread, true, 'in_order', {
+    readPrefix: () => Promise.resolve({ index: 1, entries: [] }),
+    localCheckIds: () => Promise.resolve([slotsCheckId('x')]),
+    deregisterService: () => Promise.resolve(),
+    updateTtlCheck: (_id, status) => {
+      statuses.push(status);
+      return Promise.resolve('updated');
+    },
+  });
+  expect(statuses).toEqual(['critical']);
 });

@@ -11,7 +11,7 @@ const paused = leadConfig({}, { pause: true });
 test('a deposed leader whose server accepts writes releases the key only during a pause', () => {
   const lead = { deposed: { term, why: 'lease' } } as const;
   expect(planRelease(managed('alpha', { lead }))).toMatchObject([{ hold: { why: { code: 'release_waits' } } }]);
-  expect(planRelease(managed('alpha', { lead, config: paused }))).toMatchObject([
+  expect(planRelease(managed('alpha', { lead: { ...lead, guard: null }, config: paused }))).toMatchObject([
     { kind: 'act', action: { kind: 'release_leader' } },
   ]);
 });
