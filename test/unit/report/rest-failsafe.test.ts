@@ -13,7 +13,7 @@ const on = {
 const asks = (name: string) => ({
   name,
   conn_url: 'postgres://x:5432/postgres',
-  api_url: `http://${name}.test:8008/patroni`,
+  api_url: members.alpha.apiUrl,
 });
 
 test('502 where it is off', async () => {
@@ -88,7 +88,7 @@ test('the body is Patroni’s, with what is our own beside it', () => {
   const call = {
     leader: 'alpha',
     connUrl: 'postgres://x:5432/postgres',
-    apiUrl: 'http://x:8008/patroni',
+    apiUrl: members.alpha.apiUrl,
     slots: new Map([['orders', 5n]]),
     incarnations: new Map([['orders', 3n]]),
     ceiling: 9n,
