@@ -1,7 +1,9 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { eventually } from '../eventually.ts';
+import { bin } from './agents.ts';
 import { consulHosts, members, scope, without, type Host } from './hosts.ts';
 import { signalProgram } from './machine.ts';
 import { fullNameOf } from './name-server.ts';
@@ -89,7 +91,7 @@ export class LabConsul {
     return this.#get(`kv/service/${scope}/${key}?raw`);
   }
 
-  /** The agents' token gets the documented policy, and DNS may read the service. */
+  /** The agents' token gets the documented policy of their first build, and DNS may read the service. */
   async grantAccess(): Promise<void> {
     const put = (path: string, body: unknown): Promise<unknown> =>
       eventually(() => this.#ask(this.servers[0]!, 'PUT', `acl/${path}`, body), {
@@ -97,7 +99,7 @@ export class LabConsul {
         timeoutMs: 90_000,
         intervalMs: 500,
       });
-    const documented = await readFile(new URL('../../../consul/policy.hcl', import.meta.url), 'utf8');
+    const documented = await readFile(join(this.#options.agentBin ?? bin, '../../consul/policy.hcl'), 'utf8');
     const patroni = this.#options.agent === 'patroni' ? 'session_prefix "" { policy = "write" }' : '';
     await put('policy', { Name: 'agents', Rules: documented + patroni });
     await put('token', { SecretID: this.#agentToken, Policies: [{ Name: 'agents' }] });
@@ -141,7 +143,7 @@ export class LabConsul {
   }
 
   #configOf(host: Host): Readonly<Record<string, unknown>> {
-    const { secure, raftMultiplier } = this.#options;
+    const { secure, byName, raftMultiplier } = this.#options;
     const isServer = this.servers.includes(host);
     const socket = `unix://${this.#network.path(host, 'consul.sock')}`;
     const plain = {
@@ -160,6 +162,8 @@ export class LabConsul {
     const token = this.#managementToken;
     return {
       ...plain,
+      // A service whose address is a name is an alias in Consul DNS.
+      ...(byName ? { recursors: [this.#network.addressOf('client')] } : {}),
       primary_datacenter: 'dc1',
       acl: { enabled: true, default_policy: 'deny', tokens: { agent: token, ...(isServer ? { master: token } : {}) } },
       encrypt: this.#gossipKey,
