@@ -1,8 +1,8 @@
-import { existsSync } from 'node:fs';
 import { lstat, readFile, readdir, realpath, rm, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { replaceFile } from '../files/durable-file.ts';
+import { exists } from '../files/exists.ts';
 import { privateOwnership, type ServerUser } from '../files/server-user.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
 import { type Place, withSideFiles } from '../files/place.ts';
@@ -68,8 +68,10 @@ export async function lastStartOptions(root: string): Promise<readonly string[] 
   // The private servers of slotkeeper and of pg_upgrade listen on no address, and may trust every local user.
   if (file === null || words.includes('listen_addresses=') || !(await isFile(file))) return null;
   // The working directory of that start is unknown, and the data may have been moved since.
-  const isUsable = (path: string): boolean => isAbsolute(path) && existsSync(path);
-  const options = words.map((word, index) => (words[index - 1] === '-D' && !isUsable(word) ? root : word));
+  const isUsable = async (path: string): Promise<boolean> => isAbsolute(path) && (await exists(path));
+  const options = await Promise.all(
+    words.map(async (word, index) => (words[index - 1] === '-D' && !(await isUsable(word)) ? root : word)),
+  );
   return [...options, '-c', `config_file=${file}`];
 }
 

@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { readFile, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
@@ -10,6 +9,7 @@ import { isProgramOutput } from '../control/command.ts';
 import { errorOutputOf, membersOf, spawnedWith, startedAtWallMs } from '../../process/process-table.ts';
 import { signalGroup, untilGone } from '../../process/signals.ts';
 import { isMissing, renameDurably, syncDirectory, writeSynced, nullWhenMissing } from '../files/durable-file.ts';
+import { exists } from '../files/exists.ts';
 import { privateOwnership, type ServerUser } from '../files/server-user.ts';
 import { refuseNewerFile, removeStored } from '../files/stored-file.ts';
 import { systemIdentifierIn } from '../files/control-data.ts';
@@ -57,7 +57,7 @@ export async function expectOnlyUnfinished({ place, settings }: ManagedContext):
   const isCopying =
     found.work === 'clone' || (found.work === 'bootstrap' && settings.bootstrap.method.kind !== 'initdb');
   // A backup that was never started contains no transactions of its own.
-  if (isCopying && existsSync(join(directory.root, 'backup_label'))) return;
+  if (isCopying && (await exists(join(directory.root, 'backup_label')))) return;
   if ((await stat(join(directory.root, 'global', 'pg_control'))).size === 0) return;
   // The upper half of a system identifier is the time of initdb in seconds.
   const createdAt = Number(BigInt(await systemIdentifierIn(directory)) >> 32n);
