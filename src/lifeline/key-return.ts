@@ -1,3 +1,4 @@
+import { prepareAddress } from '../names/lookup.ts';
 import type { ConsulAccess, LifelineOrder } from './message.ts';
 import { releaseKey } from './release.ts';
 
@@ -16,6 +17,7 @@ export interface KeyReturn {
  * reported: usually Consul is unreachable, which is reported elsewhere, and the keys end with their session.
  */
 export function keyReturn(order: LifelineOrder, consulNow: () => ConsulAccess): KeyReturn {
+  if (order.consul.socketPath === undefined) prepareAddress(order.consul.host, 'removal');
   let timer: NodeJS.Timeout | undefined;
   let isDone = true;
   const tryOnce = async (held: { readonly term: number; readonly session: string }): Promise<void> => {
