@@ -79,4 +79,23 @@ describe.each(newest)('restart of several members, PostgreSQL $version', { timeo
     expect(await onAll(`current_setting('max_connections')`)).toEqual(['40', '40', '40']);
     await untilAll('nothing to be pending', (member) => !member.pendingRestart && isReady(member));
   });
+
+  test('a lower limit stays pending on a standby that was restarted before the primary', async () => {
+    const leader = cluster().member(await untilWhole(cluster()));
+    const standby = [...cluster().members.values()].find((one) => one !== leader)!;
+    await change('max_connections', 30);
+    await command(`restart ${standby.name} ${leader.name}`);
+    await untilWhole(cluster());
+    await eventually(
+      async () => {
+        // A reload by somebody else makes the agent examine the settings again.
+        await standby.server.query('select pg_reload_conf()');
+        return (await standby.server.query(`select from pg_settings where pending_restart`)).length > 0;
+      },
+      { what: 'the lower value in the files of the standby', timeoutMs, intervalMs: 500 },
+    );
+    await untilAll('the restart to be pending', (member, name) => name !== standby.name || member.pendingRestart);
+    await command(`restart ${standby.name} --pending`);
+    expect(await standby.server.query('show max_connections')).toEqual([{ max_connections: '30' }]);
+  });
 });

@@ -2,6 +2,7 @@ import { shell, typed } from '../../base/command.ts';
 import type { ConfigureMode, ServerPlan } from '../../domain/managed.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { standbyMinimumLabels } from '../../domain/standby-minimums.ts';
 import { isJustInterrupted } from '../../view/lead/interruption.ts';
 import { answeredFailure, freshLook } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
@@ -27,12 +28,14 @@ function dueMode(view: View, readAtWallMs: number | null): ConfigureMode | null 
   if (isJustInterrupted(view)) return null;
   // The failed attempt may have left the files of another plan.
   if (view.failures.has('configure_server')) return 'apply';
-  const { review } = view.memory.lead.configured;
+  const { review, pendingRestart } = view.memory.lead.configured;
   if (review === undefined) return readAtWallMs === null ? null : 'apply';
   const ageMs = view.nowMs - review.atMs;
   const isReread = readAtWallMs !== review.readAtWallMs && ageMs >= settleMs;
   if (review.objections.length > 0) return isReread || ageMs >= retryMs ? 'apply' : null;
-  return isReread ? 'check' : null;
+  if (!isReread) return null;
+  // The files keep a higher limit than planned until the primary has lowered it. After that, a check would find nothing pending.
+  return [...pendingRestart.keys()].some((name) => Object.hasOwn(standbyMinimumLabels, name)) ? 'apply' : 'check';
 }
 
 /** Settings that are not in effect, and a replay that may be waiting for them. */

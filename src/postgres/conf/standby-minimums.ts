@@ -36,3 +36,16 @@ export function startableAsStandby(plan: ServerPlan, controlText: string): Start
   const startable = Object.fromEntries([...raised].map(([name, { from }]) => [name, from]));
   return { plan: raised.size === 0 ? plan : { ...plan, parameters: { ...plan.parameters, ...startable } }, raised };
 }
+
+/**
+ * What waits for a restart: `listed` by PostgreSQL, and `raised` in the files. A server that runs below the minimum needs its
+ * restart to continue replay, whatever is planned, so that entry stays.
+ */
+export function pendingWith(listed: PendingRestart, raised: PendingRestart): PendingRestart {
+  const pending = new Map(listed);
+  for (const [name, { from: least, to }] of raised) {
+    const from = listed.get(name)?.from ?? least;
+    pending.set(name, { from, to: Number(from) < Number(least) ? least : to });
+  }
+  return pending;
+}

@@ -1,6 +1,6 @@
-import { existsSync } from 'node:fs';
 import type { PendingRestart, ServerPlan, SettingsObjection } from '../../domain/managed.ts';
 import { postmasterPid, reloadPostmaster } from '../files/data-directory.ts';
+import { exists } from '../files/exists.ts';
 import { ServerError } from '../port.ts';
 import { revertedBecause } from './fallback.ts';
 import { unpinSettings } from '../conf/pinned-settings.ts';
@@ -16,7 +16,7 @@ import { pause } from '../control/pause.ts';
 import { writePgpass } from '../conf/pgpass.ts';
 import { isStandbyOnDisk, markPrimary, unmarkPrimary } from '../files/recovery-signal.ts';
 import { writeServerConf } from '../conf/server-conf.ts';
-import { type StartablePlan, startableAsStandby } from '../conf/standby-minimums.ts';
+import { pendingWith, type StartablePlan, startableAsStandby } from '../conf/standby-minimums.ts';
 import { saveStartEnvironment } from '../conf/kept-environment.ts';
 import { refreshUpstream } from '../conf/upstream-conf.ts';
 import { forgetLayout } from '../data/kept-layout.ts';
@@ -89,7 +89,7 @@ async function review(
   refused: string | null,
   signal: AbortSignal,
 ): Promise<PendingRestart> {
-  const pending = new Map([...((await askIfAdmitted(work, pendingRestart(), signal)) ?? []), ...raised]);
+  const pending = pendingWith((await askIfAdmitted(work, pendingRestart(), signal)) ?? new Map(), raised);
   const obstacle = await restartObstacle(work, signal);
   const reverted = await revertedBecause(work, signal);
   const faults = [
@@ -109,7 +109,7 @@ function unraised(plan: ServerPlan): StartablePlan {
 
 /** A server answers on the data, so a marker of interrupted work is stale. It would have the data removed at the next stop. */
 async function forgetUnfinished(work: ManagedContext): Promise<void> {
-  if (existsSync(work.place.unfinished)) await unmark(work.place);
+  if (await exists(work.place.unfinished)) await unmark(work.place);
   await forgetLayout(work);
 }
 

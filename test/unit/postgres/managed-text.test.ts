@@ -9,7 +9,7 @@ import {
 import { parseControlData } from '../../../src/postgres/files/control-data.ts';
 import { longOptions } from '../../../src/postgres/control/program.ts';
 import { environmentForOthers } from '../../../src/postgres/control/server-program.ts';
-import { startableAsStandby } from '../../../src/postgres/conf/standby-minimums.ts';
+import { pendingWith, startableAsStandby } from '../../../src/postgres/conf/standby-minimums.ts';
 import { createOrAlterRole } from '../../../src/postgres/sql/roles.ts';
 
 describe('a value in a configuration file', () => {
@@ -179,4 +179,14 @@ describe('what programs and statements are given', () => {
       `ALTER ROLE "o""x" nologin`,
     );
   });
+});
+
+test.each([
+  ['at it', null, { from: '200', to: '120' }],
+  ['above it', '300', { from: '300', to: '120' }],
+  ['below it', '100', { from: '100', to: '200' }],
+])("a limit that is planned below the primary's is pending on a standby that runs %s", (_title, running, expected) => {
+  const listed = new Map(running === null ? [] : [['max_connections', { from: running, to: '200' }]]);
+  const raised = new Map([['max_connections', { from: '200', to: '120' }]]);
+  expect(pendingWith(listed, raised).get('max_connections')).toEqual(expected);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ServerLook } from '../../../../src/domain/server.ts';
+import { standbyMinimumLabels } from '../../../../src/domain/standby-minimums.ts';
 import { leadProblems } from '../../../../src/plan/lead/problems.ts';
 import { wantedServerPlan } from '../../../../src/plan/lead/server-plan.ts';
 import type { View } from '../../../../src/view/view.ts';
@@ -19,6 +20,13 @@ test('a reload by somebody else is examined, and no file is overwritten for it',
   const configured = { review: { atMs: nowMs - 5_000, readAtWallMs: 1, objections: [] } };
   expect(modes(withLead(seen({ configReadAtWallMs: 1 }), { configured }))).toEqual([]);
   expect(modes(withLead(seen({ configReadAtWallMs: 2 }), { configured }))).toEqual(['check']);
+});
+
+test.each(Object.keys(standbyMinimumLabels))('the files are written again while a lower %s is pending', (name) => {
+  const review = { atMs: nowMs - 5_000, readAtWallMs: 1, objections: [] };
+  const configured = { review, pendingRestart: new Map([[name, { from: '60', to: '40' }]]) };
+  expect(modes(withLead(seen({ configReadAtWallMs: 1 }), { configured }))).toEqual([]);
+  expect(modes(withLead(seen({ configReadAtWallMs: 2 }), { configured }))).toEqual(['apply']);
 });
 
 test('the files are written again when a failed change is taken back', () => {
