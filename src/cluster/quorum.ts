@@ -5,7 +5,7 @@ import { maxLsn } from '../domain/lsn.ts';
 import type { Reason } from '../domain/reason.ts';
 import { configIn } from './config.ts';
 import { silentStandbysIn } from './silent-standbys.ts';
-import { synchronyIn } from './sync.ts';
+import { dataIdIn, knownReplaced, replacedBecause, synchronyIn } from './sync.ts';
 
 /**
  * Why a member of the key `sync` has too few votes to lead; null = it has enough, or needs none. At most `quorum` standbys lack
@@ -31,8 +31,19 @@ export function lacksVotes(
 }
 
 /** Whether `own` includes all WAL up to `other`; false if that is unknown. */
-export function covers(own: WalEnd, other: WalEnd | null | undefined): boolean {
+function covers(own: WalEnd, other: WalEnd | null | undefined): boolean {
   return other != null && other.position > 0n && own.position >= other.position && own.timeline >= other.timeline;
+}
+
+/** Whether a voter's position supports a candidate. Replaced data says nothing about the commits that the voter acknowledged. */
+export function supportsCandidate(
+  keys: ClusterKeys | null,
+  voter: string,
+  end: WalEnd | null | undefined,
+  candidate: WalEnd,
+): boolean {
+  const found = { id: dataIdIn(keys, voter), position: end?.position ?? null };
+  return covers(candidate, end) && replacedBecause(keys, voter, found) === null;
 }
 
 /** The end of a Patroni standby's WAL at its last loop. Without a stream it may not know its timeline. */
@@ -55,8 +66,8 @@ export function lacksExpectedVotes(keys: ClusterKeys, candidate: string): Reason
   const silent = silentStandbysIn(keys);
   return lacksVotes(keys, configIn(keys), candidate, (voter, name) => {
     const end = walEndInRace(voter);
-    if (leader === null && own?.isProvisional === false && end !== null) return covers(own, end);
-    const canVote = voter.extras === null || voter.extras.knowsQuorum === true;
+    if (leader === null && own?.isProvisional === false && end !== null) return supportsCandidate(keys, name, end, own);
+    const canVote = (voter.extras === null || voter.extras.knowsQuorum === true) && knownReplaced(keys, name) === null;
     return canVote && name !== leader && voter.state === 'running' && !silent.has(name);
   });
 }

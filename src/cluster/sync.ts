@@ -1,7 +1,7 @@
 import type { ClusterKeys } from '../domain/cluster.ts';
 import { type CommitRule, noRule, promiseOf } from '../domain/commit-rule.ts';
 import type { DynamicConfig } from '../domain/config.ts';
-import type { SyncState } from '../domain/lead.ts';
+import type { FoundData, ListedData, SyncState } from '../domain/lead.ts';
 import type { Reason } from '../domain/reason.ts';
 
 type Keys = Pick<ClusterKeys, 'sync' | 'config'> | null;
@@ -21,7 +21,7 @@ export type Synchrony =
 export function synchronyIn(keys: Keys, config: DynamicConfig | null = null): Synchrony {
   const isOff = config?.lead.synchronousMode === false && keys?.config?.value != null;
   if (isOff || keys?.sync === null) return { kind: 'off' };
-  const state = stateIn(keys);
+  const state = syncStateIn(keys);
   if (state === null) return { kind: 'unknown' };
   const { leader, standbys, quorum = 0 } = state;
   if (leader === null) return { kind: standbys.length === 0 ? 'off' : 'unknown' };
@@ -30,29 +30,66 @@ export function synchronyIn(keys: Keys, config: DynamicConfig | null = null): Sy
 
 /** The leader that wrote the key; null = none, or unknown. */
 export function syncLeaderIn(keys: Keys): string | null {
-  return stateIn(keys)?.leader ?? null;
+  return syncStateIn(keys)?.leader ?? null;
 }
 
 /** The standbys that are known to be listed under this leader. */
 export function standbysUnder(keys: Keys, leader: string | null): readonly string[] {
-  const state = stateIn(keys);
+  const state = syncStateIn(keys);
   return leader !== null && state?.leader === leader ? state.standbys : [];
 }
 
 /** What the key is known to promise about the commits of this leader. */
 export function promiseUnder(keys: Keys, leader: string | null): CommitRule {
-  const state = stateIn(keys);
+  const state = syncStateIn(keys);
   return leader !== null && state?.leader === leader ? promiseOf(state) : noRule;
 }
 
+/** Whether the key lists this standby with the data that it has now. */
+export function isSyncStandby(keys: ClusterKeys | null, name: string): boolean {
+  return isListedStandby(keys, name) && knownReplaced(keys, name) === null;
+}
+
+/** The data with which the key lists this member; null = it does not say. */
+export function listedDataOf(keys: Keys, name: string): ListedData | null {
+  return syncStateIn(keys)?.data?.get(name) ?? null;
+}
+
+/** The identifier of a member's data, by its own key; null = unknown. */
+export function dataIdIn(keys: ClusterKeys | null, name: string): string | null {
+  return keys?.members.get(name)?.value?.extras?.dataId ?? null;
+}
+
+/**
+ * Why the key's promise does not hold for the data that is found under this name (L9.14); null = nothing speaks against it. A
+ * copy has another identifier. A snapshot of the file system has the same one, but less WAL.
+ */
+export function replacedBecause(keys: Keys, name: string, { id, position }: FoundData): Reason | null {
+  const listed = listedDataOf(keys, name);
+  if (listed === null) return null;
+  if (id !== null && listed.id !== null && id !== listed.id) return { code: 'data_replaced' };
+  return position !== null && position < listed.position
+    ? { code: 'data_older', position, listed: listed.position }
+    : null;
+}
+
+/** The same by the member's key. Its position there is older than the listed one, so only its own finding counts. */
+export function knownReplaced(keys: ClusterKeys | null, name: string): Reason | null {
+  const extras = keys?.members.get(name)?.value?.extras;
+  const report = extras?.bid ?? extras?.candidacy;
+  if (report?.unfitCode === 'data_older' && report.unfit !== null)
+    return { code: 'told', as: report.unfitCode, text: report.unfit };
+  return replacedBecause(keys, name, { id: dataIdIn(keys, name), position: null });
+}
+
 /** PostgreSQL compares the names of synchronous standbys without case. */
-export function isSyncStandby(keys: Keys, name: string): boolean {
+function isListedStandby(keys: Keys, name: string): boolean {
   return standbysUnder(keys, syncLeaderIn(keys)).some((standby) => standby.toLowerCase() === name.toLowerCase());
 }
 
-/** Whether the key is readable and has exactly this value. */
+/** Whether the key is readable and makes exactly this promise. */
 export function syncSays(keys: Keys, { leader, standbys, quorum = 0 }: SyncState): boolean {
-  const state = stateIn(keys);
+  const state = syncStateIn(keys);
   return (
     state?.leader === leader &&
     (state.quorum ?? 0) === quorum &&
@@ -62,7 +99,7 @@ export function syncSays(keys: Keys, { leader, standbys, quorum = 0 }: SyncState
 
 /** Whether others may rely on this member to have every acknowledged commit. */
 export function mayBeReliedOn(keys: Keys, name: string): boolean {
-  return synchronyIn(keys).kind === 'unknown' || syncLeaderIn(keys) === name || isSyncStandby(keys, name);
+  return synchronyIn(keys).kind === 'unknown' || syncLeaderIn(keys) === name || isListedStandby(keys, name);
 }
 
 /** Why electing this member could lose a synchronous commit; null = it could not. After quorum commit it also needs votes. */
@@ -83,6 +120,7 @@ export function mayLackCommits(keys: ClusterKeys | null, config: DynamicConfig |
   }
 }
 
-function stateIn(keys: Keys): SyncState | null {
+/** The value of the key; null = it is missing, or not fully readable. */
+export function syncStateIn(keys: Keys): SyncState | null {
   return keys?.sync?.problem === null ? keys.sync.value : null;
 }

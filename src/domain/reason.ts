@@ -1,6 +1,7 @@
 import type { Cause, Say } from './reason-words/cause.ts';
 import { heldReasons } from './reason-words/held.ts';
 import { leaderReasons } from './reason-words/leader.ts';
+import { replacedDataReasons } from './reason-words/replaced-data.ts';
 import { serverReasons } from './reason-words/server.ts';
 import { slotReasons } from './reason-words/slots.ts';
 import { standbyReasons } from './reason-words/standbys.ts';
@@ -12,7 +13,14 @@ import { isRepeatedMessage } from '../base/repeated-message.ts';
  * JSON output, and people read `sentenceOf`. Each reason is defined once, in `reason-words/`. Codes are stable: a new meaning
  * gets a new code.
  */
-const words = { ...slotReasons, ...standbyReasons, ...heldReasons, ...leaderReasons, ...serverReasons };
+const words = {
+  ...slotReasons,
+  ...standbyReasons,
+  ...heldReasons,
+  ...leaderReasons,
+  ...replacedDataReasons,
+  ...serverReasons,
+};
 
 export type ReasonCode = keyof typeof words;
 type DataOf<K extends ReasonCode> = Parameters<(typeof words)[K]> extends [infer Data, ...unknown[]] ? Data : object;

@@ -1,11 +1,14 @@
 import { spawn } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
+import { outlookOf } from '../../src/cluster/outlook.ts';
+import { parseLsn } from '../../src/domain/lsn.ts';
+import { run } from '../sandbox/run.ts';
 import { timeoutMs } from '../support/cluster-state.ts';
-import { oneStandby, useCluster } from '../support/cluster.ts';
+import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
@@ -95,5 +98,95 @@ describe('ha: manage, synchronous_mode', { timeout: 4 * timeoutMs }, () => {
       backup.kill();
       await rm(folder, { recursive: true, force: true });
     }
+  });
+
+  const kill = (name: string) => Promise.all([cluster().member(name).agent.kill(), serverOf(name).kill()]);
+  const syncStatus = async (name: string): Promise<number> =>
+    (await fetch(`${cluster().member(name).agent.restUrl}/sync`, { method: 'HEAD' })).status;
+
+  /** Commits a row, and waits until the key `sync` lists a position after it for both members. */
+  async function commit(leader: string, id: number): Promise<void> {
+    await serverOf(leader).query(`insert into kept values (${id})`);
+    const [row] = await serverOf(leader).query<{ lsn: string }>('select pg_current_wal_flush_lsn()::text as lsn');
+    await eventually(
+      async () => {
+        const listed = [...((await cluster().read()).sync?.value?.data?.values() ?? [])];
+        if (listed.filter(({ position }) => position >= parseLsn(row!.lsn)!).length === 2) return true;
+        // A position at the edge of a page is not listed.
+        await serverOf(leader).query(`select pg_logical_emit_message(true, 'test', '')`);
+        return false;
+      },
+      { what: 'the key sync to list the commit', timeoutMs, intervalMs: 500 },
+    );
+  }
+
+  /** Waits until the member's final bid declines the election for this reason, and `status` agrees. */
+  async function untilRefused(name: string, code: string): Promise<void> {
+    await eventually(
+      async () => {
+        const keys = await cluster().read();
+        const bid = keys.members.get(name)?.value?.extras?.bid;
+        if (bid?.unfitCode !== code || bid.isProvisional) throw new Error(`its bid says: ${bid?.unfit ?? 'nothing'}`);
+        return outlookOf(keys).successor === null;
+      },
+      { what: `${name} to be refused`, timeoutMs: 2 * timeoutMs },
+    );
+    expect(await serverOf(name).isInRecovery()).toBe(true);
+  }
+
+  test('a standby that was set back to a snapshot does not lead before it is listed again', async () => {
+    const leader = (await cluster().read()).leader?.value ?? '';
+    const standby = [...cluster().members.keys()].find((name) => name !== leader)!;
+    const { dataDir } = serverOf(standby);
+    await cluster().member(standby).agent.start();
+    await untilWhole(cluster());
+    await commit(leader, 4);
+    await kill(standby);
+    await run('cp', ['-a', dataDir, `${dataDir}.snapshot`]);
+    await cluster().member(standby).agent.start();
+    await commit(leader, 5);
+
+    await kill(standby);
+    await kill(leader);
+    // The control file is overwritten in place, so that it stays the same file, as in a snapshot of the file system.
+    for (const name of await readdir(dataDir))
+      if (name !== 'global') await rm(join(dataDir, name), { recursive: true });
+    await run('cp', ['-a', `${dataDir}.snapshot/.`, dataDir]);
+    await cluster().member(standby).agent.start();
+    await untilRefused(standby, 'data_older');
+    await expect.poll(() => syncStatus(standby), { timeout: timeoutMs }).toBe(503);
+
+    await cluster().member(leader).agent.start();
+    expect(await untilWhole(cluster())).toBe(leader);
+    await commit(leader, 6);
+    await expect.poll(() => syncStatus(standby), { timeout: timeoutMs }).toBe(200);
+
+    // A crash of both costs the standby nothing.
+    await kill(standby);
+    await kill(leader);
+    await cluster().member(standby).agent.start();
+    await untilWhole(cluster(), [standby]);
+    expect(await serverOf(standby).query('select id from kept where id >= 4')).toHaveLength(3);
+  });
+
+  test('a former leader that comes back with a copy of its data leads only when an operator says so', async () => {
+    const leader = (await cluster().read()).leader?.value ?? '';
+    const { dataDir } = serverOf(leader);
+    await kill(leader);
+    await rename(dataDir, `${dataDir}.original`);
+    await run('cp', ['-a', `${dataDir}.original`, dataDir]);
+    await cluster().member(leader).agent.start();
+    await untilRefused(leader, 'data_replaced');
+
+    await slotkeeper(cluster().member(leader), 'failover', '--candidate', leader, '--force');
+    await untilWhole(cluster(), [leader]);
+    await eventually(
+      async () => {
+        const { sync, members } = await cluster().read();
+        const id = members.get(leader)?.value?.extras?.dataId;
+        return id !== undefined && sync?.value?.data?.get(leader)?.id === id;
+      },
+      { what: 'the key sync to list the copy', timeoutMs },
+    );
   });
 });

@@ -160,6 +160,7 @@ export class PgCluster {
 
 /** What a rewound or rebuilt server takes over from its source: the data directory without slots. */
 export function cloneData(server: PgServer, source: PgServer, oldestWal: Lsn): void {
+  server.dataId = `${server.name}/${++server.copies}`;
   server.branch = source.branch;
   server.received = source.position;
   server.replayed = source.position;

@@ -26,6 +26,9 @@ export class PgServer {
   panic: string | null = null;
   /** Counts starts: what was asked of an earlier run of the server is never answered. */
   starts = 0;
+  /** How often its data was created or copied, and what identifies the present data. */
+  copies = 0;
+  dataId = 'first';
   startedAtMs = 0;
   role: 'primary' | 'standby' = 'standby';
   branch: Branch;

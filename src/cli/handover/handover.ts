@@ -9,7 +9,7 @@ import {
   isPromotionOpen,
   withReason,
 } from '../../cluster/handover-refusal.ts';
-import { standbysUnder } from '../../cluster/sync.ts';
+import { isSyncStandby, standbysUnder } from '../../cluster/sync.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { encodeFailover } from '../../consul/codec/lead.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
@@ -106,7 +106,7 @@ function refuse(action: Action, request: FailoverRequest, keys: ClusterKeys): vo
     throw new UsageError('Cannot schedule switchover in the past');
   const why = impossibleBecause(request, keys, config);
   if (why === null) return;
-  const synchronous = standbysUnder(keys, leaderName(keys));
+  const synchronous = standbysUnder(keys, leaderName(keys)).filter((name) => isSyncStandby(keys, name));
   const isPassedOver =
     action === 'switchover' && candidate !== null && synchronous.length > 0 && !synchronous.includes(candidate);
   throw new Error(isPassedOver ? `${why}; only a synchronous standby can take over: ${synchronous.join(', ')}` : why);

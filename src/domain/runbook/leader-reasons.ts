@@ -1,13 +1,18 @@
 import type { leaderReasons } from '../reason-words/leader.ts';
+import type { replacedDataReasons } from '../reason-words/replaced-data.ts';
 import type { ProblemCode } from '../problem.ts';
 import type { Entry } from './entry.ts';
 
 const startFormer =
   'Start the agent of that member. If its machine is permanently lost, run `slotkeeper failover --candidate <member>`.';
+const restoreOriginal =
+  'Bring back a member with its original data. If none is left, run `slotkeeper failover --candidate <member>`, which may lose commits.';
 const noNeed = 'Another eligible member takes over.';
 
+type LeaderReasonCode = Exclude<keyof typeof leaderReasons | keyof typeof replacedDataReasons, ProblemCode>;
+
 /** What keeps a member from leading, or a leader from handing over (`ha: manage`). */
-export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderReasons, ProblemCode>, Entry>> = {
+export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   consul_unanswered: {
     means: 'The agent has just started, and Consul has not responded yet.',
     toDo: 'If this persists, check that the Consul agent on this host is running.',
@@ -207,6 +212,19 @@ export const leaderReasonEntries: Readonly<Record<Exclude<keyof typeof leaderRea
     means: 'Synchronous mode is on, and this member may lack acknowledged commits.',
     byItself: 'A synchronous member takes over.',
     toDo: 'If none is left, run `slotkeeper failover --candidate <member>`, which may lose commits.',
+  },
+  data_replaced: {
+    means:
+      'The data directory was restored or copied after the key `sync` listed it, so the member neither leads nor votes.',
+    byItself: 'Another listed member takes over. A leader lists this one again when it has caught up.',
+    toDo: restoreOriginal,
+  },
+  data_older: {
+    means:
+      'The member has less WAL than the key `sync` records for it, as after a restored snapshot, so it neither leads nor votes.',
+    byItself:
+      'A server that was only restarted qualifies again when it has replayed its WAL. Otherwise another listed member takes over.',
+    toDo: restoreOriginal,
   },
   sync_unreadable: {
     means: 'The key `sync` is missing or invalid, so it is unknown which standby has every commit.',

@@ -22,6 +22,8 @@ export const symptoms: readonly Symptom[] = [
       'lacks_data',
       'lags',
       'not_synchronous',
+      'data_replaced',
+      'data_older',
       'quorum_commit',
       'slots_required',
       'paused',

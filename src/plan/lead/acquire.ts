@@ -11,6 +11,7 @@ import { hold } from '../intent.ts';
 import { acquireLeader, rivalsOf } from '../leadership.ts';
 import { refusalOf } from '../refusal.ts';
 import { newestTimeline } from './leader-timelines.ts';
+import { replacedDataBecause } from './replaced-data.ts';
 import { ledSince } from './terms.ts';
 
 /**
@@ -31,7 +32,8 @@ export function cannotLeadOn(view: View): Reason | null {
   if (!isLeftUnfenced(view) && deposed !== null && (deposed.why === 'lease' || deposed.why === 'session')) {
     return { code: 'lease_over_stop_first' };
   }
-  const refusal = refusalOf(view) ?? ledElsewhere(view) ?? boundBecause(view) ?? unlistedBecause(view);
+  const refusal =
+    refusalOf(view) ?? ledElsewhere(view) ?? boundBecause(view) ?? unlistedBecause(view) ?? replacedDataBecause(view);
   if (refusal !== null) return refusal;
   const since = ledSince(view);
   if (since !== null) return { code: 'led_since', leader: since };

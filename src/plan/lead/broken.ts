@@ -9,6 +9,7 @@ import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { configOf, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { act, hold, type Intent } from '../intent.ts';
+import { replacedDataBecause } from './replaced-data.ts';
 
 /** A standstill must last this long even if `primary_start_timeout` is shorter: a crash is certain at once, a hang is not. */
 const standstillMs = 15_000;
@@ -29,8 +30,10 @@ export function planBrokenLeader(view: View): readonly Intent[] {
   return why !== null && !isPaused(view) && hasSuccessor(view) ? [giveUp(why)] : [];
 }
 
-/** Why a leader releases the key without having seen either its server or its data directory; null = it does not. */
+/** Why a leader releases the key: its data was replaced, or it can see neither its server nor its data; null = it does not. */
 export function abdicatesBecause(view: View): Reason | null {
+  const replaced = replacedDataBecause(view);
+  if (replaced !== null) return replaced;
   if (cannotCommit(view)) return gaveUpBecause(view);
   // The winner of an election cannot promote a server that it cannot query.
   const isUnpromoted = answeringServer(view.local)?.role === 'standby' && standbyClusterOf(view) === null;

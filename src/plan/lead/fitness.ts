@@ -10,6 +10,7 @@ import { isLockedOut, confirmedFault } from '../../view/health.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { dueRequest, isManualFailover } from '../../view/lead/handover.ts';
 import { mayWrite } from '../../view/lead/lease.ts';
+import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { unprovenWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
 import { configOf, freshLook, isPaused, logicalSlots } from '../../view/select.ts';
@@ -149,7 +150,7 @@ export function lacksBecause(view: View, look: ServerLook): Reason | null {
   if (left !== null) return look.timelineMayBeStale === true ? { code: 'own_timeline_unknown' } : left;
   const newest = newestTimeline(view.consul);
   if (checkTimeline && look.timeline < newest) return { code: 'old_timeline', timeline: look.timeline, newest };
-  return mayLackCommits(view.consul.keys, view.config, view.self.name);
+  return mayLackCommits(view.consul.keys, view.config, view.self.name) ?? ownDataReplaced(view);
 }
 
 /** Whether this data has WAL that a later leader did not build on. Leading with it would undo that leader's writes. */

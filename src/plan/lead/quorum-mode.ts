@@ -6,6 +6,7 @@ import type { DynamicConfig } from '../../domain/config.ts';
 import { namesToWaitFor } from '../../domain/synchronous.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
 import { possiblePromises, provenRule } from '../../view/lead/quorum-proof.ts';
+import { isReplacedStandby } from '../../view/lead/replaced-standbys.ts';
 import { freshLook } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { wantedStandbys, wantedVoters } from './sync-choice.ts';
@@ -62,6 +63,8 @@ function targetRule(view: View, config: DynamicConfig): CommitRule {
     : commitRule(Infinity, wantedStandbys(view, config, look));
   if (wanted.count > 0 || !synchronousModeStrict) return wanted;
   // Commits wait for the last standbys, so these can still elect a leader when they return.
-  const last = promise.names.filter((name) => keys?.members.get(name)?.value?.tags.nosync !== true);
+  const last = promise.names.filter(
+    (name) => keys?.members.get(name)?.value?.tags.nosync !== true && !isReplacedStandby(view, name),
+  );
   return commitRule(promise.count, last);
 }

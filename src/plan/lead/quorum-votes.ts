@@ -1,10 +1,11 @@
-import { covers, lacksVotes, walEndInRace, walEndOfPatroni } from '../../cluster/quorum.ts';
+import { lacksVotes, supportsCandidate, walEndInRace, walEndOfPatroni } from '../../cluster/quorum.ts';
 import { hasPatroni } from '../../domain/cluster.ts';
 import type { Bid, Vote } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { answeringServer } from '../../view/health.ts';
 import { isManualFailover } from '../../view/lead/handover.ts';
+import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { freshLook, holdsLeader, timesOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { refusalOf } from '../refusal.ts';
@@ -15,7 +16,10 @@ const ballotMs = 10_000;
 /** Why the bids do not allow this member to take the leader key after quorum commit; null = they do. */
 export function lacksQuorumOfBids(view: View, own: Bid): Reason | null {
   if (isManualFailover(view)) return null;
-  return lacksVotes(view.consul.keys, view.config, view.self.name, (voter) => covers(own, walEndInRace(voter)));
+  const { keys } = view.consul;
+  return lacksVotes(keys, view.config, view.self.name, (voter, name) =>
+    supportsCandidate(keys, name, walEndInRace(voter), own),
+  );
 }
 
 /**
@@ -30,11 +34,12 @@ export function lacksQuorumOfVotes(view: View): Reason | null {
   return lacksVotes(keys, view.config, view.self.name, (voter, name) => {
     if (look === null) return false;
     const own = { timeline: look.timeline, position: furthestOf(look) ?? 0n };
-    if (voter.extras !== null) return voter.extras.vote?.term === ballot.term && covers(own, voter.extras.vote);
+    if (voter.extras !== null)
+      return voter.extras.vote?.term === ballot.term && supportsCandidate(keys, name, voter.extras.vote, own);
     // A Patroni rewrites its key only after a change. If its session outlasts `ttl`, it has run a loop and found none.
     const isRewritten = (keys?.members.get(name)?.modifyIndex ?? 0) > ballot.term;
     const isCurrent = isRewritten || view.nowMs - ballot.sinceMs >= patroniMs(view);
-    return isCurrent && covers(own, walEndOfPatroni(voter));
+    return isCurrent && supportsCandidate(keys, name, walEndOfPatroni(voter), own);
   });
 }
 
@@ -44,11 +49,11 @@ export function lostBallot(view: View): Reason | null {
   return ballot !== null && view.nowMs - ballot.sinceMs >= ballotMs + patroniMs(view) ? lacksQuorumOfVotes(view) : null;
 }
 
-/** This member's vote in the open ballot. The position of another cluster's data proves nothing. */
+/** This member's vote in the open ballot. The position of another cluster's data, or of replaced data, proves nothing. */
 export function ownVote(view: View): Vote | null {
   const { ballot } = view.memory.lead;
   if (ballot?.end == null || holdsLeader(view) || refusalOf(view) !== null) return null;
-  return { term: ballot.term, ...ballot.end };
+  return ownDataReplaced(view, ballot.end.position) === null ? { term: ballot.term, ...ballot.end } : null;
 }
 
 function patroniMs(view: View): number {

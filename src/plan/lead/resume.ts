@@ -2,6 +2,7 @@ import { isTaggedOut } from '../../cluster/candidates.ts';
 import { lockedOutAfterMs, lockedOutMs, servingServer } from '../../view/health.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { hasLeaseLeft, leadingTerm, mayWrite } from '../../view/lead/lease.ts';
+import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { ledElsewhere } from '../../view/lead/takeover.ts';
 import { configOf, isPaused, sessionId } from '../../view/select.ts';
@@ -41,5 +42,5 @@ export function canResume(view: View): boolean {
   if (last?.leader !== view.self.name || last.term !== view.memory.lead.data.writtenUnder?.term) return false;
   const reached = view.local.health.probe?.recoveredLsn;
   const hasAll = reached !== undefined && reached >= (view.memory.lastStatus?.optime ?? 0n);
-  return hasAll && server.timeline >= newestTimeline(view.consul);
+  return hasAll && ownDataReplaced(view, reached) === null && server.timeline >= newestTimeline(view.consul);
 }

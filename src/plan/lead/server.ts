@@ -9,6 +9,7 @@ import { planComparison } from './comparison.ts';
 import { planFence, planLateStop } from './fence.ts';
 import { planRemoteLine } from './remote-line.ts';
 import { planRemoteSlots } from './remote-slots.ts';
+import { planReplacedPrimary } from './replaced-data.ts';
 import { planRequests } from './requests.ts';
 import { wantedServerPlan } from './server-plan.ts';
 import { serverStep } from './server-table.ts';
@@ -25,6 +26,8 @@ export function planServer(view: View): readonly Intent[] {
   const late = planLateStop(view);
   const fence = late.length > 0 ? late : planFence(view);
   if (fence.length > 0) return fence;
+  const replaced = planReplacedPrimary(view);
+  if (replaced.length > 0) return replaced;
   const broken = planBrokenLeader(view);
   if (broken.length > 0) return broken;
   const leadership = leadershipOf(view);

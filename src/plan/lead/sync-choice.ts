@@ -7,6 +7,7 @@ import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isOwnStream } from '../../view/lead/member-streams.ts';
 import { strangersNamed } from '../../view/lead/quorum-proof.ts';
+import { isReplacedStandby } from '../../view/lead/replaced-standbys.ts';
 import { isOvertaken, isSilent } from '../../view/lead/replies.ts';
 import { hasLastingAdvantage } from '../../view/lead/slot-advantages.ts';
 import type { View } from '../../view/view.ts';
@@ -95,7 +96,7 @@ function eligibleStandbys(view: View, config: DynamicConfig, look: ServerLook): 
   const streaming = look.replication.flatMap((row): readonly Standby[] => {
     const name = row.applicationName;
     const key = keys.members.get(name);
-    if (key?.session == null || key.value === null || key.value.tags.nosync) return [];
+    if (key?.session == null || key.value === null || key.value.tags.nosync || isReplacedStandby(view, name)) return [];
     if (row.state !== 'streaming' || !isOwnStream(memberStreams, row) || isSilent(view.memory.lead, name)) return [];
     return [
       {

@@ -5,6 +5,7 @@ import type { SyncState } from '../../domain/lead.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { namesToWaitFor, synchronousStandbys } from '../../domain/synchronous.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
+import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { isSilent } from '../../view/lead/replies.ts';
 import { isOutdated } from '../../view/restored.ts';
 import { freshLook, sessionId } from '../../view/select.ts';
@@ -14,6 +15,7 @@ import { act } from '../intent.ts';
 import { lockedOutSync } from './locked-out-sync.ts';
 import { nextPromise, plansQuorum, quorumNames } from './quorum-mode.ts';
 import { wantedStandbys } from './sync-choice.ts';
+import { isListedDataDue, withListedData } from './sync-data.ts';
 
 /**
  * The key `sync` in synchronous mode lists who may lead besides the leader. A standby is listed only while it is known to have
@@ -23,12 +25,14 @@ import { wantedStandbys } from './sync-choice.ts';
 export function planSync(view: View, config: DynamicConfig): readonly Intent[] {
   const session = sessionId(view.session);
   if (session === null || leadingTerm(view) === null) return [];
-  const wanted = wantedSync(view, config);
+  const names = wantedSync(view, config);
+  if (names === null) return [];
+  const wanted = withListedData(view, names);
   const index = view.consul.keys?.sync?.modifyIndex ?? 0;
-  const isSaid = wanted !== null && syncSays(view.consul.keys, wanted);
+  const isSaid = syncSays(view.consul.keys, wanted) && !isListedDataDue(view, wanted);
   // A new write over the same version makes sure that no earlier one can still succeed.
   const isSettled = view.memory.lead.syncAttempted === null && !isOutdated(view, 'sync');
-  if (wanted === null || (isSaid && isSettled) || isBeingWeakened(view.running, wanted)) return [];
+  if ((isSaid && isSettled) || isBeingWeakened(view.running, wanted)) return [];
   // With quorum commit Patroni writes the field also when it is 0.
   const sync = config.lead.quorumCommit === true ? { quorum: 0, ...wanted } : wanted;
   return [act({ kind: 'publish_sync', session, sync, index, settles: isSaid })];
@@ -46,7 +50,7 @@ function isBeingWeakened(running: View['running'], sync: SyncState): boolean {
 /** Whether this leader may be promoted: the key must name it alone. Nobody else has its commits until standbys are synchronous. */
 export function isSyncReady(view: View, config: DynamicConfig): boolean {
   if (!config.lead.synchronousMode) return true;
-  return syncSays(view.consul.keys, { leader: view.self.name, standbys: [] });
+  return syncSays(view.consul.keys, { leader: view.self.name, standbys: [] }) && ownDataReplaced(view) === null;
 }
 
 /** The next value of the key; null = it may stay as it is. */
@@ -61,7 +65,7 @@ function wantedSync(view: View, config: DynamicConfig): SyncState | null {
   const alone: SyncState = { leader: view.self.name, standbys: [] };
   const look = freshLook(view.local);
   if (look === null) return isOurs ? lockedOutSync(view, config) : alone;
-  if (look.role === 'standby' || !isOurs) return alone;
+  if (look.role === 'standby' || !isOurs || ownDataReplaced(view) !== null) return alone;
   if (plansQuorum(view, config)) return syncStateOf(view.self.name, nextPromise(view, config));
   const wanted = wantedStandbys(view, config, look);
   const isReady = (name: string): boolean => hasEveryCommit(view, look, name);

@@ -12,6 +12,7 @@ import { closedBecause } from '../../view/slots/positions.ts';
 import type { View, LocalView, Self, ConsulView } from '../../view/view.ts';
 import type { AnswerContext } from '../http/answer.ts';
 import { parseConfigDocument } from '../../domain/config-document.ts';
+import { ownDataReplaced } from '../../view/lead/own-data.ts';
 
 /** The result of a health check: `yes`, or the reason for a person who sees it fail. */
 export type HealthAnswer = { readonly kind: 'yes' } | { readonly kind: 'no'; readonly why: string };
@@ -126,6 +127,8 @@ export function isInQuorum(moment: AnswerContext): HealthAnswer {
 export function isInSyncKey({ turn: { view } }: AnswerContext): HealthAnswer {
   if (configOf(view)?.lead.synchronousMode === false) return no('synchronous_mode is off');
   if (view.consul.contact.kind !== 'good') return no('Consul does not answer, so the synchronous standbys are unknown');
+  const replaced = ownDataReplaced(view);
+  if (replaced !== null) return no(sentenceOf(replaced));
   return isSyncStandby(view.consul.keys, view.self.name)
     ? yes
     : no('this member is not listed as a synchronous standby');

@@ -1,6 +1,6 @@
 import { dueWallMs, requestIn, rollCallIn } from '../../cluster/handover.ts';
 import { primariesIn } from '../../cluster/members.ts';
-import { synchronyIn } from '../../cluster/sync.ts';
+import { synchronyIn, syncStateIn } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { FailoverRequest } from '../../domain/lead.ts';
 import { freshLook, holdsLeader } from '../select.ts';
@@ -57,9 +57,8 @@ export function replacedSyncAfter(view: View): ReplacedSync | null {
   const [synchrony, look, term] = [synchronyIn(view.consul.keys), freshLook(view.local), heldTerm(view)];
   if (look?.role !== 'standby' || term === null) return null;
   if (!('leader' in synchrony) || synchrony.leader === view.self.name) return view.memory.lead.replacedSync;
-  const { leader, standbys } = synchrony;
-  const state = { leader, standbys, ...(synchrony.kind === 'quorum' ? { quorum: synchrony.quorum } : {}) };
-  return { term, startedAtWallMs: look.startedAtWallMs, state };
+  const state = syncStateIn(view.consul.keys);
+  return state === null ? null : { term, startedAtWallMs: look.startedAtWallMs, state };
 }
 
 /** A handover is over when another primary runs, or when a new leader has no request left to complete. */

@@ -4,9 +4,14 @@ import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
 import { freshLook } from '../select.ts';
 import type { LeadMemory, View } from '../view.ts';
 import { isOwnStream } from './member-streams.ts';
+import { fellShortAfter } from './own-data.ts';
+import { replacedStandbysAfter } from './replaced-standbys.ts';
 import type { QuorumMemory, RuleProof } from './sync-memory.ts';
 
 type Streams = LeadMemory['memberStreams'];
+
+/** The shortest time between two writes of the key `sync` that only advance positions. */
+const refreshMs = 1_000;
 
 /** What the key `sync` may promise under this leader: its value as last read, then those of unanswered writes. */
 export function possiblePromises({ consul, self, memory }: View): readonly CommitRule[] {
@@ -25,16 +30,24 @@ export function provenRule(view: View): CommitRule | null {
 
 /** The memory after a poll that began at `startedAtMs`. */
 export function quorumAfter(view: View, look: ServerLook, startedAtMs: number, streams: Streams): QuorumMemory {
-  if (look.role !== 'primary') return { proof: null, isBreached: false };
+  const own = fellShortAfter(view, look);
+  if (look.role !== 'primary') return { proof: null, isBreached: false, ...own };
   const { quorum, configured } = view.memory.lead;
   const rule = parseCommitRule(look.settings.synchronousStandbyNames);
   const strangers = rule.names.reduce((sum, name) => sum + strangersNamed(look, streams, name), 0);
   const isProvable = rule.count > 0 && strangers === 0 && startedAtMs >= configured.atMs && isSettled(view, look);
-  const proof = isProvable ? proofAfter(view.memory.lead, look, rule) : null;
+  const replaced = replacedStandbysAfter(view, look, streams);
+  // What a standby confirmed before its data was replaced proves nothing.
+  const proof =
+    isProvable && !rule.names.some((name) => replaced.includes(name)) ? proofAfter(view.memory.lead, look, rule) : null;
   const enforced = commitRule(rule.count - strangers, rule.names);
   const isInDoubt = quorum.isBreached && proof?.isComplete !== true;
   const isBroken = (promise: CommitRule): boolean => promise.count > 0 && (isInDoubt || !implies(enforced, promise));
-  return { proof, isBreached: possiblePromises(view).some(isBroken) };
+  const refresh =
+    quorum.refresh !== undefined && view.nowMs - quorum.refresh.atMs < refreshMs
+      ? quorum.refresh
+      : { index: view.consul.keys?.sync?.modifyIndex ?? 0, atMs: view.nowMs };
+  return { proof, isBreached: possiblePromises(view).some(isBroken), replaced, refresh, ...own };
 }
 
 /** How many connections could acknowledge a commit under this member's name without being the member. */

@@ -25,11 +25,17 @@ export interface RuleProof {
   readonly isComplete: boolean;
 }
 
-/** What a primary knows about its commits under quorum commit. */
+/** What a primary knows about the promise of the key `sync`. */
 export interface QuorumMemory {
   readonly proof: RuleProof | null;
   /** A commit may have been acknowledged with fewer standbys than the key `sync` promises. */
   readonly isBreached: boolean;
+  /** The standbys that must leave the key, because their data was replaced. */
+  readonly replaced?: readonly string[];
+  /** The version of the key whose positions may be advanced, and since when. */
+  readonly refresh?: { readonly index: number; readonly atMs: number };
+  /** The server ran as a primary with WAL only up to `position`, although the key had `listed` for it. */
+  readonly fellShort?: { readonly listed: Lsn; readonly position: Lsn };
 }
 
 /** The vote on a member that has taken the leader key after quorum commit. */

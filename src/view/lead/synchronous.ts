@@ -5,6 +5,7 @@ import { namesWaitedFor, synchronousStandbys } from '../../domain/synchronous.ts
 import type { LeadMemory, View } from '../view.ts';
 import { isOwnStream } from './member-streams.ts';
 import { provenRule } from './quorum-proof.ts';
+import { replacedStandbysAfter } from './replaced-standbys.ts';
 
 /**
  * A standby that has just become synchronous may still lack commits that were acknowledged before. So the position at that moment
@@ -28,8 +29,10 @@ export function synchronousAfter(
   const proven = before === null ? promiseUnder(keys, self.name) : provenRule(view);
   if (proven !== null && proven.count === proven.names.length) for (const name of proven.names) known.set(name, 0n);
   const confirming = synchronousStandbys(look);
+  const replaced = replacedStandbysAfter(view, look, memberStreams);
   const after = new Map<string, Lsn | null>();
   for (const name of namesWaitedFor(look)) {
+    if (replaced.includes(name)) continue;
     const row = look.replication.find(({ applicationName }) => applicationName === name);
     // Another server streams under this member's name and confirms in its place. What the member itself lacks is not known.
     if (row !== undefined && !isOwnStream(memberStreams, row)) continue;

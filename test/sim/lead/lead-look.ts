@@ -10,7 +10,9 @@ export function withClients(look: ServerLook, host: Host, cluster: LeadCluster):
     closedToWriters: host.isClosed,
     synchronousStandbyNames: host.synchronousStandbyNames ?? '',
   };
-  return { ...look, settings, systemIdentifier: host.systemIdentifier, replication: clientsOf(host, cluster) };
+  // Every position of the simulator is durable.
+  const data = { dataId: host.server.dataId, ...(look.currentLsn === null ? {} : { flushedLsn: look.currentLsn }) };
+  return { ...look, ...data, settings, systemIdentifier: host.systemIdentifier, replication: clientsOf(host, cluster) };
 }
 
 export function clientsOf(host: Host, cluster: LeadCluster): readonly ReplicationClient[] {

@@ -41,6 +41,7 @@ import { livenessMutants } from './liveness-mutants.ts';
 import { noHarmMutants } from './no-harm-mutants.ts';
 import { pauseMutants } from './pause-mutants.ts';
 import { quorumMutants } from './quorum-mutants.ts';
+import { replacedMutants } from './replaced-mutants.ts';
 
 /** A rule that is broken on purpose: `finds` = what the checks then may find, in histories of the scene. */
 export interface LeadMutant {
@@ -418,4 +419,5 @@ export const leadMutants: readonly LeadMutant[] = [
   ...electionMutants,
   ...noHarmMutants,
   ...quorumMutants,
+  ...replacedMutants,
 ];

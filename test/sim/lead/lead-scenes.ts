@@ -8,6 +8,7 @@ import { noHarmScenes } from './no-harm-scenes.ts';
 import { outlookScenes } from './outlook-scenes.ts';
 import { pauseScenes } from './pause-scenes.ts';
 import { quorumScenes } from './quorum-scenes.ts';
+import { replacedScenes } from './replaced-scenes.ts';
 import { returnScenes } from './return-scenes.ts';
 import { ruleScenes } from './rule-scenes.ts';
 import { endSessions, leaderOf, once, othersThan, remove, setStream, synchronousStandbys } from './scene-moves.ts';
@@ -52,6 +53,7 @@ export const leadScenes = {
   ...electionScenes,
   ...noHarmScenes,
   ...quorumScenes,
+  ...replacedScenes,
 
   /** Its agent stands still for longer than any lease. */
   leaderFrozen: {

@@ -19,7 +19,8 @@ import {
   withConfig,
   withLead,
 } from '../../../support/lead.ts';
-import { actionsOf, after, kindsOf } from '../../../support/situations.ts';
+import { after, kindsOf } from '../../../support/situations.ts';
+import { newPromise } from '../../../support/sync-writes.ts';
 import { aKey, aMember, aPrimaryLook, nowMs, sessionOf } from '../../../support/turns.ts';
 
 const config = leadConfig({ synchronousMode: true, quorumCommit: true });
@@ -58,12 +59,11 @@ function leading(sync: SyncState, setting: string, streaming: readonly string[],
 const polled = (view: View, over: Partial<ServerLook> = {}): View =>
   after(view, [{ kind: 'look', startedAtMs: view.nowMs, look: { ...view.local.look!, ...over } }]);
 const settingOf = (view: View): string | null => withConfig(synchronousNames, view);
-const written = (view: View): SyncState | undefined => actionsOf(view, 'publish_sync')[0]?.sync;
 
 describe('the leader', () => {
   test('adds a standby to the key before it may acknowledge', () => {
     const view = leading(onlyBeta, 'ANY 1 (beta)', both.standbys);
-    expect([written(view), settingOf(view)]).toEqual([both, 'ANY 1 (beta)']);
+    expect([newPromise(view), settingOf(view)]).toEqual([both, 'ANY 1 (beta)']);
     expect(settingOf(leading(both, 'ANY 1 (beta)', both.standbys))).toBe('ANY 1 (beta,gamma)');
   });
 
@@ -72,21 +72,21 @@ describe('the leader', () => {
     const flushed = (from: View, flushLsn: bigint): View =>
       polled(from, { currentLsn: 0x9000n, replication: [{ ...view.local.look!.replication[0]!, flushLsn }] });
     const waiting = flushed(flushed(view, 0x5000n), 0x8000n);
-    expect(written(waiting)).toBeUndefined();
-    expect(written(flushed(waiting, 0x9000n))).toEqual(onlyBeta);
+    expect(newPromise(waiting)).toBeUndefined();
+    expect(newPromise(flushed(waiting, 0x9000n))).toEqual(onlyBeta);
   });
 
   test('withdraws the quorum when the setting or a second server undermines it', () => {
-    expect(written(polled(leading(both, 'ANY 1 (beta,gamma)', both.standbys)))).toBeUndefined();
-    expect(written(polled(leading(both, '', both.standbys)))?.standbys).toEqual([]);
-    expect(written(polled(leading(both, 'ANY 1 (beta,gamma)', [...both.standbys, 'BETA'])))?.standbys).toEqual([]);
+    expect(newPromise(polled(leading(both, 'ANY 1 (beta,gamma)', both.standbys)))).toBeUndefined();
+    expect(newPromise(polled(leading(both, '', both.standbys)))?.standbys).toEqual([]);
+    expect(newPromise(polled(leading(both, 'ANY 1 (beta,gamma)', [...both.standbys, 'BETA'])))?.standbys).toEqual([]);
   });
 
   test('keeps the last quorum in strict mode only', () => {
     const view = leading(both, 'ANY 1 (beta,gamma)', []);
     const strict = { ...view, config: leadConfig({ ...config.lead, synchronousModeStrict: true }) };
-    expect(written(view)?.standbys).toEqual([]);
-    expect([written(strict), settingOf(strict)]).toEqual([undefined, 'ANY 1 (beta,gamma)']);
+    expect(newPromise(view)?.standbys).toEqual([]);
+    expect([newPromise(strict), settingOf(strict)]).toEqual([undefined, 'ANY 1 (beta,gamma)']);
   });
 
   test('leaves out a standby that cannot be promoted', () => {

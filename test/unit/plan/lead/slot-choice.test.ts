@@ -8,7 +8,8 @@ import { priorityForPatroni } from '../../../../src/plan/lead/patroni-priority.t
 import { synchronousNames } from '../../../../src/plan/lead/sync-mode.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { leadConfig, managed, managedKeys, memberKeyOf, vacantKeys, withConfig } from '../../../support/lead.ts';
-import { actionsOf, after, statusKey } from '../../../support/situations.ts';
+import { after, statusKey } from '../../../support/situations.ts';
+import { newPromise } from '../../../support/sync-writes.ts';
 import { aKey, aMember, aPrimaryLook, aStatus } from '../../../support/turns.ts';
 
 const ready: Partial<Member> = {
@@ -64,7 +65,7 @@ describe('the synchronous standby', () => {
     const view = leader(keysWith(without, ready, ['beta']));
     expect(names(polled(view, 9_000))).toBe('1 ("beta")');
     expect(names(polled(view, 10_000))).toBe('2 ("beta","gamma")');
-    expect(actionsOf(polled(view, 10_000), 'publish_sync')).toEqual([]);
+    expect(newPromise(polled(view, 10_000))).toBeUndefined();
   });
 
   test('is not replaced for an advantage that was interrupted', () => {

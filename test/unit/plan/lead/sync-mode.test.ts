@@ -16,6 +16,7 @@ import {
   withLead,
 } from '../../../support/lead.ts';
 import { actionsOf, after, failed, kindsOf, later } from '../../../support/situations.ts';
+import { newPromise } from '../../../support/sync-writes.ts';
 import { aKey, aPrimaryLook, nowMs } from '../../../support/turns.ts';
 
 const on = leadConfig({ synchronousMode: true });
@@ -62,7 +63,7 @@ function alpha({
   });
 }
 const problemCodes = (view: View): readonly string[] => plan(view).problems.map(({ code }) => code);
-const published = (view: View): readonly string[] | undefined => actionsOf(view, 'publish_sync')[0]?.sync.standbys;
+const published = (view: View): readonly string[] | undefined => newPromise(view)?.standbys;
 const beta: SyncState = { leader: 'alpha', standbys: ['beta'] };
 
 describe('a standby becomes synchronous', () => {
