@@ -271,7 +271,8 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
         transact([{ verb: 'check-session', key: keys.initialize, session }], keys.initialize, signal);
       return done(owned().bootstrap(plan, mayOpen, signal));
     },
-    clone: ({ source, url, methods }, signal) => done(owned().clone(source, url, signal, methods)),
+    clone: ({ source, url, methods, isAskedFor }, signal) =>
+      done(owned().clone(source, url, signal, methods, isAskedFor)),
     restore_data: (_action, signal) => done(owned().restore(signal)),
     bring_slots: ({ request }, signal) => owned().bringSlots(request, signal),
     end_copy: () => {

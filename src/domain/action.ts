@@ -167,8 +167,11 @@ export interface ActionKinds {
 
   /** Runs initdb or a custom method, as the agent's file says. Ends with a running primary if `initialize` is still locked. */
   bootstrap: { fields: { session: string; plan: ServerPlan }; result: null };
-  /** Copies `source`, or uses `methods` (replica methods; empty = those of the agent's file). No server runs afterwards. */
-  clone: { fields: { source: DataSource; url: string; methods: readonly string[] }; result: null };
+  /**
+   * Copies `source`, or uses `methods` (replica methods; empty = those of the agent's file). No server runs afterwards.
+   * `isAskedFor`: by `reinit`.
+   */
+  clone: { fields: { source: DataSource; url: string; methods: readonly string[]; isAskedFor?: true }; result: null };
   /** Restores the data from a backup, with the replica methods that need no running server. No server runs afterwards. */
   restore_data: { fields: object; result: null };
   /** Puts slots into data that was never started. The first start reads them, so they need no restart. */

@@ -328,6 +328,14 @@ export const storedFiles = {
     format: 'postgres',
     contents: 'a file from the archive, while it is read',
   },
+  // Its name keeps pg_rewind from copying it.
+  volumeOwner: {
+    name: 'pgsql_tmp.slotkeeper.owner.',
+    followedBy: '<directory>',
+    place: 'wal',
+    format: 'text',
+    contents: 'the member and cluster that a WAL volume belongs to; also in each tablespace',
+  },
   environment: {
     name: '.slotkeeper-surroundings',
     place: 'side',

@@ -105,6 +105,9 @@ export function mayStart(view: View, action: Action): StartAnswer {
   if (view.running.has(lane) || isUnconfirmed(view, lane)) return { kind: 'silent' };
   const failure = view.failures.get(keyOf(action));
   if (failure === undefined) return { kind: 'pass' };
+  // An operator's `reinit` may be the remedy for the failure.
+  const askedAtMs = action.kind === 'clone' ? view.memory.requests.reinitialize?.sinceMs : undefined;
+  if (askedAtMs !== undefined && failure.lastAtMs < askedAtMs) return { kind: 'pass' };
   const fraction = fractionOf(`${view.self.name} ${keyOf(action)} ${failure.count}`);
   const nextMs = failure.lastAtMs + backoffMs(backoffOf[action.kind], failure.count, fraction);
   if (view.nowMs >= nextMs) return { kind: 'pass' };

@@ -7,6 +7,7 @@ import { type ConnectOptions, type Connection, connect, type KnownServer } from 
 import { createSlotKeeper } from './backup/slot-keeper.ts';
 import { dataDirectory, historyFileName } from './files/data-directory.ts';
 import { createFileCopy } from './copy/file-copy.ts';
+import { keepOwnerRecorded } from './data/volumes.ts';
 import { emptyLedger, readLedgerFile, withPlacedSlots, writeLedgerFile, type PlacedSlot } from './files/ledger.ts';
 import { newerFilesOf } from './files/newer-files.ts';
 import { boundLog } from './files/server-log.ts';
@@ -110,6 +111,10 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   const keeper = directory === null || report === null ? null : createSlotKeeper({ directory, clock, ask, report });
   const checkLog =
     directory === null || report === null ? null : boundLog(join(directory.root, storedFiles.log.name), clock);
+  const checkOwner =
+    directory === null || report === null || settings.isManaged !== true
+      ? null
+      : keepOwnerRecorded(directory, member, clock);
   // Like the notes, this writes files, which `plan` and `doctor` must not do.
   const mappings =
     directory === null || report === null
@@ -176,6 +181,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       const { row, seen } = await lookWithFiles(signal);
       systemIdentifier = row.systemIdentifier;
       await fileCopy.sawServerRunning();
+      checkOwner?.();
       keeper?.saw(row);
       advancer.saw(row);
       const timeline = primaryTimeline(row);

@@ -24,6 +24,7 @@ import { rewindData } from './rebuild/rewind.ts';
 import { restartServer } from './server/restart.ts';
 import { promoteServer, startServer, stopServer } from './server/run-server.ts';
 import { keptConfig } from './data/kept-layout.ts';
+import { recordOwner } from './data/volumes.ts';
 import { readSavedConfig, writeSavedConfig } from './files/saved-config.ts';
 import { serverUserOf } from './files/server-user.ts';
 import { configOptions } from './conf/server-conf.ts';
@@ -87,6 +88,8 @@ export function createManagedServer(
       working = (await readWorkingSettings(work)) ?? working;
       await act({ ...work, measureBy: meter.measureBy }, AbortSignal.any([signal, ending.signal]));
       if (working !== null) await writeWorkingSettings(work, working);
+      // The data is complete even if this fails, and it is repeated while the server runs.
+      await recordOwner(place.directory, settings.member, settings.clock).catch(() => undefined);
     });
   };
 
@@ -108,9 +111,9 @@ export function createManagedServer(
         bootstrapServer({ ...work, measureBy }, plan, mayOpen, limited),
       );
     },
-    clone: (source, url, signal, methods = []) =>
+    clone: (source, url, signal, names = [], isAskedFor = false) =>
       copying('copy the data', signal, async (work, limited) =>
-        cloneData(work, await checkedSource(work, source, limited), url, methods, limited),
+        cloneData(work, await checkedSource(work, source, limited), url, { names, isAskedFor }, limited),
       ),
     restore: (signal) => copying('restore the data', signal, restoreData),
     bringSlots: (request, signal) =>

@@ -56,6 +56,7 @@ const unprefixed = [
   'data/postgresql.conf.slotkeeper-check',
 ];
 const inWal = [
+  'data/pg_wal/pgsql_tmp.slotkeeper.owner.pg_wal',
   'data/pg_wal/slotkeeper.kept/000000010000000000000001',
   'data/pg_wal/xlogtemp.slotkeeper',
   'data/pg_wal/xlogtemp.slotkeeper.000000010000000000000001',
@@ -133,7 +134,11 @@ async function deletedBy(
 describe('the table of stored files', () => {
   test('has exactly these names, each once', () => {
     const examples = (path: string): string =>
-      path.replace('*', 'pg_hba.conf').replace('<segment>', '000000010000000000000001').replace(/-N$/, '-1');
+      path
+        .replace('*', 'pg_hba.conf')
+        .replace('<segment>', '000000010000000000000001')
+        .replace('<directory>', 'pg_wal')
+        .replace(/-N$/, '-1');
     const declared = allStoredFiles.flatMap((file) =>
       ['', ...Object.values(file.endings ?? {})].map((ending) => examples(pathOf(file, 'data')) + ending),
     );

@@ -116,5 +116,6 @@ function creationKind(view: View): 'clone' | 'bootstrap' {
 function planClone(view: View): readonly Intent[] {
   const source = cloneSource(view);
   if (source === null) return [hold('server', { code: 'leader_server_awaited' })];
-  return [act({ kind: 'clone', ...source, methods: [] })];
+  const asked = view.memory.requests.reinitialize === null ? {} : { isAskedFor: true as const };
+  return [act({ kind: 'clone', ...source, methods: [], ...asked })];
 }

@@ -8,7 +8,7 @@ import { inEnglish, programFile, runProgram } from '../control/program.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../files/recovery-signal.ts';
 import { readLastTerm } from '../files/term-file.ts';
 import { unfinishedWork } from './unfinished.ts';
-import { contentsOf } from '../files/data-entries.ts';
+import { contentsOf, fixedEntries } from '../files/data-entries.ts';
 import { historyOf } from '../wal/timeline-history.ts';
 
 /** What the data directory contains. Throws when this cannot be determined, which must never be taken for an empty directory. */
@@ -20,7 +20,9 @@ export async function inspect(work: ManagedContext, signal: AbortSignal): Promis
   const unfinished = await unfinishedWork(place);
   if (unfinished !== null) return { kind: 'unfinished', what: unfinished };
   const contents = await contentsOf(directory.root);
-  if (contents.length === 0) return { kind: 'empty' };
+  // A WAL volume that has outlived the data is left to the copy, which checks whose it is.
+  const isOnlyWal = contents.join() === 'pg_wal' && (await fixedEntries(directory.root)).has('pg_wal');
+  if (contents.length === 0 || isOnlyWal) return { kind: 'empty' };
   const major = await majorOnDisk(directory);
   if (major === null) return { kind: 'foreign', what: contents.slice(0, 3).map(shorten).join(', ') };
   const control = await controlData(work, signal);

@@ -11,11 +11,14 @@ import { isTablespace, leadsToData, linksIn } from '../files/links.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
 import { serverShell } from '../control/server-shell.ts';
+import { controlData } from './inspect.ts';
 import { moveContents } from './staging.ts';
 
 const name = z.string().refine((path) => path.split('/').every((part) => !['', '.', '..'].includes(part)));
 const schema = z.object({
   major: z.number().nullable(),
+  /** The system identifiers of the replaced data and of its copy; absent or empty = not known. */
+  identifiers: z.array(z.string()).readonly().optional(),
   mode: z.number(),
   gid: z.number(),
   links: z.array(z.object({ name, text: z.string(), target: z.string() })).readonly(),
@@ -35,14 +38,26 @@ export async function layoutOnDisk(work: ManagedContext): Promise<KeptLayout> {
 }
 
 export async function keepLayout(work: ManagedContext): Promise<KeptLayout> {
-  const layout = await layoutOnDisk(work);
+  const layout = { ...(await layoutOnDisk(work)), identifiers: await identifiersOnDisk(work) };
+  await writeLayout(work, layout);
+  return layout;
+}
+
+/** Empty = the control file is missing or damaged. pg_controldata verifies its checksum. */
+export function identifiersOnDisk(work: ManagedContext): Promise<readonly string[]> {
+  return controlData(work, new AbortController().signal).then(
+    ({ systemIdentifier }) => [systemIdentifier],
+    () => [],
+  );
+}
+
+export async function writeLayout(work: ManagedContext, layout: KeptLayout): Promise<void> {
   await replaceStored(
     'layout',
     work.place.keptLayout,
     JSON.stringify(stamped('layout', layout)),
     privateOwnership(work.user),
   );
-  return layout;
 }
 
 /** Null = no replacement is under way. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { describeError } from '../../base/errors.ts';
-import type { Upstream } from '../../domain/lead.ts';
+import type { DataSource } from '../../domain/source.ts';
 import { methodName, needsNoLeader, type ReplicaMethod } from '../../domain/server-commands.ts';
 import { removeTree } from '../files/durable-file.ts';
 import { ServerError } from '../port.ts';
@@ -20,22 +20,33 @@ import { asUnfinished, endLeftProgram } from '../data/unfinished.ts';
 import { conninfoOf, replicationRole } from '../conf/upstream-conf.ts';
 import { freeBytesAt } from '../files/free-space.ts';
 import { pause } from '../control/pause.ts';
-import { forgetLayout, type KeptLayout, keptLayout, restoreLayout } from '../data/kept-layout.ts';
-import { layoutOptions } from './layout-options.ts';
+import {
+  forgetLayout,
+  type KeptLayout,
+  keptLayout,
+  layoutOnDisk,
+  restoreLayout,
+  writeLayout,
+} from '../data/kept-layout.ts';
+import { destinationsOf, layoutOptions, volumesAt } from './layout-options.ts';
+import { clearLeftovers, mountedWal, type Replacement } from './leftovers.ts';
+import { expectOwnVolumes, installedMajor } from './own-volumes.ts';
+import { contentsOf } from '../files/data-entries.ts';
+import type { ProgramOption } from '../managed-settings.ts';
 import { withEmptyDirectories } from '../data/staging.ts';
 import { parseUrl } from '../../domain/url.ts';
 import { isDeletedAfterCopy } from '../../domain/stored-files.ts';
 import { namesIn } from '../files/data-directory.ts';
 
 /**
- * Copies the data of `source` by the first method that succeeds: of those in `names`, or of all if it is empty. The
+ * Copies the data of `source` by the first method that succeeds: of those that are named, or else of all. The
  * source's own slotkeeper files are left out.
  */
 export async function cloneData(
   work: ManagedContext,
-  source: Upstream,
+  source: DataSource,
   url: string,
-  names: readonly string[],
+  { names, isAskedFor }: { readonly names: readonly string[]; readonly isAskedFor: boolean },
   signal: AbortSignal,
 ): Promise<void> {
   const { settings } = work;
@@ -45,7 +56,7 @@ export async function cloneData(
   await copyByFirst(
     work,
     methodsNamed(settings, names),
-    { connstring, address },
+    { connstring, address, systemIdentifier: source.expected?.systemIdentifier, isAskedFor },
     `copy the data of ${source.member}`,
     signal,
   );
@@ -54,22 +65,37 @@ export async function cloneData(
 /** Restores the data from a backup, by the first method that succeeds and needs no running server. */
 export async function restoreData(work: ManagedContext, signal: AbortSignal): Promise<void> {
   const methods = work.settings.replicaMethods.filter(needsNoLeader);
-  await copyByFirst(work, methods, { connstring: '', address: null }, 'restore the data', signal);
+  await copyByFirst(
+    work,
+    methods,
+    { connstring: '', address: null, systemIdentifier: undefined, isAskedFor: false },
+    'restore the data',
+    signal,
+  );
 }
 
 async function copyByFirst(
   work: ManagedContext,
   methods: readonly ReplicaMethod[],
-  source: Pick<Copying, 'connstring' | 'address'>,
+  source: Pick<Copying, 'connstring' | 'address' | keyof Replacement>,
   what: string,
   signal: AbortSignal,
 ): Promise<void> {
   const { place, user, settings } = work;
   await endLeftProgram(place, settings.clock);
   const wasMissing = await makeDataDirectory(work);
+  if ((await contentsOf(place.directory.root)).join() === 'pg_wal')
+    await clearLeftovers(work, await mountedWal(work), source);
   // Also for a method with `keep_data`: if it fails, the directory is emptied.
   await expectEmpty(work);
   const layout = await keptLayout(work);
+  if (layout !== null) {
+    await expectOwnVolumes(work);
+    // What a failed attempt leaves in the volumes has the source's identifier.
+    const { systemIdentifier } = source;
+    const identifiers = systemIdentifier === undefined ? [] : [...(layout.identifiers ?? []), systemIdentifier];
+    await writeLayout(work, { ...layout, identifiers: [...new Set(identifiers)] });
+  }
   await writePgpass(work);
   await asUnfinished(place, user, 'clone', async (pidFile) => {
     const failures: string[] = [];
@@ -103,7 +129,7 @@ export async function removeOwnFiles(work: ManagedContext): Promise<void> {
 /** A fast copy writes about this much between two checks of the free space. */
 const fullBelowBytes = 128 * 2 ** 20;
 
-interface Copying {
+interface Copying extends Replacement {
   /** How to connect to the server that is copied; empty = there is none. */
   readonly connstring: string;
   readonly address: Address | null;
@@ -117,9 +143,10 @@ interface Copying {
 async function copyBy(
   work: ManagedContext,
   method: ReplicaMethod,
-  { connstring, address, layout, wasMissing, pidFile }: Copying,
+  copying: Copying,
   signal: AbortSignal,
 ): Promise<void> {
+  const { connstring, address, wasMissing, pidFile } = copying;
   if (method.kind === 'command') {
     if (!method.keepData) await clearData(work);
     if (address === null) measureRestore(work);
@@ -130,10 +157,7 @@ async function copyBy(
   }
   await clearData(work);
   const backup = async (): Promise<void> => {
-    const options =
-      layout === null || address === null
-        ? method.options
-        : await layoutOptions(work, layout, address, method.options, signal);
+    const options = [...(await makeRoom(work, copying, method.options, signal)), ...method.options];
     await withEmptyDirectories(work, options, (all) => runBaseBackup(work, all, connstring, pidFile, signal));
   };
   // pg_basebackup deletes its files when it fails, so a full disk shows only while it runs.
@@ -154,6 +178,28 @@ async function copyBy(
       await backup();
     });
   await syncData(work, pidFile, signal);
+}
+
+/** Empties the folders for WAL and tablespaces; resolves to the options that send pg_basebackup there. */
+async function makeRoom(
+  work: ManagedContext,
+  copying: Copying,
+  given: readonly ProgramOption[],
+  signal: AbortSignal,
+): Promise<readonly ProgramOption[]> {
+  if (copying.address === null) return [];
+  const kept = await keptLayout(work);
+  const destinations = await destinationsOf(work, kept?.links ?? [], copying.address, given, signal);
+  await clearLeftovers(work, await volumesAt(work, destinations), copying);
+  const { tablespaces } = destinations;
+  if (tablespaces.length > 0) {
+    // A failed pg_basebackup deletes its links but not its tablespaces. This lets the next attempt find them.
+    const layout = kept ?? (await layoutOnDisk(work));
+    const others = layout.links.filter(({ name }) => !tablespaces.some((one) => one.name === name));
+    const links = [...others, ...tablespaces.map(({ name, text, target }) => ({ name, text, target }))];
+    await writeLayout(work, { ...layout, major: await installedMajor(work), links });
+  }
+  return layoutOptions(work, destinations);
 }
 
 async function runBaseBackup(

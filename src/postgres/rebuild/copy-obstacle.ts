@@ -1,21 +1,25 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describeError } from '../../base/errors.ts';
-import type { Upstream } from '../../domain/lead.ts';
 import type { DataSource } from '../../domain/source.ts';
 import { checkedSource } from '../remote/checked-source.ts';
 import { refuseNewerFiles } from '../files/newer-files.ts';
 import { mayWriteIn } from '../files/side-files.ts';
 import { lostAndFound, contentsOf } from '../files/data-entries.ts';
 import { expectRemovable } from './empty-directory.ts';
-import { layoutOnDisk } from '../data/kept-layout.ts';
+import { destinationsOf, volumesAt } from './layout-options.ts';
+import { leftoversIn, mountedWal } from './leftovers.ts';
+import { linkedVolumes } from './own-volumes.ts';
+import { isSameFile } from '../../process/same-file.ts';
+import type { Volume } from '../data/volumes.ts';
+import { keptLayout, layoutOnDisk } from '../data/kept-layout.ts';
 import { keyPasswordEnvironment } from '../conf/key-password.ts';
-import { leadsToData } from '../files/links.ts';
+import { leadsToData, linksIn } from '../files/links.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { writePgpass } from '../conf/pgpass.ts';
 import { inEnglish, programFile, runProgram } from '../control/program.ts';
 import { serverShell } from '../control/server-shell.ts';
-import type { ReplicaMethod } from '../managed-settings.ts';
+import type { ProgramOption, ReplicaMethod } from '../managed-settings.ts';
 import { conninfoOf, replicationRole } from '../conf/upstream-conf.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
 
@@ -28,7 +32,7 @@ export async function copyObstacle(
   let source: DataSource;
   try {
     await refuseNewerFiles(work.place.directory);
-    await expectWritable(work, signal);
+    await expectWritable(work, given.expected?.systemIdentifier, signal);
     source = await checkedSource(work, given, signal);
   } catch (error) {
     return describeError(error);
@@ -42,13 +46,20 @@ export async function copyObstacle(
   return `no replica method can copy ${source.member}: ${obstacles.join('; ')}`;
 }
 
-async function expectWritable(work: ManagedContext, signal: AbortSignal): Promise<void> {
+async function expectWritable(
+  work: ManagedContext,
+  systemIdentifier: string | undefined,
+  signal: AbortSignal,
+): Promise<void> {
   const { directory, unfinished } = work.place;
   if (!(await mayWriteIn(dirname(unfinished), work.user))) throw new Error(`${dirname(unfinished)} is not writable`);
   await work.alone(() => writePgpass(work));
   if (!existsSync(directory.root)) return;
-  const isForeign = (await majorOnDisk(directory)) === null && (await contentsOf(directory.root)).length > 0;
+  const hasData = (await majorOnDisk(directory)) !== null;
+  const mounted = await mountedWal(work);
+  const isForeign = !hasData && (await contentsOf(directory.root)).some((name) => name !== mounted[0]?.name);
   if (isForeign && !existsSync(unfinished)) throw new Error(`${directory.root} is not empty and has no PG_VERSION`);
+  if (!hasData && !existsSync(unfinished)) await leftoversIn(work, mounted, systemIdentifier);
   const isMovable = await expectRemovable(work);
   const targets = (await layoutOnDisk(work)).links.filter(leadsToData).map(({ target }) => target);
   const print = 'for folder; do [ -w "$folder" ] || [ ! -e "$folder" ] || echo "$folder"; done';
@@ -61,7 +72,7 @@ async function expectWritable(work: ManagedContext, signal: AbortSignal): Promis
 async function expectUsable(
   work: ManagedContext,
   method: ReplicaMethod,
-  source: Upstream,
+  source: DataSource,
   signal: AbortSignal,
 ): Promise<void> {
   const { settings } = work;
@@ -69,6 +80,7 @@ async function expectUsable(
     (await serverShell(work, 'if [ -x "$(command -v "$1")" ]; then echo found; fi', [file], signal)) !== '';
   const file = method.kind === 'command' ? method.command[0] : programFile(settings, 'pg_basebackup');
   if (!(await isInstalled(file))) throw new Error(`${file} is missing or not executable`);
+  if (method.kind === 'basebackup') await expectRoom(work, method.options, source, signal);
   // psql logs in exactly as pg_basebackup does, with libpq's rules for TLS and Kerberos.
   const psql = join(settings.binDir ?? '', 'psql');
   if (method.kind === 'command' || !(await isInstalled(psql))) return;
@@ -76,4 +88,22 @@ async function expectUsable(
   const environment = { ...inEnglish, ...(await keyPasswordEnvironment(work, 'replication')) };
   const args = ['-Xw', '-c', 'IDENTIFY_SYSTEM', '-d', conninfo];
   await runProgram({ file: psql, args, user: work.user, environment }, settings.clock, signal);
+}
+
+/** Throws if files that neither the removal nor the copy may delete are where the copy puts WAL or a tablespace. */
+async function expectRoom(
+  work: ManagedContext,
+  options: readonly ProgramOption[],
+  { host, port, expected }: DataSource,
+  signal: AbortSignal,
+): Promise<void> {
+  const links = [...(await linksIn(work.place.directory.root)), ...((await keptLayout(work))?.links ?? [])];
+  const address = { host, port, database: work.settings.address.database };
+  const own = await linkedVolumes(work);
+  const others: Volume[] = [];
+  for (const volume of await volumesAt(work, await destinationsOf(work, links, address, options, signal))) {
+    const areSame = await Promise.all(own.map(({ path }) => isSameFile(path, volume.path).catch(() => false)));
+    if (!areSame.includes(true)) others.push(volume);
+  }
+  await leftoversIn(work, others, expected?.systemIdentifier);
 }

@@ -24,10 +24,12 @@ import { contentsOf, fixedEntries, isDataFolder, isDataIn, mountsBelow } from '.
 import { keepLayout, keptLayout } from '../data/kept-layout.ts';
 import { isTablespace, leadsToData, linksIn } from '../files/links.ts';
 import { rescueWal } from '../data/pending-wal.ts';
-import { programFile } from '../control/program.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
 import { serverShell } from '../control/server-shell.ts';
 import { dropLostAndFound } from '../data/staging.ts';
+import { isTablespaceVolume, ownerPath, type Volume } from '../data/volumes.ts';
+import { findServer, isPrivate } from '../files/server-processes.ts';
+import { expectOwnVolumes, linkedVolumes } from './own-volumes.ts';
 
 /**
  * Removes the data. What an unfinished bootstrap or copy has left is deleted. Anything else is moved aside, because it
@@ -45,6 +47,8 @@ export async function removeData(
   await expectNoServer(work, unfinished);
   const root = await realRoot(work);
   if (root === null) return unmark(place);
+  // The marker is about a path, and a link may lead to another server's data by now.
+  if (unfinished !== null && (await linkTarget(place.directory.root)) !== null) await expectOnlyUnfinished(work);
   const isMovable = await expectRemovable(work);
   if (unfinished === null && (await contentsOf(root)).length > 0) {
     if ((await majorOnDisk(place.directory)) === null) throw new Error(`${root} is not a data directory`);
@@ -71,8 +75,10 @@ export async function removeData(
   await unmark(place);
 }
 
-/** Throws if the data could be removed only in part. Resolves to whether the directory may be moved as a whole. */
-export async function expectRemovable({ place, user }: ManagedContext): Promise<boolean> {
+/** Throws if the data could be removed only in part, or with another server's. Resolves to whether the directory may be moved as a whole. */
+export async function expectRemovable(work: ManagedContext): Promise<boolean> {
+  const { place, user } = work;
+  await expectOwnVolumes(work);
   const root = await realpath(place.directory.root);
   const mounts = await mountsBelow(root);
   const deep = mounts.find((path) => path.includes('/') && isDataFolder(path.split('/')[0] ?? ''));
@@ -83,8 +89,13 @@ export async function expectRemovable({ place, user }: ManagedContext): Promise<
 }
 
 /** An unfinished bootstrap may have left a server that nobody else uses: it is stopped. */
-async function expectNoServer({ place, settings }: ManagedContext, unfinished: UnfinishedWork | null): Promise<void> {
-  if (unfinished === 'bootstrap') await stopImmediately(place.directory, settings.clock);
+async function expectNoServer(work: ManagedContext, unfinished: UnfinishedWork | null): Promise<void> {
+  const { place, settings } = work;
+  if (unfinished === 'bootstrap') {
+    const { postmaster } = await findServer(place.directory.root);
+    if (postmaster !== null && !isPrivate(postmaster)) await expectOnlyUnfinished(work);
+    await stopImmediately(place.directory, settings.clock);
+  }
   const pid = await postmasterPid(place.directory);
   if (pid !== null) throw new ServerError(`remove the data: process ${pid} is using it`, 'other', null);
 }
@@ -168,28 +179,22 @@ export async function giveUpAside(work: ManagedContext): Promise<boolean> {
 
 /** Deletes the contents, also those of tablespaces and of a pg_wal elsewhere. The directory itself stays: it may be a mount point. */
 async function deleteAll(work: ManagedContext, root: string): Promise<void> {
-  const kept = await keptLayout(work);
-  const major = (await majorOnDisk(work.place.directory)) ?? kept?.major ?? null;
-  // An interrupted copy may have filled those directories without having created the links.
-  for (const link of [...(await linksIn(root)), ...(kept?.links ?? [])].filter(leadsToData)) {
-    if (!isTablespace(link)) {
-      await deleteIn(work, link.target, (name) => isDataIn(link.name, name));
-      continue;
-    }
-    // Servers of other versions may have their own directories there.
-    const prefix = `PG_${major ?? (await installedMajor(work))}_`;
-    await deleteIn(work, link.target, (name) => name === storedFiles.staging.name || name.startsWith(prefix));
-  }
+  await expectOwnVolumes(work);
+  for (const volume of await linkedVolumes(work)) await clearVolume(work, volume);
+  for (const { target } of [...(await linksIn(root)), ...((await keptLayout(work))?.links ?? [])].filter(isTablespace))
+    await deleteIn(work, target, (name) => name === storedFiles.staging.name);
   const fixed = await fixedEntries(root);
-  for (const folder of [...fixed].filter(isDataFolder))
-    await deleteIn(work, join(root, folder), (name) => isDataIn(folder, name));
   for (const name of await namesIn(root)) if (!fixed.has(name)) await removeTree(join(root, name));
   await syncDirectory(root);
 }
 
-async function installedMajor(work: ManagedContext): Promise<string> {
-  const version = await serverShell(work, '"$1" --version', [programFile(work.settings, 'postgres')]);
-  return /\) (\d+)/.exec(version)?.[1] ?? '';
+/** Deletes the data in a volume. Its owner's record goes last, so that an interrupted removal can be resumed. */
+export async function clearVolume(work: ManagedContext, volume: Volume): Promise<void> {
+  const record = ownerPath(volume);
+  const isData = (name: string): boolean =>
+    isTablespaceVolume(volume) ? name === volume.name : isDataIn(volume.name, name);
+  await deleteIn(work, volume.folder, (name) => isData(name) && name !== basename(record));
+  await deleteIn(work, volume.folder, (name) => name === basename(record));
 }
 
 const namesPerCommand = 500;

@@ -1,39 +1,71 @@
-import { basename } from 'node:path';
+import { isAbsolute, resolve } from 'node:path';
 import { connect } from '../connection/client.ts';
 import type { Address, Credentials } from '../settings.ts';
 import { tablespaceLocations } from '../sql/tablespace-locations.ts';
-import type { KeptLayout } from '../data/kept-layout.ts';
-import { isTablespace } from '../files/links.ts';
+import type { Link } from '../files/links.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import type { ProgramOption } from '../managed-settings.ts';
 import { roomIn } from '../data/staging.ts';
+import { tablespaceVolumes, type Volume, wholeVolume } from '../data/volumes.ts';
 import { replicationRole } from '../conf/upstream-conf.ts';
+import { installedMajor } from './own-volumes.ts';
 
-/** The options of pg_basebackup that put WAL and tablespaces where they were. The operator's own (`given`) take precedence. */
-export async function layoutOptions(
+/** Where a base backup puts what is outside the data directory. */
+export interface Destinations {
+  /** Null = in the data directory. */
+  readonly wal: string | null;
+  /** `location`: the directory on the source. */
+  readonly tablespaces: readonly (Link & { readonly location: string })[];
+}
+
+/** WAL and tablespaces go where they were (`links`). The operator's options (`given`) take precedence. */
+export async function destinationsOf(
   work: ManagedContext,
-  { links, major }: KeptLayout,
+  links: readonly Link[],
   source: Address,
   given: readonly ProgramOption[],
   signal: AbortSignal,
+): Promise<Destinations> {
+  const linked = (name: string): string | undefined => links.find((link) => link.name === name)?.target;
+  const mappings = given.flatMap(({ name, value }) => (name === 'tablespace-mapping' ? mappingIn(value ?? '') : []));
+  const locations =
+    (await locationsAt(work, source, signal)) ?? new Map(mappings.map(({ from }, at) => [`mapped-${at}`, from]));
+  // The built-in tablespaces have no location.
+  const outside = [...locations].filter(([, location]) => isAbsolute(location));
+  const tablespaces = outside.map(([oid, location]) => {
+    const name = `pg_tblspc/${oid}`;
+    // Of several mappings of one directory, pg_basebackup uses the first.
+    const target = mappings.find(({ from }) => from === resolve(location))?.to ?? linked(name) ?? location;
+    return { name, text: target, target, location };
+  });
+  return { wal: given.findLast(({ name }) => name === 'waldir')?.value ?? linked('pg_wal') ?? null, tablespaces };
+}
+
+/** What is at the destinations already. */
+export async function volumesAt(work: ManagedContext, { wal, tablespaces }: Destinations): Promise<readonly Volume[]> {
+  const volumes = wal === null ? [] : [wholeVolume('pg_wal', wal)];
+  for (const { target } of tablespaces) volumes.push(...(await tablespaceVolumes(target, await installedMajor(work))));
+  return volumes;
+}
+
+/** The options of pg_basebackup for destinations that hold no data of this major version. */
+export async function layoutOptions(
+  work: ManagedContext,
+  { wal, tablespaces }: Destinations,
 ): Promise<readonly ProgramOption[]> {
-  const options = links
-    .filter(({ name }) => name === 'pg_wal')
-    .map(({ target }) => ({ name: 'waldir', value: target }));
-  const spaces = links.filter(isTablespace);
-  const locations = spaces.length === 0 ? null : await locationsAt(work, source, signal);
   const escaped = (path: string): string => path.replaceAll('=', '\\=');
-  const mappings = given.filter(({ name }) => name === 'tablespace-mapping').map(({ value }) => value ?? '');
-  for (const { name, target } of spaces) {
-    const location = locations?.get(basename(name));
-    if (location === undefined) continue;
-    const from = `${escaped(location)}=`;
-    if (mappings.some((mapping) => mapping.startsWith(from) && mapping !== from + escaped(target))) continue;
-    const room = await roomIn(work, target, (entry) => entry.startsWith(`PG_${major ?? ''}`));
-    options.push({ name: 'tablespace-mapping', value: from + escaped(room) });
+  const options = wal === null ? [] : [{ name: 'waldir', value: wal }];
+  for (const { location, target } of tablespaces) {
+    const room = await roomIn(work, target, () => false);
+    options.push({ name: 'tablespace-mapping', value: `${escaped(location)}=${escaped(room)}` });
   }
-  // Of several mappings of one directory, pg_basebackup uses the first.
-  return [...options, ...given];
+  return options;
+}
+
+/** An invalid mapping is left to pg_basebackup, which reports it. */
+function mappingIn(value: string): readonly { readonly from: string; readonly to: string }[] {
+  const [from = '', to = ''] = value.split(/(?<!\\)=/).map((path) => path.replaceAll('\\=', '='));
+  return isAbsolute(from) && isAbsolute(to) ? [{ from: resolve(from), to: resolve(to) }] : [];
 }
 
 /** Null = the source admits this host for replication only. Its own locations are used then. */

@@ -30,6 +30,7 @@ import { savedStartEnvironment } from '../conf/kept-environment.ts';
 import { detachLinks, forgetLayout, keepLayout, restoreLayout } from '../data/kept-layout.ts';
 import { isTablespace } from '../files/links.ts';
 import { rescueWal } from '../data/pending-wal.ts';
+import { expectOwnVolumes } from './own-volumes.ts';
 import { apartFromMounts } from './rewind-target.ts';
 import { dropLostAndFound } from '../data/staging.ts';
 import { configuredValues } from '../conf/configured-values.ts';
@@ -86,6 +87,7 @@ async function rewind(
   const running = await postmasterPid(place.directory);
   if (running !== null) throw new Error(`process ${running} is using the data directory`);
   await endLeftProgram(place, settings.clock);
+  await expectOwnVolumes(work);
   const major = await majorOf(work);
   const database = parseUrl(url)?.database ?? settings.address.database;
   const role = settings.rewind ?? settings.credentials;

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { ServerPlan } from '../../../src/domain/managed.ts';
 import { onOwnData } from '../../../src/ports.ts';
+import type { ManagedServer } from '../../../src/postgres/managed-port.ts';
 import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
@@ -203,6 +204,20 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
     await member.server.stop('immediate', never);
   });
 
+  test('the marker of a bootstrap neither stops nor moves the server that a link leads to by now', async () => {
+    const member = await managedMember(sandbox, postgres, 'relinked');
+    const marker = `echo '{"work":"bootstrap"}' > data.slotkeeper-unfinished; touch -d 2020-01-01 data.slotkeeper-unfinished`;
+    await clone(member);
+    await shell(member, 'mv data real; ln -s real data');
+    await member.server.start(member.plan(primary), null, never);
+    await shell(member, marker);
+    await expect(member.server.removeData(never)).rejects.toThrow('may not come from the interrupted bootstrap');
+    expect(await member.query('select 1 as i')).toEqual([{ i: 1 }]);
+    await member.server.stop('immediate', never);
+    await expect(member.server.removeData(never)).rejects.toThrow('may not come from the interrupted bootstrap');
+    expect(existsSync(join(member.home, 'real/PG_VERSION'))).toBe(true);
+  });
+
   test.each([
     ['is spooled when archive_command hangs', false],
     ['is kept but never archived if it is of an abandoned timeline', true],
@@ -266,6 +281,80 @@ describe.each(await completePostgres())('replacing the data of a member, Postgre
       expect(existsSync(join(member.home, 'space/PG_9.6_201608131'))).toBe(true);
       expect(existsSync(join(member.home, 'wal/README'))).toBe(true);
       await shell(member, 'rmdir space/PG_9.6_201608131');
+    });
+
+    test("volumes that have outlived the data are emptied only by reinit, and only if they are this member's", async () => {
+      const [row] = await primary.query<{ id: string }>(
+        'select system_identifier::text as id from pg_control_system()',
+      );
+      const source = { ...upstreamOf(primary), expected: { systemIdentifier: row!.id, primaryTimeline: 1 } };
+      const copier = (space: string, name = member.name): ManagedServer => {
+        const options = [
+          { name: 'waldir', value: `${member.home}/wal` },
+          { name: 'tablespace-mapping', value: `${primary.home}/space=${space}` },
+        ];
+        const replicaMethods = [{ kind: 'basebackup', options }] as const;
+        return createManagedServer({ ...member.settings, member: name, replicaMethods });
+      };
+      const own = copier(`${member.home}/space`);
+      const expectRefusal = async (server: ManagedServer, why: RegExp): Promise<void> => {
+        expect(await server.copyObstacle(source, never)).toMatch(why);
+        await expect(server.clone(source, primary.url, never, [], true)).rejects.toThrow(why);
+      };
+      await member.server.stop('fast', never);
+      await shell(member, 'mv data former; mkdir -m 750 data');
+      const files = async (): Promise<unknown> =>
+        Promise.all(['wal', 'space'].map((name) => readdir(join(member.home, name), { recursive: true })));
+      const before = await files();
+
+      await expect(own.clone(source, primary.url, never)).rejects.toThrow(/run slotkeeper reinit spread to delete/);
+      await expectRefusal(copier(`${primary.home}/space`), /the PostgreSQL server in .* is using it/);
+      await expectRefusal(copier(`${member.home}/space`, 'neighbor'), /names the member spread/);
+      await shell(member, `printf %032d 7 > wal/${'F'.repeat(24)}`);
+      await expectRefusal(own, /wal is in the way .* it has WAL of the cluster/);
+      await shell(member, `rm wal/${'F'.repeat(24)}; mv space/pgsql_tmp.* .`);
+      await expectRefusal(own, /no owner is recorded for it; if nobody needs it, delete it/);
+      await shell(member, 'mv pgsql_tmp.* space');
+      expect(await files()).toEqual(before);
+
+      expect(await own.copyObstacle(source, never)).toBeNull();
+      await own.clone(source, primary.url, never, [], true);
+      await shell(
+        member,
+        'rm -r data/log data/pg_wal; cp -a former/log former/pg_wal former/banned former/server.key former/pg_hba.conf data',
+      );
+      await member.server.start(ownHba(member), null, never);
+      await expectLayout();
+    });
+
+    test("neither a removal nor a rewind follows a link to another server's files", async () => {
+      await member.server.stop('fast', never);
+      const oid = (await readdir(join(member.dataDir, 'pg_tblspc')))[0]!;
+      for (const [link, target] of [
+        ['pg_wal', join(primary.dataDir, 'pg_wal')],
+        [`pg_tblspc/${oid}`, join(primary.home, 'space')],
+      ] as const) {
+        await shell(member, `mv data/${link} link; ln -s ${target} data/${link}`);
+        await expect(member.server.removeData(never)).rejects.toThrow('belongs to another server');
+        await expect(member.server.rewind(upstreamOf(primary), primary.url, never)).rejects.toMatchObject({
+          trouble: 'refused',
+          message: expect.stringContaining('belongs to another server') as string,
+        });
+        await shell(member, `rm data/${link}; mv link data/${link}`);
+      }
+      expect(await primary.query('select i from t')).toEqual([{ i: 1 }]);
+    });
+
+    test('a copy that fails in a tablespace does not block the next one', async () => {
+      const other = await managedMember(sandbox, postgres, 'retrying');
+      const options = [{ name: 'tablespace-mapping', value: `${primary.home}/space=${other.home}/space` }];
+      const server = createManagedServer({ ...other.settings, replicaMethods: [{ kind: 'basebackup', options }] });
+      // The source sends its tablespaces first.
+      await shell(primary, 'touch data/unreadable; chmod 0 data/unreadable');
+      await expect(clone({ ...other, server })).rejects.toThrow('unreadable');
+      await shell(primary, 'rm -f data/unreadable');
+      await clone({ ...other, server });
+      expect((await server.inspect(never)).kind).toBe('cluster');
     });
 
     test('a rewind archives pending WAL, fetches missing WAL, and keeps the layout', async () => {

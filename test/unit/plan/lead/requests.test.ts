@@ -3,6 +3,8 @@ import type { Action } from '../../../../src/domain/action.ts';
 import type { DiskState } from '../../../../src/domain/disk.ts';
 import { sentenceOf } from '../../../../src/domain/reason.ts';
 import { managedState } from '../../../../src/plan/lead/member-state.ts';
+import { copyLeader } from '../../../../src/plan/lead/empty.ts';
+import { mayStart } from '../../../../src/plan/may-start.ts';
 import { planRequests } from '../../../../src/plan/lead/requests.ts';
 import { cloneSource } from '../../../../src/plan/lead/source.ts';
 import { noRequests } from '../../../../src/view/lead/requests.ts';
@@ -157,4 +159,16 @@ test("the source of a copy must have the cluster's identifier and the leader's t
     systemIdentifier: initialize!.value,
     primaryTimeline: members.get('alpha')!.value!.timeline,
   });
+});
+
+test('only a copy for reinit may delete former files, and it does not wait for the back-off of earlier ones', () => {
+  const failures = new Map([['clone', aFailure({ count: 9, lastAtMs: nowMs - 1 })]]);
+  const copyOf = (requests: Partial<RequestMemory>): unknown => {
+    const view = asked('beta', requests, { failures });
+    const [intent] = copyLeader(view, plan);
+    const action = intent?.kind === 'act' ? intent.action : null;
+    return action?.kind === 'clone' && [action.isAskedFor, mayStart(view, action).kind];
+  };
+  expect(copyOf({})).toEqual([undefined, 'wait']);
+  expect(copyOf({ reinitialize: { ...reinitialize, step: 'copy' } })).toEqual([true, 'pass']);
 });
