@@ -122,7 +122,10 @@ export function progressIn(status: string): Progress {
     const amount = readProgress(isObject(told) ? told : null, () => undefined, '');
     if (amount !== null) return { kind: 'under_way', amount };
     // The state stays the same while the agent waits, for example before the first start of a complete copy.
-    const held = listIn(slotkeeper, 'holds').find(({ subject }) => subject === 'server' || subject === 'reinitialize');
+    const held = listIn(slotkeeper, 'holds').find(
+      // The directory is not inspected while the agent works on it, which can take long.
+      ({ subject, code }) => (subject === 'server' || subject === 'reinitialize') && code !== 'disk_not_looked_at',
+    );
     return held === undefined ? { kind: 'under_way' } : { kind: 'stuck', why: String(held['why']) };
   }
   const failed = listIn(slotkeeper, 'problems').find(({ code }) => String(code).endsWith('_failed'));

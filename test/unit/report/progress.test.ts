@@ -149,9 +149,10 @@ describe('an agent that clones', () => {
   });
 
   test('reinit --wait reports why a complete copy is not started', () => {
-    const holding = (subject: string): string =>
-      JSON.stringify({ state: 'creating replica', slotkeeper: { holds: [{ subject, why: 'no history' }] } });
+    const holding = (subject: string, code = 'history_missing'): string =>
+      JSON.stringify({ state: 'creating replica', slotkeeper: { holds: [{ subject, code, why: 'no history' }] } });
     expect(progressIn(holding('server'))).toEqual({ kind: 'stuck', why: 'no history' });
+    expect(progressIn(holding('reinitialize', 'disk_not_looked_at'))).toEqual({ kind: 'under_way' });
     expect(progressIn(holding('slot orders'))).toEqual({ kind: 'under_way' });
   });
 });
