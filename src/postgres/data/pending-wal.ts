@@ -50,6 +50,14 @@ export async function rescueWal(work: ManagedContext, kind: 'own' | 'stray', sig
   await spool(work, kind === 'own' ? await systemIdentifierIn(work.place.directory) : diverged, signal);
 }
 
+/** The same for a WAL volume whose data is gone. Nothing shows any longer whether its timeline was abandoned. */
+export async function rescueLeftWal(work: ManagedContext, wal: string, signal: AbortSignal): Promise<void> {
+  // The leader has every history file.
+  if (!(await readyIn(wal)).some((name) => !name.endsWith('.history'))) return;
+  const place = { ...work.place, directory: { ...work.place.directory, wal } };
+  await spool({ ...work, place }, `diverged-${Math.round(work.settings.clock.wallMs())}`, signal);
+}
+
 /** Runs before a former primary starts as a standby, whose first restartpoint may recycle the files. */
 export async function spoolBeforeFollowing(
   work: ManagedContext,

@@ -85,7 +85,7 @@ async function copyByFirst(
   await endLeftProgram(place, settings.clock);
   const wasMissing = await makeDataDirectory(work);
   if ((await contentsOf(place.directory.root)).join() === 'pg_wal')
-    await clearLeftovers(work, await mountedWal(work), source);
+    await clearLeftovers(work, await mountedWal(work), source, signal);
   // Also for a method with `keep_data`: if it fails, the directory is emptied.
   await expectEmpty(work);
   const layout = await keptLayout(work);
@@ -190,7 +190,7 @@ async function makeRoom(
   if (copying.address === null) return [];
   const kept = await keptLayout(work);
   const destinations = await destinationsOf(work, kept?.links ?? [], copying.address, given, signal);
-  await clearLeftovers(work, await volumesAt(work, destinations), copying);
+  await clearLeftovers(work, await volumesAt(work, destinations), copying, signal);
   const { tablespaces } = destinations;
   if (tablespaces.length > 0) {
     // A failed pg_basebackup deletes its links but not its tablespaces. This lets the next attempt find them.

@@ -1,6 +1,6 @@
-import { join } from 'node:path';
 import { shell } from '../../base/command.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
+import { rescueLeftWal } from '../data/pending-wal.ts';
 import { isTablespaceVolume, type Volume, wholeVolume } from '../data/volumes.ts';
 import { namesIn } from '../files/data-directory.ts';
 import { fixedEntries, isWalEntry } from '../files/data-entries.ts';
@@ -51,6 +51,7 @@ export async function clearLeftovers(
   work: ManagedContext,
   volumes: readonly Volume[],
   { systemIdentifier, isAskedFor }: Replacement,
+  signal: AbortSignal,
 ): Promise<void> {
   const leftovers = await leftoversIn(work, volumes, systemIdentifier);
   if (leftovers.length === 0) return;
@@ -60,14 +61,6 @@ export async function clearLeftovers(
         `mount its data volume, or run ${shell`slotkeeper reinit ${work.settings.member}`.text} to delete them`,
     );
   }
-  for (const { name, path } of leftovers) if (name === 'pg_wal') await expectArchived(path);
+  for (const { name, path } of leftovers) if (name === 'pg_wal') await rescueLeftWal(work, path, signal);
   for (const volume of leftovers) await clearVolume(work, volume);
-}
-
-async function expectArchived(wal: string): Promise<void> {
-  const folder = join(wal, 'archive_status');
-  if ((await namesIn(folder)).some((name) => /^[0-9A-F]{24}\.ready$/.test(name)))
-    throw new Error(
-      `${wal} has WAL that is not archived; archive or save it, then delete the .ready files in ${folder}`,
-    );
 }

@@ -7,6 +7,7 @@ import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { makeOwned } from '../../sandbox/base-backup.ts';
+import { runAsServer } from '../../sandbox/server-user.ts';
 import { allowed, type ManagedMember, managedMember, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
 
@@ -89,6 +90,20 @@ describe.runIf(mountIsAllowed).each(await completePostgres())('a full disk, Post
       expect(await readdir(join(member.dataDir, 'log'))).toContain('own');
       await member.server.start(member.plan(primary), null, never);
       expect(await member.query(`select to_regclass('diverged') as found`)).toEqual([{ found: null }]);
+
+      // The data volume is replaced, and the WAL volume has a segment that was never archived.
+      await member.server.stop('immediate', never);
+      const script = `find . -mindepth 1 -maxdepth 1 ! -name pg_wal ! -name log -exec rm -r {} +
+        cd pg_wal; touch archive_status/$(ls | grep -Em1 '^[0-9A-F]{24}$').ready`;
+      await runAsServer('/bin/sh', ['-ec', script], member.dataDir);
+      expect(await member.server.inspect(never)).toEqual({ kind: 'empty' });
+      const [row] = await primary.query<{ id: string }>(
+        'select system_identifier::text as id from pg_control_system()',
+      );
+      const source = { ...upstreamOf(primary), expected: { systemIdentifier: row!.id, primaryTimeline: 1 } };
+      await expect(member.server.clone(source, primary.url, never)).rejects.toThrow('slotkeeper reinit mounts');
+      await member.server.clone(source, primary.url, never, [], true);
+      expect(await readdir(`${member.dataDir}.slotkeeper-wal`)).toEqual([expect.stringMatching(/^diverged-/)]);
       for (const path of mounts) await run('mountpoint', [path]);
     } finally {
       await member.server.stop('immediate', never);
@@ -112,11 +127,8 @@ describe.runIf(mountIsAllowed).each(await completePostgres())('a full disk, Post
     });
     for (const attempt of [1, 2]) {
       await member.server.clone(upstreamOf(primary), primary.url, never);
-      expect([attempt, (await readdir(wal)).length > 0, (await readdir(`${space}2`)).length]).toEqual([
-        attempt,
-        true,
-        1,
-      ]);
+      const versions = (await readdir(`${space}2`)).filter((name) => name.startsWith('PG_'));
+      expect([attempt, (await readdir(wal)).length > 0, versions.length]).toEqual([attempt, true, 1]);
       await member.server.removeData(never);
       expect(await member.server.inspect(never)).toEqual({ kind: 'empty' });
       expect([attempt, await readdir(wal), await readdir(`${space}2`)]).toEqual([attempt, [], []]);
