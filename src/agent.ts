@@ -57,6 +57,7 @@ import { isAdvance } from './view/slots/advances.ts';
 import { movedSlot } from './view/slots/moved-slots.ts';
 import { holdsLeader, reportsPromptly } from './view/select.ts';
 import type { Self, View } from './view/view.ts';
+import { type ClockWatcher, watchClockJumps } from './watch/clock-jumps.ts';
 import { keepLease } from './watch/lease.ts';
 import { watchLocal } from './watch/local.ts';
 import { watchPrefix } from './watch/prefix.ts';
@@ -73,7 +74,7 @@ export interface AgentPorts {
   readonly server: LocalServer;
   /** These three are null if slotkeeper does not manage the server (`ha: observe`). */
   readonly managed: ManagedServer | null;
-  readonly lifeline: Lifeline | null;
+  readonly lifeline: (Lifeline & Partial<ClockWatcher>) | null;
   readonly peers: Peers | null;
   /** Requests of operators to this member. */
   readonly requests$: Observable<AgentRequest>;
@@ -202,6 +203,7 @@ export function agent(settings: AgentSettings, ports: AgentPorts, asked$: Observ
         nudge$: outcomes$.pipe(filter((event) => touchesServer(event, last.view))),
       }),
       keepLease(views$, { consul, managed, lifeline: ports.lifeline, keys, clock, latest: () => last.view }),
+      watchClockJumps(ports.lifeline, clock),
       watchProgress(views$, managed, clock),
       watchWatchdog(ports.lifeline, () => usualLeaseMs(last.view) - fenceMarginMs + lifelineGraceMs, clock),
       ports.requests$.pipe(map((request): Observation => ({ kind: 'request', request, ...now() }))),

@@ -107,7 +107,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     if (trouble !== null) isFenced = false;
   };
 
-  /** Adjusts the deadline after a jump of the clock. The agent may be gone or suspended, and cannot do it. */
+  /** Adjusts the deadline after a jump of the clock. The agent may be gone or suspended, or idle and unaware of the jump. */
   const mindClocks = (): void => {
     const now = { atMs: machineMs(), wallMs: Date.now() };
     const lostMs = wallJumpMs(clocks, now);
@@ -116,6 +116,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
     const deadlineMs = deadlineAfterJump(leading.deadlineMs, { atMs: now.atMs, lostMs }, lifelineGraceMs);
     leading = { ...leading, deadlineMs };
     if (!isFenced) watchdog.guardUntil(deadlineMs);
+    reply({ kind: 'clock_jumped' });
   };
   const fenceAtMs = ({ deadlineMs }: Leading): number => Math.min(deadlineMs, watchdog.fenceByMs());
 

@@ -28,6 +28,7 @@ export interface LifelineSettings extends Omit<LifelineOrder, 'agent'> {
 export interface LifelineProcess extends Lifeline {
   /** Passes rotated credentials to the lifeline, and to any that replaces it. */
   useConsul(consul: ConsulAccess): void;
+  onClockJump(listener: () => void): () => void;
 }
 
 /** The heap stays small, and one thread is enough: it only ever handles a few lines a second. */
@@ -55,6 +56,7 @@ export function createLifeline(
   program = fileURLToPath(new URL('main.js', import.meta.url)),
 ): LifelineProcess {
   const waiting = new Map<number, Waiting>();
+  const jumpListeners = new Set<() => void>();
   const agent = processWith(process.pid);
   let { consul } = order;
   let child: ChildProcess | null = null;
@@ -69,6 +71,10 @@ export function createLifeline(
   const take = (reply: Reply): void => {
     if (reply.kind === 'said') {
       report(reply.text, { wasDown: reply.wasDown === true, ...(reply.wasDown === false ? { hasFenced: true } : {}) });
+      return;
+    }
+    if (reply.kind === 'clock_jumped') {
+      for (const listener of jumpListeners) listener();
       return;
     }
     const waiter = waiting.get(reply.number);
@@ -152,6 +158,10 @@ export function createLifeline(
     guard: (guard) => {
       newest = guard;
       return ask(guard);
+    },
+    onClockJump: (listener) => {
+      jumpListeners.add(listener);
+      return () => void jumpListeners.delete(listener);
     },
     useConsul: (rotated) => {
       if (isClosed || equal(consul, rotated)) return;

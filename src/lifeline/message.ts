@@ -49,6 +49,8 @@ export type Reply =
   /** The guard of that number is in force. */
   | { readonly kind: 'in_force'; readonly number: number }
   | { readonly kind: 'refused'; readonly number: number; readonly why: string }
+  /** The wall clock has jumped ahead, and the guard ends soon unless the agent renews its lease. */
+  | { readonly kind: 'clock_jumped' }
   /** For the log. */
   | ({ readonly kind: 'said'; readonly text: string } & NoticeFacts);
 

@@ -22,8 +22,7 @@ afterEach(async () => {
 });
 
 /** Guards a lease of 30 seconds; resolves to when it had ended by itself, in milliseconds from now. */
-async function endsAfter(happens: () => void): Promise<number> {
-  const said: string[] = [];
+async function endsAfter(happens: () => void, said: string[] = []): Promise<number> {
   const consul = { host: '127.0.0.1', port: 1, scheme: 'http', token: null, tokenFile: null, dc: null } as const;
   const kept = await keeper(
     {
@@ -55,9 +54,11 @@ test('a lease that ended while the machine was suspended is over at once', async
 });
 
 test('where only the wall clock shows it there is time for Consul to say that the lease is still good', async () => {
+  const said: string[] = [];
   const tookMs = await endsAfter(() => {
     const now = Date.now.bind(Date);
     vi.spyOn(Date, 'now').mockImplementation(() => now() + 40_000);
-  });
+  }, said);
+  expect(said.slice(0, 2)).toEqual(['{"kind":"in_force","number":1}', '{"kind":"clock_jumped"}']);
   expect(tookMs).toBeGreaterThan(1_300);
 });

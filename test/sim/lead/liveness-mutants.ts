@@ -1,6 +1,8 @@
+import { NEVER } from 'rxjs';
 import { abdicatesBecause, brokenBecause } from '../../../src/plan/lead/broken.ts';
 import { answeringServer } from '../../../src/view/health.ts';
 import { freshLook } from '../../../src/view/select.ts';
+import { watchClockJumps } from '../../../src/watch/clock-jumps.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 
@@ -27,6 +29,14 @@ export const livenessMutants: readonly LeadMutant[] = [
     finds: ['outcome'],
     breaks: () => {
       replace(answeringServer, () => freshLook);
+    },
+  },
+  {
+    name: 'L1: only the lifeline notices that the clock was set ahead',
+    scene: 'clockSetAhead',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(watchClockJumps, () => () => NEVER);
     },
   },
 ];

@@ -113,4 +113,19 @@ export const livenessScenes = {
       leader.host.crash('killed');
     },
   },
+
+  /** Between two heartbeats an idle agent has no reason to read its clocks. */
+  clockSetAhead: {
+    config: { ttl: 90, synchronousMode: 'off' },
+    hasSlots: false,
+    hasDefaultConsul: true,
+    lastsMs: 40_000,
+    endsWith: (world) => leaderStays(world, 0),
+    happens: (world, random) => {
+      const leader = leaderOf(world);
+      if (leader === null) return;
+      for (let step = 1; step <= 8; step += 1)
+        world.time.in(step * 4_000 + random.int(0, 2_000), () => (leader.wallJumpMs += 300_000));
+    },
+  },
 } as const satisfies Record<string, LeadScene>;

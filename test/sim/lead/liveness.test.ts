@@ -25,7 +25,7 @@ describe('liveness', { timeout: 600_000 }, () => {
     expect(await play(livenessScenes.lockedOutLeaderRestarts, 4)).toContain('promotions');
   });
 
-  test.each(['loginsRefused', 'recoveryIsSlow'] as const)('%s: the leader stays', async (name) => {
+  test.each(['loginsRefused', 'recoveryIsSlow', 'clockSetAhead'] as const)('%s: the leader stays', async (name) => {
     expect(await play(livenessScenes[name], 3)).not.toContain('servers stopped at once by their agent');
   });
 });

@@ -1,8 +1,9 @@
 import { leaseReleased } from '../../../src/consul/lease-writes.ts';
 import type { ConsulPort } from '../../../src/consul/port.ts';
-import type { Guard } from '../../../src/domain/lead.ts';
+import { deadlineAfterJump, type Guard, lifelineGraceMs } from '../../../src/domain/lead.ts';
 import { nextStep } from '../../../src/lifeline/decision.ts';
 import type { Lifeline } from '../../../src/postgres/managed-port.ts';
+import type { ClockWatcher } from '../../../src/watch/clock-jumps.ts';
 import type { Random } from '../random.ts';
 import { simKeys } from '../sim-agent.ts';
 import type { VirtualTime } from '../virtual-time.ts';
@@ -55,7 +56,7 @@ export class SimLifelines {
     this.mode = mode;
   }
 
-  connect(process: SimProcess): Lifeline {
+  connect(process: SimProcess): Lifeline & ClockWatcher {
     const keeper = new Keeper(this, process);
     this.#keepers = [...this.#keepers.filter(({ isEnded }) => !isEnded), keeper];
     const trip = (): Promise<void> =>
@@ -69,6 +70,10 @@ export class SimLifelines {
         await trip();
         keeper.take(guard.kind === 'none' ? guard : { ...guard, deadlineMs: guard.deadlineMs - process.originMs });
         await trip();
+      },
+      onClockJump: (listener) => {
+        keeper.onClockJump = () => this.time.in(1, () => process.whenAwake(() => process.alive && listener()));
+        return () => (keeper.onClockJump = null);
       },
       close: () => Promise.resolve(),
     };
@@ -85,9 +90,11 @@ export class SimLifelines {
 /** One lifeline: what `src/lifeline/keeper.ts` does with a real machine, by the same decisions. */
 class Keeper {
   isEnded = false;
+  onClockJump: (() => void) | null = null;
   readonly process: SimProcess;
   readonly #all: SimLifelines;
   #guard: Leading | null = null;
+  #wallJumpMs: number | null = null;
   #isInherited = false;
   #isFenced = false;
   #agentGoneAtMs: number | null = null;
@@ -109,6 +116,7 @@ class Keeper {
   take(guard: Guard): void {
     if (this.isEnded) return;
     if (guard.kind === 'leader') {
+      this.#mindClocks();
       this.#guard = guard;
       this.#isInherited = false;
       if (guard.deadlineMs > this.#all.machine.clockMs()) this.#isFenced = false;
@@ -143,9 +151,20 @@ class Keeper {
     time.in(inMs, watch, false);
   }
 
+  #mindClocks(): void {
+    const offMs = this.process.wallJumpMs?.() ?? null;
+    const lostMs = offMs === null ? 0 : offMs - (this.#wallJumpMs ?? offMs);
+    this.#wallJumpMs = offMs;
+    if (this.#guard === null || lostMs <= 0) return;
+    const jump = { atMs: this.#all.machine.clockMs(), lostMs };
+    this.#guard = { ...this.#guard, deadlineMs: deadlineAfterJump(this.#guard.deadlineMs, jump, lifelineGraceMs) };
+    this.onClockJump?.();
+  }
+
   #look(): void {
     const { machine, host, mode, record } = this.#all;
     if (machine.isSuspended) return;
+    this.#mindClocks();
     const nowMs = machine.clockMs();
     if (!this.process.alive) this.#agentGoneAtMs ??= nowMs;
     const step = nextStep({

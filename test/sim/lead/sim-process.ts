@@ -48,6 +48,8 @@ export class SimProcess implements Life {
   readonly #machine: SimMachine;
   readonly #turn: Barrier;
   #frozenAtMs = 0;
+  /** How far somebody has set the wall clock of its machine off; null = it has no clock yet. */
+  wallJumpMs: (() => number) | null = null;
 
   constructor(time: VirtualTime, originMs: number, machine = new SimMachine(time)) {
     this.#time = time;
@@ -79,6 +81,7 @@ export class SimProcess implements Life {
 
   /** The clocks of this process. `wallJumpMs`: how far somebody has set the wall clock off. */
   clock(wallJumpMs: () => number): Clock {
+    this.wallJumpMs = wallJumpMs;
     const real = virtualClock(this.#time, this, this.originMs);
     const monotonicMs = (): number => this.originMs + this.#machine.clockMs();
     return {
