@@ -12,6 +12,8 @@ export interface Situation {
   readonly fastFailover: boolean;
   /** `starting` = something is about to start one; `alone` = one that no client reaches, as the recovery before pg_rewind. */
   readonly server: 'none' | 'starting' | 'alone' | 'standby' | 'primary';
+  /** The server is known not to serve clients: it is starting, shutting down or suspended, or its data is gone. */
+  readonly isServerUnwell: boolean;
   /** A newer lifeline is alive and guards the same data directory. */
   readonly hasNewerLifeline: boolean;
   readonly isDataRemoved: boolean;
@@ -27,7 +29,7 @@ export type Step =
   | { readonly kind: 'drop' }
   | { readonly kind: 'end'; readonly why: string | null };
 
-/** A supervisor has this long to bring the agent back, with `fastFailover`. */
+/** With `fastFailover`, a supervisor has this long to bring back the agent of a server that accepts no writes. */
 const agentAbsenceMs = 2_000;
 /** How long after the lease's end a start that began before the fence may still bring up a server. */
 const afterglowMs = 2_000;
@@ -45,8 +47,10 @@ export function nextStep(now: Situation): Step {
   if (now.agentGoneAtMs === null) return now.isFromFormerLifeline && now.server === 'none' ? { kind: 'drop' } : wait;
   if (now.server === 'none') return { kind: 'fence', why: 'the agent and the server have exited' };
   const isAbsent = now.nowMs - now.agentGoneAtMs >= agentAbsenceMs;
-  return now.fastFailover && isAbsent
-    ? { kind: 'fence', why: `the agent has been gone for ${agentAbsenceMs} ms` }
+  // Stopping a working primary before its lease ends gains no safety, and its agent may still return.
+  const isWorking = now.server === 'primary' && !now.isServerUnwell;
+  return now.fastFailover && isAbsent && !isWorking
+    ? { kind: 'fence', why: `the agent has been gone for ${agentAbsenceMs} ms, and the server accepts no writes` }
     : wait;
 }
 

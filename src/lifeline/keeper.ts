@@ -147,6 +147,7 @@ export async function keeper(order: LifelineOrder, { reply, finish }: KeeperOutl
       agentGoneAtMs,
       fastFailover,
       server: machine.server,
+      isServerUnwell: machine.isUnwell,
       hasNewerLifeline: anotherAlive(machine.record?.lifeline, self),
       isDataRemoved: machine.isRemoved,
       areKeysReturned: keys.isDone(),

@@ -1,7 +1,8 @@
 import { realpath } from 'node:fs/promises';
 import { nullWhenMissing } from '../postgres/files/durable-file.ts';
+import { readLockFile } from '../postgres/files/lock-file.ts';
 import { findServer, isSingleUser } from '../postgres/files/server-processes.ts';
-import type { ProcessIdentity } from '../process/process-table.ts';
+import { type ProcessIdentity, usageOf } from '../process/process-table.ts';
 import type { Situation } from './decision.ts';
 import { startersOn } from './starters.ts';
 import { type GuardRecord, readGuard } from './guard-file.ts';
@@ -15,6 +16,7 @@ export interface MachineState {
   readonly isRemoved: boolean;
   readonly postmaster: ProcessIdentity | null;
   readonly server: Situation['server'];
+  readonly isUnwell: boolean;
   readonly record: GuardRecord | null;
 }
 
@@ -29,14 +31,18 @@ export async function readMachineState(
 ): Promise<MachineState> {
   const found = await within(readMs, realpath(dataDir).catch(nullWhenMissing), last?.root ?? dataDir);
   const root = found ?? last?.root ?? dataDir;
-  const [{ postmaster, isHidden }, isStandby, record] = await Promise.all([
+  const [{ postmaster, isHidden }, isStandby, record, lock] = await Promise.all([
     findServer(root, readMs),
     within(readMs, startsAsStandby(root), last?.server === 'standby'),
     within(readMs, readGuard(root), last?.record ?? null),
+    within(readMs, readLockFile(root), null),
   ]);
   const isStarting = postmaster === null && forStarters && (await startersOn(root, readMs)).length > 0;
   const server = postmaster !== null || isHidden ? kindOf(postmaster, isStandby) : isStarting ? 'starting' : 'none';
-  return { root, isRemoved: found === null, postmaster, server, record };
+  const isClosed = lock !== null && ['starting', 'stopping'].includes(lock.status);
+  const isSuspended = postmaster !== null && usageOf(postmaster.pid)?.state === 'T';
+  const isRemoved = found === null;
+  return { root, isRemoved, postmaster, server, isUnwell: isClosed || isSuspended || isRemoved, record };
 }
 
 function kindOf(postmaster: ProcessIdentity | null, isStandby: boolean): Situation['server'] {

@@ -29,7 +29,7 @@ export interface LifelineOrder {
   /** Written in one transaction with the release of the leader key. */
   readonly withRelease?: readonly TxnOperation[];
   readonly consul: ConsulAccess;
-  /** Whether another member takes over as soon as the agent has been dead for two seconds. */
+  /** Whether a server that accepts no writes is given up as soon as its agent has been dead for two seconds. */
   readonly fastFailover: boolean;
   readonly watchdog: WatchdogSettings;
   readonly agent: ProcessIdentity | null;

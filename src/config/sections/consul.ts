@@ -106,7 +106,7 @@ const declaration = object(
       { fallback: 'no limit' },
     ),
     fast_failover: setting(
-      'release the leader key as soon as the agent or server fails, without waiting for the session to expire',
+      'release the leader key 2 s after the agent has died if its server accepts no writes, not at the lease end',
       optional(bool, true),
       { isForLeading: true },
     ),

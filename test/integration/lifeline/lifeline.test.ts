@@ -76,7 +76,7 @@ describe.each(await postgresUnderTest())('the lifeline of PostgreSQL $version', 
   const write = () => server.query('insert into t values (1)');
 
   test('an agent that is killed is not missed before the lease is over; then the server is stopped', async () => {
-    const agent = await begin(3_000);
+    const agent = await begin(5_000, { fastFailover: true });
     await agent.kill();
     await write();
     const { deadlineMs } = await guardIn(server);
@@ -135,13 +135,12 @@ describe.each(await postgresUnderTest())('the lifeline of PostgreSQL $version', 
     expect(await keysLeft(client, lead)).toContain('leader');
   });
 
-  test('with fast failover an agent is waited for two seconds only', async () => {
-    const agent = await begin(9_000, { fastFailover: true });
+  test('with fast failover, the agent of a suspended server is not awaited until the lease ends', async () => {
+    const agent = await begin(60_000, { fastFailover: true });
+    const { deadlineMs, postmaster } = await guardIn(server);
+    signalProcess(postmaster!.pid, 'SIGSTOP');
     await agent.kill();
-    const killedAtMs = machineMs();
-    const stoppedMs = (await untilStopped(server)) - killedAtMs;
-    expect(stoppedMs).toBeGreaterThan(1_900);
-    expect(stoppedMs).toBeLessThan(3_500);
+    expect(await untilStopped(server)).toBeLessThan(deadlineMs);
     await takeOver(client, lead);
   });
 

@@ -1,4 +1,5 @@
 import { NEVER } from 'rxjs';
+import { nextStep } from '../../../src/lifeline/decision.ts';
 import { abdicatesBecause, brokenBecause } from '../../../src/plan/lead/broken.ts';
 import { answeringServer } from '../../../src/view/health.ts';
 import { freshLook } from '../../../src/view/select.ts';
@@ -37,6 +38,14 @@ export const livenessMutants: readonly LeadMutant[] = [
     finds: ['outcome'],
     breaks: () => {
       replace(watchClockJumps, () => () => NEVER);
+    },
+  },
+  {
+    name: 'L1: the lifeline does not wait for the agent of a working primary',
+    scene: 'agentReturnsLate',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(nextStep, (real) => (now) => real({ ...now, fastFailover: true, isServerUnwell: true }));
     },
   },
 ];

@@ -128,4 +128,19 @@ export const livenessScenes = {
         world.time.in(step * 4_000 + random.int(0, 2_000), () => (leader.wallJumpMs += 300_000));
     },
   },
+
+  /** The service manager needs seconds to start the agent again, but less than the lease. */
+  agentReturnsLate: {
+    config: { ttl: 30, synchronousMode: 'off' },
+    hasSlots: false,
+    hasDefaultConsul: true,
+    lastsMs: 25_000,
+    endsWith: (world) => leaderStays(world, 0),
+    happens: (world, random) => {
+      const leader = leaderOf(world);
+      if (leader === null) return;
+      world.time.in(4_000, () => world.killAgent(leader));
+      world.time.in(4_000 + random.int(3_000, 7_500), () => world.startAgent(leader));
+    },
+  },
 } as const satisfies Record<string, LeadScene>;

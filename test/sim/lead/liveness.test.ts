@@ -25,7 +25,10 @@ describe('liveness', { timeout: 600_000 }, () => {
     expect(await play(livenessScenes.lockedOutLeaderRestarts, 4)).toContain('promotions');
   });
 
-  test.each(['loginsRefused', 'recoveryIsSlow', 'clockSetAhead'] as const)('%s: the leader stays', async (name) => {
-    expect(await play(livenessScenes[name], 3)).not.toContain('servers stopped at once by their agent');
-  });
+  test.each(['loginsRefused', 'recoveryIsSlow', 'clockSetAhead', 'agentReturnsLate'] as const)(
+    '%s: the leader stays',
+    async (name) => {
+      expect(await play(livenessScenes[name], 3)).not.toContain('servers stopped at once by their agent');
+    },
+  );
 });

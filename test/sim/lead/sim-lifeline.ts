@@ -175,6 +175,7 @@ class Keeper {
       agentGoneAtMs: this.#agentGoneAtMs,
       fastFailover: mode === 'fast',
       server: host.isDown ? 'none' : host.server.role,
+      isServerUnwell: host.server.state !== 'up' || host.defect === 'hung',
       hasNewerLifeline: record !== null && record.keeper !== this,
       isDataRemoved: host.directory === 'empty',
       areKeysReturned: this.#returning.size === 0,
