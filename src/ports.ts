@@ -15,7 +15,7 @@ import { combined, type Credential } from './credentials/credential.ts';
 import type { LeadConfig } from './domain/config.ts';
 import { formerServiceName } from './domain/former-names.ts';
 import { serviceName } from './domain/service.ts';
-import { holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts';
+import { dismissHolder, holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts';
 import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
 import { machineMs, type NoticeFacts } from './lifeline/message.ts';
 import { localAddress } from './postgres/connection/local-address.ts';
@@ -156,6 +156,12 @@ export function onOwnData(dataDir: string, member: string, managed: ManagedServe
 /** Locks the data directory of a managed server for this agent. Throws SharedDataError when another agent holds it. */
 export async function holdManagedData({ name, managed, postgresql }: AgentConfig): Promise<void> {
   if (managed !== null) await holdData(postgresql.dataDir, name);
+}
+
+/** Makes the running agent of this member exit, unless this one could not manage its server. */
+export async function dismissPredecessor(config: AgentConfig, stop: AbortSignal): Promise<void> {
+  await expectOwnServer(config);
+  await dismissHolder(config.postgresql.dataDir, config.name, stop);
 }
 
 /** Throws when the server at the configured address does not run on the data directory that this agent manages. */

@@ -32,7 +32,15 @@ import type { Leaving } from './domain/lead.ts';
 import type { AgentRequest } from './domain/request.ts';
 import { noCallbacks } from './domain/server-commands.ts';
 import { memberAddresses } from './names/member-addresses.ts';
-import { agentSettings, callbackUser, expectOwnServer, holdManagedData, openLifeline, openPorts } from './ports.ts';
+import {
+  agentSettings,
+  callbackUser,
+  dismissPredecessor,
+  expectOwnServer,
+  holdManagedData,
+  openLifeline,
+  openPorts,
+} from './ports.ts';
 import { readAgain, type AgentFile } from './reload.ts';
 import type { AgentEvent } from './report/event/event.ts';
 import { logEvent, logEvents, logSettings, openLog } from './report/log/log.ts';
@@ -58,6 +66,8 @@ export interface RunOptions {
   readonly onHangup: (reload: () => void) => void;
   /** Aborted when the agent must stop. The abort reason is a `Leaving`; without one, `in_order` counts. */
   readonly stop: AbortSignal;
+  /** Whether the running agent of this member is asked to exit, once this one is ready to take over. */
+  readonly replaces?: boolean;
   /** Why the agent runs in its mode, for the log. */
   readonly modeNote?: string;
   /** Aborted when the agent must start again in another mode, or on another port. */
@@ -80,7 +90,7 @@ const copyCheckMs = 20_000;
  */
 export async function runAgent(
   config: AgentConfig,
-  { agentVersion, env, file, onHangup, stop, modeNote, outdated, startFront }: RunOptions,
+  { agentVersion, env, file, onHangup, stop, replaces = false, modeNote, outdated, startFront }: RunOptions,
 ): Promise<'stopped' | 'outdated'> {
   let latest = config;
   const patroni = new AbortController();
@@ -123,9 +133,13 @@ export async function runAgent(
     () => cluster,
   );
   const settings = agentSettings(config, agentVersion);
-  const free = refuseTakenName(settings.self, settings.keys, outside);
   const own = async (): Promise<void> => {
-    await free;
+    if (replaces) {
+      // A leader's lease is not renewed between the two agents, so what can fail or take time comes first.
+      await restTls(config.restapi.tls);
+      await dismissPredecessor(config, stop);
+    }
+    await refuseTakenName(settings.self, settings.keys, outside);
     await expectOwnServer(config);
     await holdManagedData(config);
   };

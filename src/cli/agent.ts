@@ -5,7 +5,7 @@ import { loadAgentConfig, type AgentConfig, type LoadedConfig } from '../config/
 import { besidePatroni, bootstrapNote } from '../config/patroni-file.ts';
 import { adopt } from '../config/reload.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
-import { ConfigurationError, mistakes } from './failure.ts';
+import { ConfigurationError, mistakes, UsageError } from './failure.ts';
 import { gatherEvidence } from './mode/evidence.ts';
 import { besideBy, describeBeside, type Beside } from './mode/mode.ts';
 import type { Terminal } from './terminal/terminal.ts';
@@ -22,9 +22,15 @@ export interface AgentFileOptions {
 const reviewEveryMs = 1_000;
 
 /** `slotkeeper agent`: runs until it is told to stop. */
-export async function agent(options: AgentFileOptions, terminal: Terminal): Promise<ExitCode> {
+export async function agent(
+  options: AgentFileOptions & { readonly replace?: boolean },
+  terminal: Terminal,
+): Promise<ExitCode> {
   const hadFile = existsSync(options.configFile);
   let given = await configAsGiven(options, terminal);
+  const replaces = options.replace === true;
+  if (replaces && given.ha !== 'manage')
+    throw new UsageError('--replace needs ha: manage; in the other modes, stop the agent and start the new one');
   // Loaded late, so that a wrong configuration is reported at once.
   const { runAgent } = await import('../run.ts');
   const { env, stop, onHangup } = terminal;
@@ -46,6 +52,7 @@ export async function agent(options: AgentFileOptions, terminal: Terminal): Prom
       file: { path: options.configFile, read },
       onHangup,
       stop,
+      replaces,
       outdated: review.signal,
       ...(beside === null ? {} : { modeNote: describeBeside(beside, config.scope, config.restapi.listen.port) }),
     }).finally(() => review.abort());

@@ -41,8 +41,17 @@ export async function runCommandLine(
     .command(
       'agent [config]',
       'Run the agent beside a PostgreSQL server, until SIGTERM or SIGINT',
-      (y) => configArgument(y).example('$0 agent', 'The file uses the setting names of patroni.yml'),
-      run(async ({ config, ha }) => (await import('./agent.ts')).agent(await fileOptions(config, ha), terminal)),
+      (y) =>
+        configArgument(y)
+          .option('replace', {
+            type: 'boolean',
+            default: false,
+            describe: 'Take over from the running agent once this one has loaded (ha: manage)',
+          })
+          .example('$0 agent', 'The file uses the setting names of patroni.yml'),
+      run(async ({ config, ha, replace }) =>
+        (await import('./agent.ts')).agent({ ...(await fileOptions(config, ha)), replace }, terminal),
+      ),
     )
     .command(
       'promote [config]',

@@ -1,9 +1,11 @@
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { join, resolve, dirname } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { stamped } from '../domain/stored-format.ts';
 import { storedFiles } from '../domain/stored-files.ts';
 import { bounded } from '../process/bounded.ts';
-import { bootId, isAlive, isSame, type ProcessIdentity, processWith } from '../process/process-table.ts';
+import { argumentsOf, bootId, isAlive, isSame, type ProcessIdentity, processWith } from '../process/process-table.ts';
+import { signal } from '../process/signals.ts';
 import { openOwned } from './guard-file.ts';
 import { existingSidePaths, sidePath } from '../postgres/files/side-files.ts';
 
@@ -30,16 +32,36 @@ export class SharedDataError extends Error {
 
 /** Throws SharedDataError when another live agent works on the data directory. */
 export async function refuseSharedData(dataDir: string): Promise<void> {
+  const holder = await otherHolder(dataDir);
+  if (holder !== null) throw new SharedDataError(holder);
+}
+
+/**
+ * Asks the running agent of this member to make way, and resolves when it has exited; at once if there is none. Throws
+ * SharedDataError for the agent of another member.
+ */
+export async function dismissHolder(dataDir: string, member: string, stop: AbortSignal): Promise<void> {
+  const holder = await otherHolder(dataDir);
+  if (holder === null) return;
+  // The server's user can write the file, and must not make root signal any other program.
+  if (holder.member !== member || !argumentsOf(holder.agent.pid).includes('agent')) throw new SharedDataError(holder);
+  stop.throwIfAborted();
+  signal(holder.agent, 'SIGUSR2');
+  while (isAlive(holder.agent)) await delay(10, undefined, { signal: stop });
+}
+
+async function otherHolder(dataDir: string): Promise<Holder | null> {
   const root = await rootOf(dataDir);
   const self = processWith(process.pid);
   for (const path of [...(await existingSidePaths(root, storedFiles.holder, null)), innerPath(root)]) {
     const holder = await readHolder(path);
     if (holder === null || holder.root !== root || holder.bootId !== bootId()) continue;
-    if (!isSame(holder.agent, self) && isAlive(holder.agent)) throw new SharedDataError(holder);
+    if (!isSame(holder.agent, self) && isAlive(holder.agent)) return holder;
   }
+  return null;
 }
 
-/** The same before a stop, which a hung disk must not prevent. */
+/** `refuseSharedData` before a stop, which a hung disk must not prevent. */
 export async function refuseSharedDataUnlessHung(dataDir: string): Promise<void> {
   const check = await bounded(1_000, refuseSharedData(dataDir));
   if (check.kind === 'failed') throw check.error;

@@ -1,8 +1,11 @@
-import { afterAll, describe, expect, test } from 'vitest';
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Consumer } from '../demo/consumer.ts';
 import { longestGapMs, Writer } from '../demo/writer.ts';
 import { leaderName } from '../../src/domain/cluster.ts';
 import { nativeSince } from '../../src/view/slots/method.ts';
+import { slotkeeperScript } from '../sandbox/cluster.ts';
 import { timeoutMs } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
@@ -201,6 +204,22 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
     expect((await cluster().read()).leader?.modifyIndex).toBe(term);
     await rows.untilMore(100);
     await rows.untilAllArrived();
+  });
+
+  test('--replace: the running agent of the leader leaves for one that has loaded', async () => {
+    const leader = await untilWhole();
+    const before = await startedAt(leader);
+    const { agent } = cluster().member(leader);
+    const former = agent.process();
+    // In the checkout, so that the server's user gets the same access as to the program itself.
+    const program = join(import.meta.dirname, `../../node_modules/.replace-${process.pid}.mjs`);
+    onTestFinished(() => rm(program));
+    await writeFile(program, `process.argv.push('--replace'); await import(${JSON.stringify(slotkeeperScript())});`);
+    await agent.start(program);
+    expect(await former.exited).toEqual({ code: 0, signal: null });
+    await eventually(async () => (await fetch(`${agent.restUrl}/primary`)).ok, { what: 'the new agent', timeoutMs });
+    expect(await untilWhole()).toBe(leader);
+    expect(await startedAt(leader)).toBe(before);
   });
 
   test('upgrade: each agent makes way for the next one, and no server is restarted', async () => {

@@ -260,6 +260,7 @@ describe.each((await completePostgres()).slice(0, 1))(
       await untilReported('consul.key cannot be read');
       await untilStreaming();
       process.kill(agents.get('alpha')!.pid, 'SIGKILL');
+      await cluster().member('alpha').server.kill();
       await until('beta to lead', async () => (await get('beta', '/primary')).status === 200);
       const log = await cluster().member('alpha').agent.log();
       for (const secret of [SecretID, token.SecretID, 'spring', 'autumn', 'PRIVATE KEY'])

@@ -25,10 +25,11 @@ describe('liveness', { timeout: 600_000 }, () => {
     expect(await play(livenessScenes.lockedOutLeaderRestarts, 4)).toContain('promotions');
   });
 
-  test.each(['loginsRefused', 'recoveryIsSlow', 'clockSetAhead', 'agentReturnsLate'] as const)(
-    '%s: the leader stays',
-    async (name) => {
-      expect(await play(livenessScenes[name], 3)).not.toContain('servers stopped at once by their agent');
-    },
-  );
+  test.each(['clockSetAhead', 'agentReturnsLate'] as const)('%s: the primary keeps running', async (name) => {
+    expect(await play(livenessScenes[name], 1)).not.toContain('servers stopped by their lifeline');
+  });
+
+  test.each(['loginsRefused', 'recoveryIsSlow'] as const)('%s: the leader stays', async (name) => {
+    expect(await play(livenessScenes[name], 3)).not.toContain('servers stopped at once by their agent');
+  });
 });

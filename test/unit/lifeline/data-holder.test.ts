@@ -1,9 +1,10 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
-import { holdData, refuseSharedData, SharedDataError } from '../../../src/lifeline/data-holder.ts';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { dismissHolder, holdData, refuseSharedData, SharedDataError } from '../../../src/lifeline/data-holder.ts';
 import { bootId, processWith } from '../../../src/process/process-table.ts';
 
 let folder: string;
@@ -42,6 +43,25 @@ test('a second agent is refused while the first one lives, by whatever path it c
   await holdData(link, 'beta');
   await refuseSharedData(dataDir);
   expect(JSON.parse(await readFile(`${dataDir}.slotkeeper-agent`, 'utf8'))).toMatchObject({ member: 'beta' });
+});
+
+test('a successor dismisses only the agent of its own member', async () => {
+  const never = new AbortController().signal;
+  const end = await heldByAnother();
+  await expect(dismissHolder(dataDir, 'alpha', never)).rejects.toThrow(SharedDataError);
+  await end();
+  await dismissHolder(dataDir, 'alpha', never);
+
+  const running = spawn('sh', ['-c', 'echo; read line', 'agent']);
+  onTestFinished(() => void running.stdin.destroy());
+  const exited = once(running, 'exit');
+  await once(running.stdout, 'data');
+  const holder = { bootId: bootId(), root: dataDir, member: 'alpha', agent: processWith(running.pid!) };
+  await writeFile(`${dataDir}.slotkeeper-agent`, JSON.stringify(holder));
+  await expect(dismissHolder(dataDir, 'beta', never)).rejects.toThrow(SharedDataError);
+  await dismissHolder(dataDir, 'alpha', never);
+  await holdData(dataDir, 'alpha');
+  expect(await exited).toEqual([null, 'SIGUSR2']);
 });
 
 test('what a base backup brought along says nothing, and an empty directory stays empty', async () => {
