@@ -207,7 +207,7 @@ describe.each(await postgresUnderTest())('the lifeline of PostgreSQL $version', 
   });
 
   test('a server that hangs is killed, with everything that belongs to it', async () => {
-    const agent = await begin(1_500);
+    const agent = await begin(5_000);
     const postmaster = (await server.postmasterPid()) ?? 0;
     const pids = [postmaster, ...(await childrenOf(postmaster))];
     await server.freeze();
