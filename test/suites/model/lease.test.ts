@@ -22,15 +22,15 @@ beforeAll(async () => {
 afterAll(() => rm(cwd, { recursive: true, force: true }));
 
 async function search(without: string): Promise<string> {
-  const { stdout } = await run(join(cwd, 'pan'), ['-m100000', '-w20', '-n'], { cwd, env: { WITHOUT: without } });
+  const { stdout } = await run(join(cwd, 'pan'), ['-m100000', '-w22', '-n'], { cwd, env: { WITHOUT: without } });
   return stdout;
 }
 
-test('no state of the model has two primaries', async () => {
+test('no state of the model has two primaries', { timeout: 120_000 }, async () => {
   const report = await search('0');
   expect(report).toContain('errors: 0');
   expect(report).not.toMatch(/too small|not completed/);
-  expect(guards).toHaveLength(13);
+  expect(guards).toHaveLength(28);
 });
 
 test.each(guards)('the model fails without the guard $name', async ({ number }) => {
