@@ -36,12 +36,12 @@ export function heartbeat(
 /** The session is left to expire: destroying it while it holds the key would start the lock delay. */
 export function eviction(
   keys: ScopeKeys,
-  { terms, index, beat, consents }: ActionOf<'evict_leader'>,
+  { terms, index, beat, config, consents }: ActionOf<'evict_leader'>,
 ): readonly TxnOperation[] {
   return [
     checkVersion(keys.leader, terms.term),
     checkVersion(keys.beat, beat),
-    checkVersion(keys.config, terms.configIndex),
+    checkVersion(keys.config, config),
     ...[...consents].map(([name, version]) => checkVersion(memberKey(keys, name), version)),
     { verb: 'cas', key: keys.lease, value: encodeLease({ state: 'evicted', term: terms.term }), index },
     { verb: 'delete', key: keys.leader },

@@ -152,9 +152,9 @@ export interface ActionKinds {
     fields: { session: string; term: number; record: Extract<LeaseRecord, { over: number }> };
     result: Written;
   };
-  /** Deletes a silent leader's keys, if the lease (`index`), the heartbeat and the witnesses' keys still have these versions (L16). */
+  /** Deletes a silent leader's keys, if the lease (`index`), the heartbeat, the configuration and the consents have these versions (L16). */
   evict_leader: {
-    fields: { terms: LeaseTerms; index: number; beat: number; consents: ReadonlyMap<string, number> };
+    fields: { terms: LeaseTerms; index: number; beat: number; config: number; consents: ReadonlyMap<string, number> };
     result: Written;
   };
   /** Asks every other member whether this leader may go on without Consul (L11). */

@@ -3,7 +3,7 @@ import type { DynamicConfig, Tags } from './config.ts';
 import type { ConsumerReport } from './consumer.ts';
 import type { FormerPrimaryReport, Unverified } from './former-primary.ts';
 import type { Bid, Candidacy, FailoverRequest, RestartRequest, SyncState, Term, Vote } from './lead.ts';
-import type { LeaseRecord } from './lease.ts';
+import type { LeaseRecord, WitnessReport } from './lease.ts';
 import type { Lsn } from './lsn.ts';
 import type { PendingRestart } from './managed.ts';
 import type { Progress, UpgradeProgress } from './progress.ts';
@@ -186,6 +186,8 @@ export interface MemberExtras {
   readonly rollCall?: number;
   /** The index of the heartbeat at which the leader may be evicted; 0 = none. Absent = this agent knows only the basic lease. */
   readonly leaseConsent?: number;
+  /** Absent = an older agent, which vouches and consents by name. */
+  readonly witness?: WitnessReport;
   /** The agent runs with `ha: observe`, so it never promotes its server. Older agents do not say so. */
   readonly observes?: true;
   /** The agent manages its server and supports quorum commit. */

@@ -12,8 +12,21 @@ export interface LeaseTerms {
   readonly marginMs: number;
   /** Any of these members can vouch for the leader, so all of them must consent to an eviction. */
   readonly witnesses: readonly string[];
-  /** The `ModifyIndex` of the configuration that the leader applies; 0 = none. Another version may pause fencing. */
+  /** The identity of each witness (`witnessIdOf`). Null = the leader is an older agent, which knows them only by name. */
+  readonly sessions: ReadonlyMap<string, string> | null;
+  /**
+   * The `ModifyIndex` of the configuration when the terms were written; 0 = none. Older agents need it: as leaders they stop
+   * fencing as soon as they read a pause, so as witnesses they evict under no other version.
+   */
   readonly configIndex: number;
+}
+
+/** An agent as a witness, in its member key. */
+export interface WitnessReport {
+  /** The first session of this run of the agent. A voucher binds one process, whichever session it has later. */
+  readonly session: string;
+  /** The term in which it has logged in to the leader's server, and so can vouch; 0 = none. */
+  readonly term: number;
 }
 
 /** A leader whose server keeps running when its lease ends, because the cluster is paused. It applies to later terms too. */
@@ -39,26 +52,36 @@ export interface Grant {
   readonly forMs: number;
 }
 
+/** Terms that Consul may hold, and the time from which their short lease counts unless a heartbeat is newer. */
+export interface BindingTerms {
+  readonly terms: LeaseTerms;
+  readonly vouchedAtMs: number;
+}
+
+/** Terms that the leader has read back. `index` is their version. Both times are taken before the event that they stand for. */
+export interface ExtendedLease extends BindingTerms {
+  readonly kind: 'extended';
+  readonly term: number;
+  readonly index: number;
+  readonly beatAtMs: number;
+}
+
 /** The lease of this member as a leader. In any other term than the one named here, it is basic. */
 export type OwnLease =
-  | { readonly kind: 'basic' }
-  /** Writes over version `over` were sent from `sinceMs` on. `limit` is the earliest eviction under any terms that Consul may hold. */
+  /** `isUnfenced`: it has read back a record with `unfenced`. */
+  | { readonly kind: 'basic'; readonly isUnfenced?: true }
+  /** Writes over version `over` were sent from `sinceMs` on. Consul holds the former terms or one of the offers. */
   | {
       readonly kind: 'changing';
       readonly term: number;
       readonly over: number;
       readonly sinceMs: number;
-      readonly limit: Grant | null;
+      readonly former: ExtendedLease | null;
+      readonly offers: readonly BindingTerms[];
+      /** Whether Consul may hold a record under which a successor waits only for the session. */
+      readonly mayBeBasic: boolean;
     }
-  /** `index` is the version of the terms. Both times are taken before the event that they stand for. */
-  | {
-      readonly kind: 'extended';
-      readonly term: number;
-      readonly index: number;
-      readonly terms: LeaseTerms;
-      readonly beatAtMs: number;
-      readonly vouchedAtMs: number;
-    };
+  | ExtendedLease;
 
 /** The lease in Consul as this member has observed it. */
 export type SeenLease =
@@ -70,8 +93,9 @@ export type SeenLease =
       readonly terms: LeaseTerms;
       /** When the present heartbeat was first read. */
       readonly beatAtMs: number;
-      /** Since when there was no heartbeat, no voucher from this member and no gap in its contact with Consul. */
+      /** Since when there was no heartbeat and no voucher from this member. */
       readonly silentSinceMs: number;
+      /** When Consul last answered. */
       readonly contactAtMs: number;
       /** Final for this heartbeat, because a published consent cannot be recalled. */
       readonly hasConsented: boolean;
@@ -87,8 +111,10 @@ export interface WatchdogNeeds {
 export interface LeaseMemory {
   readonly own: OwnLease;
   readonly seen: SeenLease;
-  /** Whether this run of the agent has replaced its member key, and with it any consent of an earlier run. */
+  /** Whether this run of the agent was the last to hold its member key, so that no consent of another run stands there. */
   readonly isAnnounced: boolean;
+  /** Null = this run has had no session yet. */
+  readonly witness: WitnessReport | null;
   /** Null = no watchdog is in use. */
   readonly watchdog: WatchdogNeeds | null;
 }
@@ -97,12 +123,17 @@ export const noLease: LeaseMemory = {
   own: { kind: 'basic' },
   seen: { kind: 'basic' },
   isAnnounced: false,
+  witness: null,
   watchdog: null,
 };
 
 export type LeaseEvent =
-  /** Consul accepted a heartbeat, or a witness vouched, after `fromMs` and under the terms of version `index`. */
-  | { readonly kind: 'beat' | 'voucher'; readonly index: number; readonly fromMs: number }
+  /** Consul accepted a heartbeat after `fromMs`, under the terms of version `index`. */
+  | { readonly kind: 'beat'; readonly index: number; readonly fromMs: number }
+  /** An agent vouched after `fromMs`. */
+  | { readonly kind: 'voucher'; readonly signature: string; readonly fromMs: number }
+  /** This member has logged in to the leader's server in this term. */
+  | { readonly kind: 'logged_in'; readonly term: number }
   /** This member is about to vouch for the leader. */
   | { readonly kind: 'vouching' }
   /** The leader's heartbeat is overdue. */
@@ -112,6 +143,8 @@ export type LeaseEvent =
 /** A witness's connection to the leader's server. */
 export interface WitnessConnection {
   readonly id: string;
+  /** The witness's identity. Where the leader or the witness is an older agent, only the version of the terms. */
+  readonly signature: string;
   /** Whether the witness has sent its command, which it does only after binding itself. */
   readonly hasVouched: boolean;
 }

@@ -54,6 +54,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const formerPrimary = formerPrimaryReport(view);
   const dataId = self.ha === 'manage' ? answeringServer(view.local)?.dataId : undefined;
   const vote = ownVote(view);
+  const { witness } = view.memory.lead.lease;
   const last = lastVerdicts(view);
   const silent = silentStandbys(view.memory.lead.replies);
   const consumers = publishedConsumers(view);
@@ -100,6 +101,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(self.ha === 'manage'
         ? { rollCall: ownRollCall(view), knowsQuorum: true, leaseConsent: ownConsent(view) }
         : { observes: true }),
+      ...(witness === null ? {} : { witness }),
       readsSlotKeys: true,
       ...(formerPrimary === null ? {} : { formerPrimary }),
       ...(dataId === undefined ? {} : { dataId }),

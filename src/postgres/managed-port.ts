@@ -110,11 +110,11 @@ export interface ManagedServer {
   restart(plan: ServerPlan, signal: AbortSignal): Promise<PendingRestart>;
 }
 
-/** The leader's server, the version of the lease's terms, and how long the connection stays open for the leader to see it. */
+/** The leader's server, `WitnessConnection.signature`, and how long the connection stays open for the leader to see it. */
 export interface Voucher {
   readonly host: string;
   readonly port: number;
-  readonly index: number;
+  readonly signature: string;
   readonly holdMs: number;
 }
 
@@ -122,8 +122,8 @@ export interface Voucher {
 export interface WitnessPort {
   /** Logs in to the leader's server, then calls `bind`, and vouches only if that returns true. */
   vouch(voucher: Voucher, bind: () => boolean, signal: AbortSignal): Promise<void>;
-  /** The connections of witnesses to the local server, for this version of the terms. */
-  connections(index: number, signal: AbortSignal): Promise<readonly WitnessConnection[]>;
+  /** The connections of witnesses to the local server. */
+  connections(signal: AbortSignal): Promise<readonly WitnessConnection[]>;
 }
 
 /** The process that stops the server when its agent cannot (L1). `lifeline.ts` is the real one; the simulator has its own. */

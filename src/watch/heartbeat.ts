@@ -5,6 +5,7 @@ import {
   filter,
   map,
   merge,
+  mergeAll,
   mergeMap,
   type Observable,
   share,
@@ -19,6 +20,7 @@ import type { ConsulPort } from '../consul/port.ts';
 import { beatEveryMs, type LeaseEvent } from '../domain/lease.ts';
 import type { WitnessPort } from '../postgres/managed-port.ts';
 import { leadingTerm, ownLease } from '../view/lead/lease.ts';
+import { bindingTerms, confirmedLease } from '../view/lead/own-lease.ts';
 import type { View } from '../view/view.ts';
 import { attempt } from './attempt.ts';
 import { voucherReader } from './vouchers.ts';
@@ -70,16 +72,17 @@ export function keepHeartbeat(
   );
   const readVouchers = voucherReader(witness, clock);
   const vouchers$ = whileDue$(2 * pollMs, pollMs).pipe(
-    exhaustMap(({ index, limitMs }) => attempt(clock, limitMs / 4, (signal) => readVouchers(index, signal))),
+    exhaustMap(({ limitMs }) => attempt(clock, limitMs / 4, readVouchers)),
+    mergeAll(),
   );
   return merge(beats$, vouchers$).pipe(filter((event) => event !== null));
 }
 
 function nextBeat(view: View): NextBeat | null {
-  const own = ownLease(view);
-  if (own.kind !== 'extended' || view.session.kind !== 'held' || leadingTerm(view) === null) return null;
+  const own = confirmedLease(ownLease(view));
+  if (own === null || view.session.kind !== 'held' || leadingTerm(view) === null) return null;
   const { term, index, terms, beatAtMs } = own;
-  const everyMs = beatEveryMs(terms);
+  const everyMs = Math.min(...bindingTerms(ownLease(view)).map((binding) => beatEveryMs(binding.terms)));
   // After a jump of the clock, the lease must be proven at once (L1.15).
   const jumpAtMs = view.memory.lead.clockJump?.atMs ?? -Infinity;
   const dueAtMs = jumpAtMs > beatAtMs ? jumpAtMs : beatAtMs + everyMs;

@@ -5,7 +5,7 @@ import type { Lifeline, ManagedServer } from '../postgres/managed-port.ts';
 import type { Observation } from '../view/observation.ts';
 import type { View } from '../view/view.ts';
 import { type HeartbeatPorts, keepHeartbeat } from './heartbeat.ts';
-import { keepWitness, type WitnessPorts } from './witness.ts';
+import { keepWitness, tryLogins, type WitnessPorts } from './witness.ts';
 
 interface LeasePorts extends Omit<HeartbeatPorts & WitnessPorts, 'witness'> {
   readonly managed: ManagedServer | null;
@@ -31,7 +31,7 @@ export function keepLease(
           map((needs): LeaseEvent => ({ kind: 'watchdog', needs })),
           distinctUntilChanged<LeaseEvent>(equal),
         );
-  return merge(keepHeartbeat(views$, ports), keepWitness(views$, ports), watchdog$).pipe(
+  return merge(keepHeartbeat(views$, ports), keepWitness(views$, ports), tryLogins(views$, ports), watchdog$).pipe(
     map((event): Observation => ({ kind: 'lease', event, atMs: clock.monotonicMs(), wallMs: clock.wallMs() })),
   );
 }

@@ -3,31 +3,31 @@ import type { LeaseEvent } from '../domain/lease.ts';
 import type { WitnessPort } from '../postgres/managed-port.ts';
 
 interface Poll {
-  readonly index: number;
   readonly startedAtMs: number;
   /** For each connection, a time at which it had not logged in yet. */
   readonly absentAtMs: ReadonlyMap<string, number>;
+  readonly vouched: ReadonlySet<string>;
 }
 
 /**
- * Polls the leader's server for a voucher that is newer than the last one; null = none. A witness binds itself after its login
+ * Polls the leader's server for vouchers that it has not returned before. A witness binds itself after its login
  * has succeeded. So a voucher counts from the last poll that did not show its connection, however long its packets were delayed.
  */
 export function voucherReader(
   witness: Pick<WitnessPort, 'connections'>,
   clock: Pick<Clock, 'monotonicMs'>,
-): (index: number, signal: AbortSignal) => Promise<LeaseEvent | null> {
+): (signal: AbortSignal) => Promise<readonly LeaseEvent[]> {
   let last: Poll | null = null;
-  let newestMs = -Infinity;
-  return async (index, signal) => {
-    const before = last?.index === index ? last : null;
+  return async (signal) => {
+    const before = last;
     const startedAtMs = clock.monotonicMs();
-    const connections = await witness.connections(index, signal);
+    const connections = await witness.connections(signal);
     const absentAt = (id: string): number => before?.absentAtMs.get(id) ?? before?.startedAtMs ?? -Infinity;
-    last = { index, startedAtMs, absentAtMs: new Map(connections.map(({ id }) => [id, absentAt(id)])) };
-    const fromMs = Math.max(...connections.filter(({ hasVouched }) => hasVouched).map(({ id }) => absentAt(id)));
-    if (fromMs <= newestMs) return null;
-    newestMs = fromMs;
-    return { kind: 'voucher', index, fromMs };
+    const vouchers = connections.filter(({ hasVouched }) => hasVouched);
+    const absentAtMs = new Map(connections.map(({ id }) => [id, absentAt(id)]));
+    last = { startedAtMs, absentAtMs, vouched: new Set(vouchers.map(({ id }) => id)) };
+    return vouchers
+      .filter(({ id }) => before?.vouched.has(id) === false)
+      .map(({ id, signature }) => ({ kind: 'voucher', signature, fromMs: absentAt(id) }));
   };
 }

@@ -1,4 +1,5 @@
 import {
+  defer,
   distinctUntilChanged,
   EMPTY,
   filter,
@@ -7,16 +8,21 @@ import {
   merge,
   mergeMap,
   type Observable,
+  repeat,
   share,
   Subject,
   switchMap,
   timer,
 } from 'rxjs';
+import { backoffMs, type BackoffPolicy } from '../base/backoff.ts';
 import type { Clock } from '../base/clock.ts';
 import { addressOf } from '../cluster/members.ts';
-import { beatEveryMs, type LeaseEvent } from '../domain/lease.ts';
+import { beatEveryMs, type LeaseEvent, type LeaseTerms, shortLeaseMs } from '../domain/lease.ts';
 import type { Voucher, WitnessPort } from '../postgres/managed-port.ts';
-import { consentDueMs, mayVouch, witnessed } from '../view/lead/seen-lease.ts';
+import { isJustInterrupted } from '../view/lead/interruption.ts';
+import { usualLeaseMs } from '../view/lead/lease.ts';
+import { awaitsLogin, consentDueMs, mayVouch, witnessed } from '../view/lead/seen-lease.ts';
+import { configOf } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import { attempt } from './attempt.ts';
 
@@ -31,6 +37,7 @@ export interface WitnessPorts {
 const attemptEveryMs = 500;
 const loginMs = 3_000;
 const longestHoldMs = 1_000;
+const loginBackoff: BackoffPolicy = { firstMs: 250, factor: 2, maxMs: 5_000 };
 /** Above the age at which `watchPrefix` repeats a held read on request. */
 const rereadAfterMs = 1_200;
 
@@ -54,8 +61,8 @@ export function keepWitness(
   });
   const bound$ = new Subject<LeaseEvent>();
   let heldUntilMs = -Infinity;
-  const bind = ({ index, holdMs }: Voucher): boolean => {
-    if (voucherOf(latest())?.index !== index) return false;
+  const bind = ({ signature, holdMs }: Voucher): boolean => {
+    if (voucherOf(latest())?.signature !== signature) return false;
     heldUntilMs = clock.monotonicMs() + holdMs;
     bound$.next({ kind: 'vouching' });
     return true;
@@ -75,6 +82,27 @@ export function keepWitness(
   return merge(bound$, attempts$, merge(late$, consentDue$).pipe(map((): LeaseEvent => ({ kind: 'late' }))));
 }
 
+/** Logs in to each new leader's server, without vouching. The leader lists only members that have succeeded. */
+export function tryLogins(views$: Observable<View>, { witness, clock, latest }: WitnessPorts): Observable<LeaseEvent> {
+  const login = async (signal: AbortSignal): Promise<LeaseEvent | null> => {
+    const view = latest();
+    const terms = awaitsLogin(view);
+    const voucher = terms === null ? null : voucherUnder(view, terms);
+    if (terms === null || voucher === null) return null;
+    await witness.vouch(voucher, () => false, signal);
+    return { kind: 'logged_in', term: terms.term };
+  };
+  const untilLoggedIn$ = defer(() => attempt(clock, loginMs, login)).pipe(
+    repeat({ delay: (count) => timer(backoffMs(loginBackoff, count, 1), clock.scheduler) }),
+    filter((event) => event !== null),
+  );
+  return views$.pipe(
+    map((view) => (isJustInterrupted(view) ? null : (awaitsLogin(view)?.term ?? null))),
+    distinctUntilChanged(),
+    switchMap((term) => (term === null ? EMPTY : untilLoggedIn$)),
+  );
+}
+
 /** Emits when the keys must be read again: a broken blocking query looks like a silent leader. Once for each answer. */
 export function silenceToConfirm(views$: Observable<View>): Observable<unknown> {
   return views$.pipe(
@@ -90,16 +118,27 @@ export function silenceToConfirm(views$: Observable<View>): Observable<unknown> 
 
 function lateAtMs(view: View): number | null {
   const seen = witnessed(view);
-  return seen === null ? null : seen.beatAtMs + 2 * beatEveryMs(seen.terms);
+  return seen === null ? null : seen.beatAtMs + 2 * beatEveryMs(expectedTerms(view, seen.terms));
+}
+
+/** An edit that is newer than the heartbeat may have shortened the lease, by terms that this member could not read any more. */
+function expectedTerms(view: View, terms: LeaseTerms): LeaseTerms {
+  const { keys } = view.consul;
+  const timeout = configOf(view)?.lead.failoverTimeout ?? null;
+  if (timeout === null || (keys?.config?.modifyIndex ?? 0) <= (keys?.beat?.modifyIndex ?? 0)) return terms;
+  return { ...terms, shortMs: Math.min(terms.shortMs, shortLeaseMs(usualLeaseMs(view), timeout)) };
 }
 
 function voucherOf(view: View): Voucher | null {
-  const { keys } = view.consul;
   const seen = witnessed(view);
-  if (seen === null || keys?.lease == null || !mayVouch(view)) return null;
-  const key = keys.members.get(seen.terms.leader);
+  return seen === null || !mayVouch(view) ? null : voucherUnder(view, expectedTerms(view, seen.terms));
+}
+
+function voucherUnder({ consul: { keys }, memory }: View, terms: LeaseTerms): Voucher | null {
+  const key = keys?.members.get(terms.leader);
   const address = key === undefined ? null : addressOf(key);
-  if (address === null) return null;
-  const holdMs = Math.min(longestHoldMs, seen.terms.shortMs / 10);
-  return { host: address.host, port: address.port, index: keys.lease.modifyIndex, holdMs };
+  const signature = terms.sessions === null ? keys?.lease?.modifyIndex : memory.lead.lease.witness?.session;
+  if (address === null || signature === undefined) return null;
+  const holdMs = Math.min(longestHoldMs, terms.shortMs / 10);
+  return { host: address.host, port: address.port, signature: String(signature), holdMs };
 }

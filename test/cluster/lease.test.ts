@@ -38,7 +38,8 @@ describe('the extended lease', { timeout: 4 * timeoutMs }, () => {
     const { server } = cluster().member(leader);
     const before = await startedAt(server);
     const leaseEnd = new Date(Date.now() + 13_000).toISOString();
-    const sql = `select from pg_stat_activity where application_name like 'slotkeeper witness %' and backend_start > '${leaseEnd}'`;
+    const [session] = evictableIn(await cluster().read())!.sessions!.values();
+    const sql = `select from pg_stat_activity where application_name = 'slotkeeper witness ${session!}' and backend_start > '${leaseEnd}'`;
     cluster().consul.freeze();
     try {
       await eventually(async () => (await server.query(sql)).length > 0, { what: 'a late voucher', timeoutMs });

@@ -1,11 +1,13 @@
-import type { LeaseRecord, LeaseTerms } from '../../domain/lease.ts';
+import type { LeaseRecord, LeaseTerms, WitnessReport } from '../../domain/lease.ts';
 import { stamped } from '../../domain/stored-format.ts';
 import {
   arrayField,
   countField,
   describe,
   isObject,
+  objectField,
   parseJson,
+  readMap,
   textField,
   type Complain,
   type JsonObject,
@@ -42,9 +44,17 @@ export function encodeLease(record: LeaseRecord): string {
       long_ms: terms.longMs,
       margin_ms: terms.marginMs,
       witnesses: terms.witnesses,
+      ...(terms.sessions === null ? {} : { sessions: Object.fromEntries(terms.sessions) }),
       config_index: terms.configIndex,
     }),
   );
+}
+
+/** The field `witness` of a member key. */
+export function readWitness(object: JsonObject | null, complain: Complain, place: string): WitnessReport | null {
+  if (object === null) return null;
+  const session = textField(object, 'session', complain, place);
+  return session === null ? null : { session, term: countField(object, 'term', anyIndex, complain, place) ?? 0 };
 }
 
 function readRecord(object: JsonObject, complain: Complain): LeaseRecord | null {
@@ -75,5 +85,11 @@ function readTerms(object: JsonObject, term: number, complain: Complain): LeaseT
   const witnesses = arrayField(object, 'witnesses', complain);
   if (leader === null || shortMs === null || longMs === null || marginMs === null || configIndex === null) return null;
   if (!witnesses?.every((name) => typeof name === 'string')) return null;
-  return { leader, term, shortMs, longMs, marginMs, witnesses, configIndex };
+  const terms = { leader, term, shortMs, longMs, marginMs, witnesses, configIndex };
+  if (object['sessions'] === undefined) return { ...terms, sessions: null };
+  const sessions = readMap(objectField(object, 'sessions', complain), 'sessions', (session) =>
+    typeof session === 'string' ? session : null,
+  );
+  const isComplete = sessions.size === witnesses.length && witnesses.every((name) => sessions.has(name));
+  return isComplete ? { ...terms, sessions } : null;
 }

@@ -7,6 +7,7 @@ import { consumersToJson, readConsumers } from './consumers.ts';
 import { formerPrimaryToJson, readFormerPrimary } from './former-primary.ts';
 import { bidToJson, candidacyToJson, readBid, readCandidacy } from './lead.ts';
 import { packedText, unpacked } from './packed.ts';
+import { readWitness } from './lease.ts';
 import { progressToJson, readProgress } from './progress.ts';
 import { readReplicationExtras, replicationExtrasToJson } from './replication.ts';
 import { readScheduledRestart, scheduledRestartToJson } from './restart.ts';
@@ -191,6 +192,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
   const place = 'slotkeeper';
   const formerPrimary = readFormerPrimary(objectField(object, 'former_primary', complain, place), complain);
   const leaseConsent = countField(object, 'lease_consent', [0, Number.MAX_SAFE_INTEGER], complain, place);
+  const witness = readWitness(objectField(object, 'witness', complain, place), complain, `${place}.witness`);
   const rollCall = countField(object, 'roll_call', [0, Number.MAX_SAFE_INTEGER], complain, place);
   const consumers = readConsumers(object, complain);
   const progress = readProgress(objectField(object, 'progress', complain, place), complain, `${place}.progress`);
@@ -215,6 +217,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
     handoverWaits: textField(object, 'handover_waits', complain, place),
     ...(rollCall === null ? {} : { rollCall }),
     ...(leaseConsent === null ? {} : { leaseConsent }),
+    ...(witness === null ? {} : { witness }),
     ...(flagField(object, 'observes', complain, place) === true ? { observes: true } : {}),
     ...(flagField(object, 'reads_slot_keys', complain, place) === true ? { readsSlotKeys: true } : {}),
     ...(formerPrimary === null ? {} : { formerPrimary }),
@@ -251,6 +254,7 @@ function extrasToJson(extras: MemberExtras): JsonObject {
     handover_waits: extras.handoverWaits,
     roll_call: extras.rollCall ?? null,
     lease_consent: extras.leaseConsent ?? null,
+    witness: extras.witness === undefined ? null : { session: extras.witness.session, term: extras.witness.term },
     observes: extras.observes ?? null,
     reads_slot_keys: extras.readsSlotKeys ?? null,
     former_primary: extras.formerPrimary === undefined ? null : formerPrimaryToJson(extras.formerPrimary),

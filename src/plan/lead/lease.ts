@@ -1,6 +1,6 @@
 import { equal } from '../../base/equal.ts';
-import { consentsIn, evictableIn } from '../../cluster/lease.ts';
-import type { ClusterKeys } from '../../domain/cluster.ts';
+import { consentsIn, evictableIn, olderWitnessesIn, witnessIdOf } from '../../cluster/lease.ts';
+import type { ClusterKeys, Key, Member } from '../../domain/cluster.ts';
 import { type LeaseTerms, longLeaseMs, shortLeaseMs } from '../../domain/lease.ts';
 import { fenceMarginMs, leasedTerm, ownLease, usualLeaseMs } from '../../view/lead/lease.ts';
 import { isUnfencedCurrent, wantedUnfenced } from '../../view/lead/unfenced.ts';
@@ -20,11 +20,11 @@ export function planLease(view: View): readonly Intent[] {
   const own = ownLease(view);
   const terms = wantedTerms(view, keys, term);
   const over = keys.lease?.modifyIndex ?? 0;
-  if (own.kind === 'extended' && own.index === over && equal(own.terms, terms)) return [];
+  if (own.kind === 'extended' && own.index === over && areCurrent(keys, own.terms, terms)) return [];
   const unfenced = wantedUnfenced(view);
   const isBasic = own.kind === 'basic' && keys.lease?.value?.state !== 'extended';
   if (isBasic && terms === null && isUnfencedCurrent(view, unfenced)) return [];
-  // Only the basic lease applies during a change. A failsafe agreement binds only the present witnesses.
+  // A change to the basic lease would shorten a lease that is already in use. A failsafe agreement binds only the present witnesses.
   const isCalm =
     view.nowMs - session.renewedAtMs < usualLeaseMs(view) / 2 && view.memory.lead.failsafe.agreement === null;
   if (own.kind !== 'changing' && !isCalm) return [];
@@ -33,14 +33,27 @@ export function planLease(view: View): readonly Intent[] {
   return [act({ kind: 'publish_lease', session: session.id, term, record })];
 }
 
+/** An edit of the configuration changes no terms, unless a witness is an older agent, which needs the version to evict. */
+export function areCurrent(keys: ClusterKeys, terms: LeaseTerms, wanted: LeaseTerms | null): boolean {
+  if (wanted === null) return false;
+  const needsVersion = olderWitnessesIn(keys, wanted).length > 0;
+  return equal(terms, needsVersion ? wanted : { ...wanted, configIndex: terms.configIndex });
+}
+
 /** Frees the leader key once every witness has consented (L16). */
-export function planEviction({ consul: { keys }, memory }: View): readonly Intent[] {
-  const { seen } = memory.lead.lease;
+export function planEviction(view: View): readonly Intent[] {
+  const { keys } = view.consul;
+  const { seen } = view.memory.lead.lease;
   if (keys?.lease == null || keys.beat === null || seen.kind !== 'extended' || !seen.hasConsented) return [];
   const terms = evictableIn(keys);
   const consents = terms === null ? null : consentsIn(keys, terms);
-  if (terms === null || consents === null) return [];
-  return [act({ kind: 'evict_leader', terms, index: keys.lease.modifyIndex, beat: keys.beat.modifyIndex, consents })];
+  if (terms === null || consents === null || isPaused(view)) return [];
+  const versions = {
+    index: keys.lease.modifyIndex,
+    beat: keys.beat.modifyIndex,
+    config: keys.config?.modifyIndex ?? 0,
+  };
+  return [act({ kind: 'evict_leader', terms, ...versions, consents })];
 }
 
 /** Null = the basic lease applies: nothing is fenced during a pause, and other programs would not honour longer terms. */
@@ -54,16 +67,28 @@ function wantedTerms(view: View, keys: ClusterKeys, term: number): LeaseTerms | 
   const { timeoutMs = 0, marginMs = 0 } = view.memory.lead.lease.watchdog ?? {};
   const wantedMs = Math.max(shortLeaseMs(basicMs, config.lead.failoverTimeout ?? null), timeoutMs + fenceMarginMs);
   const shortMs = Math.min(wantedMs, longLeaseMs(basicMs));
+  const sessions = new Map(
+    members
+      .flatMap(([name, key]) => {
+        const id = witnessIdOf(key);
+        return id === null || name === self.name || !canVouch(key, term) ? [] : [[name, id] as const];
+      })
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .slice(0, mostWitnesses),
+  );
   return {
     leader: self.name,
     term,
     shortMs,
     longMs: session.kind === 'held' && session.mayEndEarly === true ? basicMs : longLeaseMs(basicMs),
     marginMs: marginMs === 'half' ? Math.round(shortMs / 2) : marginMs,
-    witnesses: members
-      .flatMap(([name]) => (name === self.name ? [] : [name]))
-      .sort()
-      .slice(0, mostWitnesses),
+    witnesses: [...sessions.keys()],
+    sessions,
     configIndex: keys.config?.modifyIndex ?? 0,
   };
+}
+
+/** The first witness limits the leader to the short lease, which only vouchers renew without Consul. An older agent does not say. */
+export function canVouch({ value }: Key<Member>, term: number): boolean {
+  return (value?.extras?.witness?.term ?? term) === term;
 }

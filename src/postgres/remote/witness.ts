@@ -9,13 +9,15 @@ import { replicationRole } from '../conf/upstream-conf.ts';
 
 /** The leader's connection for polling is closed after this time without a poll. */
 const idleMs = 1_000;
+/** With a session's 36 characters, this stays within the 63 bytes of an application name. */
+const namePrefix = 'slotkeeper witness ';
 
 /** Witnesses log in as standbys do, so they need no further entry in pg_hba.conf. Nothing here reads the data directory. */
 export function createWitness(latest: () => ManagedServerSettings): WitnessPort {
   let idle: Connection | null = null;
   let closing: NodeJS.Timeout | undefined;
   return {
-    async vouch({ host, port, index, holdMs }, bind, signal) {
+    async vouch({ host, port, signature, holdMs }, bind, signal) {
       const settings = latest();
       const { address, timeouts } = settings;
       const connection = await connect(
@@ -25,7 +27,7 @@ export function createWitness(latest: () => ManagedServerSettings): WitnessPort 
           connectTimeoutMs: timeouts.connectMs,
           statementTimeoutMs: timeouts.lookMs,
           replication: 'physical',
-          applicationName: nameOf(index),
+          applicationName: namePrefix + signature,
           // Frees the walsender if this host fails while it is connected.
           settings: { tcp_keepalives_idle: '5', tcp_keepalives_interval: '1' },
         },
@@ -39,20 +41,16 @@ export function createWitness(latest: () => ManagedServerSettings): WitnessPort 
         void connection.close();
       }
     },
-    async connections(index, signal) {
+    async connections(signal) {
       clearTimeout(closing);
       const connection = idle?.isOpen() === true ? idle : await connectLocally({ settings: latest() }, signal);
       idle = null;
       try {
-        return await connection.run(witnessConnections(nameOf(index)), signal);
+        return await connection.run(witnessConnections(namePrefix), signal);
       } finally {
         idle = connection;
         closing = setTimeout(() => void connection.close(), idleMs).unref();
       }
     },
   };
-}
-
-function nameOf(index: number): string {
-  return `slotkeeper witness ${index}`;
 }

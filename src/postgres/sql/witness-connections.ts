@@ -2,15 +2,16 @@ import { z } from 'zod';
 import type { WitnessConnection } from '../../domain/lease.ts';
 import { type Statement, rowsOf } from '../connection/statement.ts';
 
-/** The replication connections with this application name. `query` keeps the last command of an idle one. */
-export function witnessConnections(applicationName: string): Statement<readonly WitnessConnection[]> {
+/** The replication connections whose application name is this prefix and a signature. `query` keeps the last command of an idle one. */
+export function witnessConnections(prefix: string): Statement<readonly WitnessConnection[]> {
   return {
     verb: 'list the witnesses',
     text: `
-SELECT a.pid || ' ' || a.backend_start AS id, a.query = 'IDENTIFY_SYSTEM' AS "hasVouched"
+SELECT a.pid || ' ' || a.backend_start AS id, a.query = 'IDENTIFY_SYSTEM' AS "hasVouched",
+       pg_catalog.substr(a.application_name, pg_catalog.length($1::text) + 1) AS signature
 FROM pg_catalog.pg_stat_activity AS a
-WHERE a.application_name = $1 AND a.backend_type = 'walsender'`,
-    values: [applicationName],
-    read: rowsOf(z.object({ id: z.string(), hasVouched: z.boolean() })),
+WHERE pg_catalog.strpos(a.application_name, $1::text) = 1 AND a.backend_type = 'walsender'`,
+    values: [prefix],
+    read: rowsOf(z.object({ id: z.string(), signature: z.string(), hasVouched: z.boolean() })),
   };
 }

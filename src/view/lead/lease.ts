@@ -38,8 +38,7 @@ export function leaseDeadlineMs(view: View): number | null {
 
 /** The longest time for which this member may lead without Consul, apart from failsafe mode. */
 export function longestLeaseMs(view: View): number {
-  const own = ownLease(view);
-  return own.kind === 'extended' ? own.terms.longMs : usualLeaseMs(view);
+  return longGrant(ownLease(view), view.nowMs)?.forMs ?? usualLeaseMs(view);
 }
 
 /** The field of `release_leader` that ends an extended lease; empty where the cluster has never had one. */

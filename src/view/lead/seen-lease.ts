@@ -1,8 +1,8 @@
 // The followers' side of the extended lease (L16).
 
-import { consentsIn } from '../../cluster/lease.ts';
+import { consentsIn, witnessIdOf } from '../../cluster/lease.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
-import { endOf, longLeaseMs, type SeenLease } from '../../domain/lease.ts';
+import { endOf, type LeaseTerms, longLeaseMs, type SeenLease } from '../../domain/lease.ts';
 import type { View } from '../view.ts';
 import { acceptanceOf } from './acceptance.ts';
 import { boundByEarlierRun } from './failsafe.ts';
@@ -11,7 +11,7 @@ import { usualLeaseMs } from './lease.ts';
 type Extended = Extract<SeenLease, { kind: 'extended' }>;
 
 /** While the heartbeat is late, the keys are read about once a second. */
-const leastContactGapMs = 2_500;
+const leastContactAgeMs = 2_500;
 
 /** What a read of the keys changes. `before` is the previous read. */
 export function seenAfterKeys(view: View, before: ClusterKeys | null, keys: ClusterKeys): SeenLease {
@@ -34,28 +34,61 @@ export function seenAfterKeys(view: View, before: ClusterKeys | null, keys: Clus
   return { kind: 'extended', terms, beatAtMs: nowMs, silentSinceMs: nowMs, contactAtMs: nowMs, hasConsented: false };
 }
 
-/** Times the leader's silence, and consents to its eviction after a whole short lease. */
+/**
+ * Times the leader's silence, and consents to its eviction after a whole short lease. An outage of Consul counts as silence, since
+ * the eviction checks that no heartbeat was written.
+ */
 export function seenAfterTime(view: View): SeenLease {
   const { nowMs } = view;
-  const seen = witnessed(view);
-  if (seen === null) return view.memory.lead.lease.seen;
   const { contact } = view.consul;
-  const contactAtMs = contact.kind === 'good' ? contact.atMs : seen.contactAtMs;
-  const isBroken =
-    contact.kind !== 'good' || nowMs - seen.contactAtMs > Math.max(leastContactGapMs, seen.terms.shortMs / 2);
-  if (isBroken) return { ...seen, contactAtMs, silentSinceMs: nowMs };
-  const hasConsented = nowMs >= consentDueMs(seen) && acceptanceOf(view) === null && boundByEarlierRun(view) === null;
-  return { ...seen, contactAtMs, hasConsented };
+  const before = unconsented(view);
+  if (before === null || contact.kind !== 'good') return view.memory.lead.lease.seen;
+  const seen = { ...before, contactAtMs: contact.atMs };
+  if (wasAbsent(view, contact.atMs - before.contactAtMs)) return { ...seen, silentSinceMs: nowMs };
+  // A consent ends this member's vouchers and its agreement in failsafe mode, and is of no use while Consul is down.
+  const isInContact = nowMs - contact.atMs <= Math.max(leastContactAgeMs, seen.terms.shortMs / 2);
+  const isDue = isInContact && nowMs >= consentDueMs(seen) && isWitness(view, seen.terms);
+  return { ...seen, hasConsented: isDue && acceptanceOf(view) === null && boundByEarlierRun(view) === null };
+}
+
+/** Whether the gap is too long for an election. A snapshot may have been restored in it, which would hide heartbeats (N10). */
+export function wasAbsent(view: View, gapMs: number): boolean {
+  return gapMs > longLeaseMs(usualLeaseMs(view));
 }
 
 export function consentDueMs({ silentSinceMs, terms }: Extended): number {
   return silentSinceMs + terms.shortMs + terms.marginMs;
 }
 
-/** The lease for which this member is a witness that has not consented yet; null = none. */
-export function witnessed({ memory, consul, self }: View): Extended | null {
+/** Whether the terms list this very agent, and not only its name. */
+export function isWitness({ self, memory }: View, { witnesses, sessions }: LeaseTerms): boolean {
+  if (!witnesses.includes(self.name)) return false;
+  return sessions === null || sessions.get(self.name) === memory.lead.lease.witness?.session;
+}
+
+/**
+ * The lease for which this member is a witness that has not consented yet; null = none. It acts as one as soon as it has offered
+ * itself, because terms that list it bind the leader before this member can read them.
+ */
+export function witnessed(view: View): Extended | null {
+  const seen = unconsented(view);
+  if (seen === null) return null;
+  return isWitness(view, seen.terms) || view.memory.lead.lease.witness?.term === seen.terms.term ? seen : null;
+}
+
+/** The terms under which this member has yet to show that it can log in to the leader's server; null = none. */
+export function awaitsLogin(view: View): LeaseTerms | null {
+  const terms = unconsented(view)?.terms;
+  const { keys } = view.consul;
+  if (terms?.sessions == null || terms.leader === view.self.name || keys?.leader?.session == null) return null;
+  const { witness } = view.memory.lead.lease;
+  const isMember = witness?.session === witnessIdOf(keys.members.get(view.self.name));
+  return isMember && witness.term !== terms.term ? terms : null;
+}
+
+function unconsented({ memory, consul }: View): Extended | null {
   const { seen } = memory.lead.lease;
-  if (seen.kind !== 'extended' || seen.hasConsented || !seen.terms.witnesses.includes(self.name)) return null;
+  if (seen.kind !== 'extended' || seen.hasConsented) return null;
   const leader = consul.keys?.leader;
   return leader?.session == null || leader.modifyIndex === seen.terms.term ? seen : null;
 }

@@ -81,7 +81,7 @@ export class Host {
   /** Its machine stands still, or has only just gone on: nobody is answered. */
   isSuspended = false;
   /** The connections of lease witnesses. They end with the run of the server (`epoch`). */
-  readonly witnesses = new Map<string, { readonly index: number; readonly epoch: number; hasVouched: boolean }>();
+  readonly witnesses = new Map<string, { readonly signature: string; readonly epoch: number; hasVouched: boolean }>();
   /** Called once, when hung processes have been killed. */
   readonly onCured: (() => void)[] = [];
   /** What was written here without any term. */

@@ -54,6 +54,8 @@ export interface LeadMember {
   readonly machine: SimMachine;
   readonly lifeline: SimLifelines;
   readonly tags: Partial<Tags>;
+  /** The name in its agent's file, if that is another member's. Such a host never leads. */
+  alias?: string | undefined;
   readonly consulLink: LinkFaults;
   readonly serverLink: LinkFaults;
   /** No other agent is reached, and none gets here. */
@@ -228,12 +230,13 @@ export class LeadWorld {
     this.trace.add(member.name, 'agent starts');
     member.asked = 0;
     member.process = process;
-    const settings = agentSettings(member.name, member.tags);
+    const { alias } = member;
+    const settings = agentSettings(member.name, alias === undefined ? member.tags : { nofailover: true });
     member.agent = runAgent(
       {
         ...settings,
         decodeConfig: (raw, lastGood) => decodeDynamicConfig(raw, 'manage', lastGood),
-        self: { ...settings.self, ha: 'manage', managed: managedSelf },
+        self: { ...settings.self, name: alias ?? member.name, ha: 'manage', managed: managedSelf },
       },
       process,
       this.#sabotage.ports?.(ports, member, this) ?? ports,

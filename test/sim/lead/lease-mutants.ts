@@ -1,8 +1,9 @@
+import { equal } from '../../../src/base/equal.ts';
 import { consentsIn } from '../../../src/cluster/lease.ts';
-import { planLease } from '../../../src/plan/lead/lease.ts';
+import { areCurrent, canVouch, planLease } from '../../../src/plan/lead/lease.ts';
 import { withLeaseEvent } from '../../../src/view/lead/lease-memory.ts';
-import { evictionLimit } from '../../../src/view/lead/own-lease.ts';
-import { mayLeaseLast, mayVouch } from '../../../src/view/lead/seen-lease.ts';
+import { evictionLimit, listsAll, longGrant, ownAfterVoucher } from '../../../src/view/lead/own-lease.ts';
+import { isWitness, mayLeaseLast, mayVouch, wasAbsent, witnessed } from '../../../src/view/lead/seen-lease.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 
@@ -44,5 +45,57 @@ export const leaseMutants: readonly LeadMutant[] = [
     scene: 'longElection',
     finds: ['outcome'],
     breaks: () => replace(mayVouch, () => () => false),
+  },
+  {
+    name: 'L16: a voucher counts whoever sends it',
+    scene: 'replacedHostReturns',
+    finds,
+    breaks: () => replace(listsAll, () => () => true),
+  },
+  {
+    name: 'L16: a change of the terms suspends the long lease',
+    scene: 'outageInJoin',
+    finds: ['outcome'],
+    breaks: () => replace(longGrant, (real) => (own, atMs) => (own.kind === 'changing' ? null : real(own, atMs))),
+  },
+  {
+    name: 'L16: vouchers do not count during a change of the terms',
+    scene: 'outageInChangeOfTimeout',
+    finds: ['outcome'],
+    breaks: () =>
+      replace(
+        ownAfterVoucher,
+        (real) =>
+          (own, ...rest) =>
+            own.kind === 'changing' ? own : real(own, ...rest),
+      ),
+  },
+  {
+    name: 'L16: every edit changes the terms',
+    scene: 'editKeepsTerms',
+    finds: ['outcome'],
+    breaks: () => replace(areCurrent, () => (_keys, terms, wanted) => equal(terms, wanted)),
+  },
+  {
+    name: 'L16: a member is listed before it can vouch',
+    scene: 'outageAfterJoinWithoutLogin',
+    finds: ['outcome'],
+    breaks: () => replace(canVouch, () => () => true),
+  },
+  {
+    name: 'L16: a member vouches only once it has read that it is listed',
+    scene: 'outageInJoin',
+    finds: ['outcome'],
+    breaks: () =>
+      replace(witnessed, (real) => (view) => {
+        const seen = real(view);
+        return seen !== null && isWitness(view, seen.terms) ? seen : null;
+      }),
+  },
+  {
+    name: 'L16: a long absence from Consul counts as silence',
+    scene: 'restoreHidesHeartbeats',
+    finds,
+    breaks: () => replace(wasAbsent, () => () => false),
   },
 ];

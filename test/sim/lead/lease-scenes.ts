@@ -1,6 +1,8 @@
+import { ownLease } from '../../../src/view/lead/lease.ts';
+import { simKeys } from '../sim-agent.ts';
 import type { LeadScene, SceneEnd } from './lead-scenes.ts';
 import type { LeadMember, LeadWorld } from './lead-world.ts';
-import { endSessions, leaderOf, othersThan, setStream } from './scene-moves.ts';
+import { endSessions, leaderOf, once, othersThan, remove, setStream } from './scene-moves.ts';
 
 /** The terms of the lease list every member by then. */
 const settleMs = 3_000;
@@ -45,6 +47,11 @@ function isolate(world: LeadWorld, member: LeadMember): void {
   setStream(world, member, true);
 }
 
+function reconnect(world: LeadWorld, { consulLink }: LeadMember): void {
+  consulLink.mode = 'ok';
+  world.consul.resetConnections(consulLink);
+}
+
 const powerOff: Fault = (world, leader) => world.killHost(leader);
 
 /** Consul's leader ran on a standby's host. */
@@ -53,6 +60,64 @@ const election: Fault = (world, _leader, [standby]) => {
   world.consul.stop();
   world.time.in(20_000, () => world.consul.start('kept'));
 };
+
+/** How long the primary keeps running without Consul, less a margin. */
+const outageMs = 22_000;
+
+function outage({ consul, time }: LeadWorld, forMs = outageMs): void {
+  consul.freeze();
+  time.in(forMs, () => consul.thaw());
+}
+
+function isChanging({ agent }: LeadMember): boolean {
+  return agent?.turn != null && ownLease(agent.turn.view).kind === 'changing';
+}
+
+function leaseVersion({ consul }: LeadWorld): number | undefined {
+  return consul.state.keys.get(simKeys.lease)?.modifyIndex;
+}
+
+/** Consul stops once the leader has sent new terms, and before any other member has read them. */
+function outageInChange(world: LeadWorld, leader: LeadMember): void {
+  once(
+    world,
+    () => isChanging(leader),
+    () => outage(world),
+    0.1,
+  );
+}
+
+function staysUpInOutage(world: LeadWorld): SceneEnd {
+  const isUp = staysUp(world);
+  return () => (world.consul.isFrozen ? isUp() : 'Consul is not stopped');
+}
+
+/** The leader is left alone, and then one member comes back. */
+function rejoin(world: LeadWorld, standbys: readonly LeadMember[], then: (joiner: LeadMember) => void): void {
+  for (const member of standbys) remove(world, member);
+  world.time.in(12_000, () => {
+    world.startAgent(standbys[0]!);
+    then(standbys[0]!);
+  });
+}
+
+/** A standby's host is replaced under the same name. The leader then reaches only the old host, which has not heard of that. */
+const replacement: Fault = (world, leader, [old, spare]) => {
+  old!.consulLink.mode = 'black_hole';
+  endSessions(world, old!);
+  world.killAgent(spare!);
+  endSessions(world, spare!);
+  spare!.alias = old!.name;
+  world.time.in(10_000, () => world.startAgent(spare!));
+  world.time.in(18_000, () => {
+    leader.consulLink.mode = 'black_hole';
+    world.cluster.apart.part(leader.name, spare!.name);
+  });
+};
+
+function isEvicted({ tally }: LeadWorld): SceneEnd {
+  return () => (tally.counts.has('evictions') ? null : 'the leader was not evicted');
+}
 
 export const leaseScenes = {
   hostLost: scene(14_000, isReplaced, powerOff),
@@ -79,4 +144,59 @@ export const leaseScenes = {
     for (const { consulLink } of [leader, standbys.at(-1)!]) consulLink.mode = 'black_hole';
     endSessions(world, leader);
   }),
+  /** Consul's election takes 15 s. */
+  hostLostWithConsulLeader: scene(15_000 + 6_000, isReplaced, (world, leader) => {
+    world.killHost(leader);
+    world.consul.stop();
+    world.time.in(15_000, () => world.consul.start('kept'));
+  }),
+  /** One witness cannot vouch. Its consent would make it refuse the leader's questions. */
+  outageInFailsafeMode: scene(
+    30_000,
+    staysUp,
+    (world, leader, [standby]) => {
+      world.cluster.apart.part(leader.name, standby!.name);
+      world.agentsApart.part(leader.name, standby!.name);
+      world.time.in(4_000, () => world.agentsApart.joinAll());
+      outage(world, 31_000);
+    },
+    { failsafeMode: true, failoverTimeout: 5 },
+  ),
+  /** The only witness has read nothing since the snapshot, so the restore looks like a silent leader. */
+  restoreHidesHeartbeats: scene(50_000, staysUp, (world, leader, [witness, other]) => {
+    remove(world, other!);
+    world.time.in(2_000, () => {
+      const snapshot = world.consul.state.snapshot();
+      isolate(world, witness!);
+      world.time.in(30_000, () => {
+        leader.consulLink.mode = 'black_hole';
+        world.consul.state.restore(snapshot);
+        reconnect(world, witness!);
+        world.time.in(5_000, () => reconnect(world, leader));
+      });
+    });
+  }),
+  replacedHostReturns: scene(34_000, isEvicted, replacement),
+  editKeepsTerms: scene(
+    2_000,
+    (world) => {
+      let version: number | undefined;
+      world.time.in(settleMs - 1, () => (version = leaseVersion(world)));
+      return () => (leaseVersion(world) === version ? null : 'the terms were written again');
+    },
+    (world) => world.writeConfig({ ...world.config, primaryStartTimeout: 77 }),
+  ),
+  outageInJoin: scene(12_000 + outageMs - 100, staysUpInOutage, (world, leader, standbys) =>
+    rejoin(world, standbys, () => outageInChange(world, leader)),
+  ),
+  outageInChangeOfTimeout: scene(outageMs - 100, staysUpInOutage, (world, leader) => {
+    world.writeConfig({ ...world.config, failoverTimeout: 5 });
+    outageInChange(world, leader);
+  }),
+  outageAfterJoinWithoutLogin: scene(15_000 + outageMs - 100, staysUpInOutage, (world, leader, standbys) =>
+    rejoin(world, standbys, ({ name }) => {
+      world.cluster.apart.part(leader.name, name);
+      world.time.in(3_000, () => outage(world));
+    }),
+  ),
 } as const satisfies Record<string, LeadScene>;

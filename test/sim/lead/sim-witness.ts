@@ -22,12 +22,12 @@ export function simWitness({
   const reaches = (other: Host): boolean => answers(other) && !cluster.areApart(host.server, other.server);
   const unanswered = (): ServerError => new ServerError('no answer', 'timeout', null);
   return {
-    async vouch({ host: name, index, holdMs }, bind) {
+    async vouch({ host: name, signature, holdMs }, bind) {
       await trip();
       const leader = cluster.hosts.get(name);
       if (leader === undefined || !reaches(leader)) throw unanswered();
       const id = `${host.name} ${time.nowMs()}`;
-      const connection = { index, epoch: leader.epoch, hasVouched: false };
+      const connection = { signature, epoch: leader.epoch, hasVouched: false };
       leader.witnesses.set(id, connection);
       await trip();
       const isBound = reaches(leader) && bind();
@@ -41,10 +41,10 @@ export function simWitness({
       };
       time.in(tripMs * random.next(), deliver, false);
     },
-    async connections(wanted) {
+    async connections() {
       if (!answers(host) || host.faults.refusesLogins) throw unanswered();
-      const found = [...host.witnesses].flatMap(([id, { index, epoch, hasVouched }]) =>
-        index === wanted && epoch === host.epoch ? [{ id, hasVouched }] : [],
+      const found = [...host.witnesses].flatMap(([id, { signature, epoch, hasVouched }]) =>
+        epoch === host.epoch ? [{ id, signature, hasVouched }] : [],
       );
       await trip();
       return found;

@@ -1,25 +1,38 @@
 import { describe, expect, test } from 'vitest';
 import { afterHostLossMsIn, evictableIn } from '../../../../src/cluster/lease.ts';
 import { decodeLease, encodeLease } from '../../../../src/consul/codec/lease.ts';
-import type { ClusterKeys, Key, Member } from '../../../../src/domain/cluster.ts';
+import type { ClusterKeys, Key, Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import type { LeaseEvent, LeaseRecord, LeaseTerms } from '../../../../src/domain/lease.ts';
 import { confirmed } from '../../../../src/view/confirmed.ts';
 import { fold } from '../../../../src/view/fold.ts';
 import { formerLeaderLives } from '../../../../src/view/lead/former-leader.ts';
 import { leaseDeadlineMs } from '../../../../src/view/lead/lease.ts';
-import { mayLeaseLast, mayVouch, ownConsent } from '../../../../src/view/lead/seen-lease.ts';
+import { awaitsLogin, mayLeaseLast, mayVouch, ownConsent } from '../../../../src/view/lead/seen-lease.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { leadConfig, managed, managedKeys, memberKeyOf, membersKey, term } from '../../../support/lead.ts';
 import { actionsOf } from '../../../support/situations.ts';
-import { aKey, aMember, nowMs } from '../../../support/turns.ts';
+import { aKey, aMember, nowMs, sessionOf } from '../../../support/turns.ts';
 
+const memberWith = (name: string, extras: Partial<MemberExtras>): Key<Member> =>
+  memberKeyOf(name, { extras: { ...aMember(name).extras!, ...extras } });
 const member = (name: string, leaseConsent = 0): Key<Member> =>
-  memberKeyOf(name, { extras: { ...aMember(name).extras!, leaseConsent } });
+  memberWith(name, { leaseConsent, witness: { session: sessionOf(name), term } });
+/** An agent that knows witnesses only by name. */
+const older = (name: string): Key<Member> => memberWith(name, { leaseConsent: 0 });
+/** Another agent under this name. */
+const namesake = (name: string, leaseConsent = 0): Key<Member> => ({
+  ...memberWith(name, { leaseConsent, witness: { session: 'other', term } }),
+  session: 'other',
+});
+const listing = (...witnesses: string[]): Pick<LeaseTerms, 'witnesses' | 'sessions'> => ({
+  witnesses,
+  sessions: new Map(witnesses.map((name) => [name, sessionOf(name)])),
+});
 const membersWith = (beta = member('beta'), gamma = member('gamma')): ClusterKeys['members'] =>
   new Map(Object.entries({ alpha: member('alpha'), beta, gamma }));
 const keys = managedKeys({ members: membersWith() });
 const terms: LeaseTerms = {
-  ...{ leader: 'alpha', term, shortMs: 12_500, longMs: 27_000, marginMs: 0, witnesses: ['beta', 'gamma'] },
+  ...{ leader: 'alpha', term, shortMs: 12_500, longMs: 27_000, marginMs: 0, ...listing('beta', 'gamma') },
   configIndex: keys.config?.modifyIndex ?? 0,
 };
 const index = 500;
@@ -35,6 +48,7 @@ const at = (view: View, ms = 0) => ({ atMs: view.nowMs + ms, wallMs: view.nowWal
 const read = (view: View, over: Partial<ClusterKeys>): View =>
   fold(view, { ...at(view), kind: 'keys', keys: { ...view.consul.keys!, ...over } });
 const told = (view: View, event: LeaseEvent): View => fold(view, { ...at(view), kind: 'lease', event });
+const edited = (view: View): View => read(view, { config: { ...view.consul.keys!.config!, modifyIndex: index + 1 } });
 const withSession = (view: View, over: object): View => ({ ...view, session: { ...view.session, ...over } });
 /** Consul keeps answering, and nothing changes. */
 const silent = (view: View, ms: number): View =>
@@ -92,13 +106,58 @@ describe('L16: the leader', () => {
     expect(leaseDeadlineMs(withSession(sent(alpha()), { renewedAtMs: nowMs + 9_000 }))).toBe(nowMs + 11_000);
   });
 
+  const vouched = (view: View, ms: number, signature = sessionOf('beta')): View =>
+    told(view, { kind: 'voucher', signature, fromMs: nowMs + ms });
+
   test('gains the short lease from a voucher, up to the long lease', () => {
-    const vouched = (ms: number, version = index): View =>
-      told(leading(), { kind: 'voucher', index: version, fromMs: nowMs + ms });
-    expect(leaseDeadlineMs(vouched(5_000))).toBe(nowMs + 16_000);
-    expect(leaseDeadlineMs(vouched(5_000, index - 1))).toBe(nowMs + 11_000);
-    expect(leaseDeadlineMs(vouched(20_000))).toBe(nowMs + 25_500);
+    expect(leaseDeadlineMs(vouched(leading(), 5_000))).toBe(nowMs + 16_000);
+    expect(leaseDeadlineMs(vouched(leading(), 20_000))).toBe(nowMs + 25_500);
     expect(leaseDeadlineMs(told(leading(), { kind: 'beat', index, fromMs: nowMs + 20_000 }))).toBe(nowMs + 25_500);
+  });
+
+  test('counts vouchers by session, and by version only while a witness is an older agent', () => {
+    const mixed = read(leading(), { members: membersWith(older('beta')) });
+    const gainedMs = (view: View, signature: string): number =>
+      leaseDeadlineMs(vouched(view, 5_000, signature))! - leaseDeadlineMs(view)!;
+    expect([gainedMs(leading(), 'other'), gainedMs(leading(), String(index))]).toEqual([0, 0]);
+    expect([gainedMs(mixed, String(index)), gainedMs(mixed, String(index - 1))]).toEqual([5_000, 0]);
+  });
+
+  test('lists a member only once it has logged in during this term', () => {
+    const waiting = memberWith('beta', { leaseConsent: 0, witness: { session: sessionOf('beta'), term: term - 1 } });
+    expect(wanted(read(alpha(), { members: membersWith(waiting) }))).toMatchObject({ terms: listing('gamma') });
+    expect(wanted(read(alpha(), { members: membersWith(older('beta')) }))).toMatchObject({ terms });
+  });
+
+  test('keeps its terms after an edit, unless an older witness needs the version', () => {
+    expect(wanted(edited(leading()))).toBeUndefined();
+    expect(wanted(edited(read(leading(), { members: membersWith(older('beta')) })))).toMatchObject({
+      terms: { configIndex: index + 1 },
+    });
+  });
+
+  test('keeps its terms when a witness changes its session, but not when it is replaced', () => {
+    expect(wanted(read(leading(), { members: membersWith({ ...member('beta'), session: 'later' }) }))).toBeUndefined();
+    expect(wanted(read(leading(), { members: membersWith(namesake('beta')) }))).toMatchObject({
+      terms: { sessions: new Map([...terms.sessions!, ['beta', 'other']]) },
+    });
+  });
+
+  test('has the shorter of both leases during a change', () => {
+    const changing = sent(read(leading(), { members: membersWith(member('beta'), namesake('gamma')) }));
+    expect(leaseDeadlineMs(vouched(changing, 20_000))).toBe(nowMs + 25_500);
+    expect(leaseDeadlineMs(vouched(changing, 20_000, sessionOf('gamma')))).toBe(nowMs + 11_000);
+    expect(leaseDeadlineMs(vouched(changing, 20_000, 'other'))).toBe(nowMs + 11_000);
+    expect(leaseDeadlineMs(told(changing, { kind: 'beat', index, fromMs: nowMs + 5_000 }))).toBe(nowMs + 16_000);
+  });
+
+  test('keeps the long lease while a pause begins and ends', () => {
+    const pausing = sent({ ...leading(), config: leadConfig({}, { pause: true }) });
+    expect(leaseDeadlineMs(vouched(pausing, 20_000))).toBe(nowMs + 25_500);
+    const record = { state: 'basic', over: index, unfenced: { leader: 'alpha', dataTerm: 30 } } as const;
+    const paused = read(pausing, written(record, index + 1));
+    const resuming = sent({ ...paused, config: leadConfig({}), running: new Map() });
+    expect(leaseDeadlineMs(vouched(resuming, 20_000))).toBe(nowMs + 25_500);
   });
 });
 
@@ -116,29 +175,71 @@ describe('L16: a witness', () => {
   test.each<[string, (view: View) => View]>([
     ['a heartbeat', (view) => read(view, beatAt(index + 1))],
     ['its own voucher', (view) => told(view, { kind: 'vouching' })],
-    ['an error from Consul', (view) => fold(view, { ...at(view), kind: 'consul_trouble', why: 'no leader' })],
-    ['a stall', (view) => fold(view, { ...at(view, 7_000), kind: 'consul_contact' })],
+    ['an absence longer than the long lease', (view) => fold(view, { ...at(view, 27_001), kind: 'consul_contact' })],
   ])('starts counting again after %s', (_what, change) => {
     const view = silent(change(silent(beta(), 10_000)), 12_000);
     expect(ownConsent(view)).toBe(0);
     expect(ownConsent(silent(view, 500))).toBeGreaterThan(0);
   });
 
-  test('does not vouch while an earlier run holds its member key', () => {
-    const members = membersWith({ ...member('beta', index), session: 'earlier' });
-    expect(mayVouch(read(managed('beta', { keys }), { ...extended(), members }))).toBe(false);
+  test('counts an outage of Consul as silence, but consents only when Consul answers', () => {
+    const later = (view: View): View => fold(view, { ...at(view, 15_000), kind: 'tick' });
+    const failed = fold(beta(), { ...at(beta()), kind: 'consul_trouble', why: 'no leader' });
+    for (const view of [later(beta()), later(failed)]) {
+      expect([ownConsent(view), mayVouch(view)]).toEqual([0, true]);
+      expect(ownConsent(silent(view, 500))).toBe(index);
+    }
   });
 
-  test('evicts only with every consent, in that term and under that configuration', () => {
-    const evictions = (gamma: number, over: Partial<LeaseTerms> = {}): number =>
-      actionsOf(
-        read(silent(beta(over), 13_000), { members: membersWith(member('beta', index), member('gamma', gamma)) }),
-        'evict_leader',
-      ).length;
-    expect(evictions(index)).toBe(1);
-    expect(evictions(index - 1)).toBe(0);
-    expect(evictions(index, { term: term - 1 })).toBe(0);
-    expect(evictions(index, { configIndex: terms.configIndex + 1 })).toBe(0);
+  test('neither vouches nor consents for another agent of its name', () => {
+    const sessions = new Map([...terms.sessions!, ['beta', 'other']]);
+    const replaced = read(beta(), {
+      ...extended({ sessions }),
+      ...beatAt(index + 1),
+      members: membersWith(namesake('beta')),
+    });
+    expect([mayVouch(replaced), awaitsLogin(replaced), ownConsent(silent(replaced, 13_000))]).toEqual([false, null, 0]);
+  });
+
+  test('vouches by name for an older leader, until another agent has that name', () => {
+    const view = beta({ sessions: null });
+    expect([mayVouch(view), awaitsLogin(view), ownConsent(silent(view, 13_000))]).toEqual([true, null, index]);
+    expect(mayVouch(read(view, { members: membersWith(namesake('beta')) }))).toBe(false);
+  });
+
+  test('vouches from its first login on, and logs in again after losing its key', () => {
+    const unlisted = beta(listing('gamma'));
+    expect([mayVouch(unlisted), awaitsLogin(unlisted)?.term]).toEqual([false, term]);
+    const offered = told(unlisted, { kind: 'logged_in', term });
+    expect([mayVouch(offered), awaitsLogin(offered), ownConsent(silent(offered, 13_000))]).toEqual([true, null, 0]);
+    const rejoined = read(read(offered, { members: membersKey('alpha') }), { members: membersWith() });
+    expect(awaitsLogin(rejoined)?.term).toBe(term);
+  });
+
+  test('does not vouch while an earlier run holds its member key', () => {
+    const members = membersWith(namesake('beta', index));
+    expect(mayVouch(read(managed('beta', { keys }), { ...extended({ sessions: null }), members }))).toBe(false);
+  });
+
+  const evictions = (gamma: Key<Member>, over: Partial<LeaseTerms> = {}, change = (view: View): View => view) =>
+    actionsOf(
+      change(read(silent(beta(over), 13_000), { members: membersWith(member('beta', index), gamma) })),
+      'evict_leader',
+    );
+
+  test('evicts only with every consent, from those sessions and in that term', () => {
+    expect(evictions(member('gamma', index))).toHaveLength(1);
+    expect(evictions(member('gamma', index - 1))).toEqual([]);
+    expect(evictions(namesake('gamma', index))).toEqual([]);
+    expect(evictions(member('gamma', index), { term: term - 1 })).toEqual([]);
+  });
+
+  test('evicts after an edit, but not in a pause, nor a leader that is an older agent', () => {
+    const gamma = member('gamma', index);
+    expect(evictions(gamma, {}, edited)).toMatchObject([{ config: index + 1 }]);
+    expect(evictions(gamma, {}, (view) => ({ ...view, config: leadConfig({}, { pause: true }) }))).toEqual([]);
+    expect(evictions(gamma, { sessions: null })).toHaveLength(1);
+    expect(evictions(gamma, { sessions: null }, edited)).toEqual([]);
   });
 
   test.each<[string, Partial<ClusterKeys>]>([
@@ -194,6 +295,8 @@ test('terms are read completely or not at all', () => {
   const text = encodeLease({ state: 'extended', over: 3, terms });
   const decode = (raw: string): LeaseRecord | null => decodeLease(raw, () => undefined);
   expect(decode(text)).toEqual({ state: 'extended', over: 3, terms });
+  expect(decode(text.replace(/"sessions":\{.*?\},/, ''))).toMatchObject({ terms: { ...terms, sessions: null } });
+  expect(decode(text.replace('"session-gamma"', 'null'))).toBeNull();
   expect([text.replace('"gamma"', '5'), text.replace('12500', '0'), '[]', '{'].map(decode)).toEqual([
     null,
     null,

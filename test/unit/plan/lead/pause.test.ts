@@ -65,7 +65,15 @@ describe('L10: a paused leader', () => {
   });
 
   test('does not rely on a record that its own unanswered write may remove', () => {
-    const own = { kind: 'changing', term, over: 100, sinceMs: nowMs, limit: null } as const;
+    const own = {
+      kind: 'changing',
+      term,
+      over: 100,
+      sinceMs: nowMs,
+      former: null,
+      offers: [],
+      mayBeBasic: false,
+    } as const;
     const memory = { ...leader({}).memory.lead.lease, own };
     expect(leader({ lease }, { lease: memory }).memory.lead.guard).not.toBeNull();
   });
