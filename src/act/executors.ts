@@ -4,7 +4,7 @@ import { encodeHistory, encodeSlotHistory } from '../consul/codec/history.ts';
 import { encodeMember } from '../consul/codec/member.ts';
 import { encodeOptime, encodeStatus } from '../consul/codec/status.ts';
 import type { ScopeKeys } from '../consul/keys.ts';
-import { memberKey } from '../consul/keys.ts';
+import { memberKey, namesakeKey } from '../consul/keys.ts';
 import type { ConsulPort, TxnOperation } from '../consul/port.ts';
 import { templatePlugin } from '../domain/template.ts';
 import { encodeFailsafe, encodeSync, encodeTerms } from '../consul/codec/lead.ts';
@@ -93,6 +93,10 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       const written = await transact([...handBack(own, former), lock], own, signal);
       await consul.destroySession(former, signal);
       return written;
+    },
+    report_namesake: ({ session, connUrl }, signal) => {
+      const key = namesakeKey(keys, member, session);
+      return transact([{ verb: 'lock', key, value: connUrl, session }], key, signal);
     },
     acquire_leader: ({ session, initialize, outdated, lease = 0 }, signal) =>
       transact(

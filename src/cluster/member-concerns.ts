@@ -19,6 +19,7 @@ export function memberConcerns(keys: ClusterKeys): readonly Concern[] {
     ...missingMembersIn(keys).map(missingConcern),
     ...agentlessConcerns(keys),
     ...nameConcerns(keys),
+    ...namesakeConcerns(keys),
     ...members.flatMap(([name, key]) => concernsOf(keys, name, key)),
   ];
 }
@@ -61,6 +62,23 @@ function nameConcerns({ members }: ClusterKeys): readonly Concern[] {
       const found = `${listed(names)} have the same physical slot, ${slot}, so only one of them can stream at a time`;
       const fix = 'rename all but one of them; slot names ignore case, and treat hyphens and dots as underscores';
       return { ...ofCluster('member names', 'error', found, fix), names };
+    });
+}
+
+/** The report of an agent that has got the member key since then stays until its session ends, and means nothing. */
+function namesakeConcerns({ members, namesakes = [] }: ClusterKeys): readonly Concern[] {
+  return namesakes
+    .filter(({ name, session }) => (members.get(name)?.session ?? session) !== session)
+    .map(({ name, address }) => {
+      const where = address === null ? '' : `, for the server at ${address.host} port ${address.port},`;
+      return {
+        member: name,
+        subject: 'name',
+        state: 'error',
+        found: `a second agent${where} runs under this name, and does not take part in the cluster`,
+        fix: 'stop that agent and its server, or give it a unique name',
+        code: 'member_name_taken',
+      };
     });
 }
 

@@ -1,9 +1,17 @@
 import { equal } from '../base/equal.ts';
-import { noKeys, type ClusterKeys, type Key, type Member, type StoredSlotKey } from '../domain/cluster.ts';
+import {
+  noKeys,
+  type ClusterKeys,
+  type Key,
+  type Member,
+  type Namesake,
+  type StoredSlotKey,
+} from '../domain/cluster.ts';
 import { withoutByteOrderMark } from '../domain/config-document.ts';
 import type { DecodedConfig } from '../domain/config.ts';
 import { decodeSlotKey, type SlotKey } from '../domain/slot-key.ts';
 import { describeNewer, newerFormatIn, type StoredFormat } from '../domain/stored-format.ts';
+import { parseUrl } from '../domain/url.ts';
 import { decodeConfigStatus } from './codec/config-status.ts';
 import { decodeHistory, decodeSlotHistory } from './codec/history.ts';
 import { decodeFailover, decodeFailsafe, decodeSync, decodeTerms } from './codec/lead.ts';
@@ -54,7 +62,20 @@ export function decodeKeys(
   }
   const keys = { ...assemble(read.index, parts), slotKeys: slotKeysOf(parts, previous) };
   const patroniCandidates = patroniCandidatesIn(names, read);
-  return { keys: patroniCandidates.size === 0 ? keys : { ...keys, patroniCandidates }, parts };
+  const namesakes = namesakesIn(names, read);
+  const optional = {
+    ...(patroniCandidates.size === 0 ? {} : { patroniCandidates }),
+    ...(namesakes.length === 0 ? {} : { namesakes }),
+  };
+  return { keys: { ...keys, ...optional }, parts };
+}
+
+function namesakesIn({ namesakesPrefix: prefix }: ScopeKeys, { entries }: PrefixRead): readonly Namesake[] {
+  return entries.flatMap(({ key, value, session }) => {
+    if (!key.startsWith(prefix) || session === null) return [];
+    const [name = ''] = key.slice(prefix.length).split('/');
+    return [{ name, session, address: parseUrl(value ?? '') ?? null }];
+  });
 }
 
 /** Patroni rewrites its member keys all the time, so they are no parts: only a change of this result is news. */
@@ -77,6 +98,7 @@ function patroniCandidatesIn(
 export function sameContent(before: Decoded, after: Decoded): boolean {
   if (before.parts.size !== after.parts.size) return false;
   if (!equal(before.keys.patroniCandidates, after.keys.patroniCandidates)) return false;
+  if (!equal(before.keys.namesakes, after.keys.namesakes)) return false;
   return [...after.parts].every(([name, part]) => before.parts.get(name) === part);
 }
 

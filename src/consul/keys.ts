@@ -23,6 +23,8 @@ export interface ScopeKeys {
   readonly beat: string;
   readonly upgradeProgress: string;
   readonly membersPrefix: string;
+  /** Agents whose name is taken have no member key, and report that below this prefix. */
+  readonly namesakesPrefix: string;
   /** Beside Patroni: where its own member keys are. */
   readonly patroniMembersPrefix?: string;
 }
@@ -94,6 +96,7 @@ export function scopeKeys(namespace: string, scope: string, layout: KeyLayout = 
     beat: `${prefix}slotkeeper/beat`,
     upgradeProgress: `${prefix}slotkeeper/upgrade_progress`,
     membersPrefix: `${home}members/`,
+    namesakesPrefix: `${prefix}slotkeeper/namesakes/`,
     ...(layout === 'own' ? {} : { patroniMembersPrefix: `${prefix}members/` }),
   };
 }
@@ -105,6 +108,11 @@ export function removalsKeyBeside(configKey: string): string {
 
 export function memberKey(keys: ScopeKeys, member: string): string {
   return keys.membersPrefix + member;
+}
+
+/** It holds the agent's connection URL, and is deleted with the session. */
+export function namesakeKey(keys: ScopeKeys, member: string, session: string): string {
+  return `${keys.namesakesPrefix}${member}/${session}`;
 }
 
 /** Which of the scope's keys `path` is; null = none that slotkeeper reads. */

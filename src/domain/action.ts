@@ -32,6 +32,8 @@ export interface ActionKinds {
    * transaction moves the key, so that the member never disappears. Then that session is ended.
    */
   publish_member: { fields: { session: string; former: string | null; member: Member }; result: Written };
+  /** Tells the cluster that another agent holds this member's key. */
+  report_namesake: { fields: { session: string; connUrl: string }; result: Written };
   /** `initialize`: the `ModifyIndex` of that key; null = it is missing. A member that begins a bootstrap changes it. */
   /** `outdated`: the `ModifyIndex` of a lock that a restore of Consul brought back. The same transaction deletes it. */
   acquire_leader: {
@@ -268,6 +270,7 @@ export function laneOf(action: Action): string {
   switch (action.kind) {
     case 'end_former_session':
     case 'publish_member':
+    case 'report_namesake':
       return 'consul:member';
     case 'acquire_leader':
     case 'take_over_leader':
@@ -372,6 +375,7 @@ export function letsWrite(action: Action): boolean {
       return action.term !== null;
     case 'end_former_session':
     case 'publish_member':
+    case 'report_namesake':
     case 'acquire_leader':
     case 'release_leader':
     case 'publish_status':

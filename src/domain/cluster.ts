@@ -15,6 +15,7 @@ import type { SlotKey } from './slot-key.ts';
 import type { SlotRequests } from './slot-requests.ts';
 import type { Gap, SlotVerdict, Undone } from './slot.ts';
 import type { NewerFormat } from './stored-format.ts';
+import type { UrlAddress } from './url.ts';
 import type { WalReserve } from './wal-skip.ts';
 import type { Xid } from './xid.ts';
 
@@ -211,6 +212,13 @@ export interface MemberExtras {
   readonly problems: readonly string[];
 }
 
+/** A live agent that has found its name taken. `address` is that of its server; null = unreadable. */
+export interface Namesake {
+  readonly name: string;
+  readonly session: string;
+  readonly address: UrlAddress | null;
+}
+
 export type MemberRole = 'primary' | 'replica' | 'standby_leader' | 'uninitialized' | 'demoted';
 
 /** The key `members/<name>`. */
@@ -300,6 +308,8 @@ export interface ClusterKeys {
   readonly members: ReadonlyMap<string, Key<Member>>;
   /** Beside Patroni: the members that it may promote, with their connection URLs. Absent = none. */
   readonly patroniCandidates?: ReadonlyMap<string, string | null>;
+  /** Absent = none. */
+  readonly namesakes?: readonly Namesake[];
   readonly status: Key<Status> | null;
   readonly optimeLeader: Key<Lsn> | null;
   readonly history: Key<readonly HistoryEntry[]> | null;

@@ -18,6 +18,7 @@ const promptBackoff: BackoffPolicy = { firstMs: 100, factor: 2, maxMs: 1_000 };
 const backoffOf: Readonly<Record<ActionKind, BackoffPolicy>> = {
   end_former_session: consulBackoff,
   publish_member: consulBackoff,
+  report_namesake: consulBackoff,
   acquire_leader: consulBackoff,
   release_leader: consulBackoff,
   publish_status: consulBackoff,

@@ -149,7 +149,11 @@ function stateOf(view: View): string {
 
 export function planMember(view: View, member: Member): readonly Intent[] {
   const session = sessionId(view.session);
-  if (view.consul.keys === null || session === null || isTakenByAnother(view)) return [];
+  if (view.consul.keys === null || session === null) return [];
+  if (isTakenByAnother(view)) {
+    const isReported = view.consul.keys.namesakes?.some((each) => each.session === session) === true;
+    return isReported ? [] : [act({ kind: 'report_namesake', session, connUrl: view.self.connUrl })];
+  }
   const own = view.consul.keys.members.get(view.self.name) ?? null;
   const former = own?.session != null && own.session !== session ? own.session : null;
   if (former !== null && (view.self.ha === 'observe' || !isFormerRunOver(view, session, former))) return [];

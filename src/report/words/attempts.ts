@@ -10,6 +10,7 @@ export type ToldCause = 'consul' | 'postgresql' | 'leader' | 'problem' | null;
 const attempts: Readonly<Record<ActionKind, readonly [what: string, told: ToldCause]>> = {
   end_former_session: ['end the Consul session of an earlier run', 'consul'],
   publish_member: ['write the member key', 'consul'],
+  report_namesake: ['report that the member name is taken', 'consul'],
   acquire_leader: ['take the leader key', 'consul'],
   take_over_leader: ['take over the leader key of an earlier run', 'consul'],
   release_leader: ['release the leader key', 'consul'],

@@ -15,7 +15,7 @@ import { decodeKeys, sameContent } from '../../../src/consul/codec.ts';
 import { encodeMember } from '../../../src/consul/codec/member.ts';
 import { readWith } from '../../../src/consul/codec/reading.ts';
 import { decodeRoster, encodeRoster } from '../../../src/consul/codec/records.ts';
-import { scopeKeys } from '../../../src/consul/keys.ts';
+import { namesakeKey, scopeKeys } from '../../../src/consul/keys.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { noTags } from '../../../src/domain/config.ts';
 import type { Roster } from '../../../src/domain/records.ts';
@@ -153,6 +153,21 @@ test('a member that Patroni can promote needs an agent', () => {
   expect([health, concerns]).toMatchObject(['warning', [{ member: 'gamma', subject: 'agent' }]]);
   expect(sameContent(first, decodeKeys(names, read(2n, ...members), decodeDynamicConfig, first))).toBe(true);
   expect(sameContent(first, decodeKeys(names, read(2n, members[0]), decodeDynamicConfig, first))).toBe(false);
+});
+
+test('a second agent under one name is reported, until it has the member key', () => {
+  const names = scopeKeys('service', 'demo');
+  const concernsWith = (session: string): unknown => {
+    const entries = [
+      { ...aKey('postgres://elsewhere:5432/postgres', { session }), key: namesakeKey(names, 'beta', session) },
+    ];
+    const none = decodeKeys(names, { index: 1, entries: [] }, decodeDynamicConfig);
+    const read = decodeKeys(names, { index: 2, entries }, decodeDynamicConfig, none);
+    expect(sameContent(none, read)).toBe(false);
+    return assess(someKeys({ namesakes: read.keys.namesakes! })).concerns.map(({ member, code }) => [member, code]);
+  };
+  expect(concernsWith('other')).toEqual([['beta', 'member_name_taken']]);
+  expect(concernsWith('session-beta')).toEqual([]);
 });
 
 describe('a missing member', () => {

@@ -117,6 +117,9 @@ describe('an earlier run under the same name', () => {
     expect(actionsOf(view, 'end_former_session')).toEqual([]);
     expect(holdOf(view, 'member key')).toBe('another agent runs under the name alpha');
     expect(problemCodes(view)).toContain('member_name_taken');
+    expect(actionsOf(view, 'report_namesake')).toMatchObject([{ session: 'session-alpha' }]);
+    const keys = { ...view.consul.keys!, namesakes: [{ name: 'alpha', session: 'session-alpha', address: null }] };
+    expect(kindsOf({ ...view, consul: { ...view.consul, keys } })).not.toContain('report_namesake');
   });
 
   test('the session of a Patroni under our name is not destroyed', () => {
