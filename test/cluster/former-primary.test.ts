@@ -88,8 +88,14 @@ describe.each(await completePostgres())(
 
     test('is rewound and leads a standby cluster under a new scope, if its successor lacks its shutdown checkpoint', async () => {
       const [old, next] = await roles();
+      await eventually(async () => (await readdir(archive)).includes('00000002.history'), {
+        what: "the leader's history file",
+        timeoutMs,
+      });
       await next.agent.stop();
       await old.agent.stop();
+      // As if that leader had died before it archived.
+      await rm(join(archive, '00000002.history'));
       await next.agent.start();
       // Otherwise it would wait a whole ttl for the former leader.
       await eventually(
@@ -97,6 +103,10 @@ describe.each(await completePostgres())(
         { what: 'a failover', timeoutMs },
       );
       await untilWhole(cluster(), [next.name]);
+      await eventually(async () => (await readdir(archive)).includes('00000002.history'), {
+        what: "the earlier timeline's history file",
+        timeoutMs,
+      });
       for (const i of [1, 2]) await next.server.query(`insert into t values (${i}); select pg_switch_wal()`);
       const remote = { host: '127.0.0.1', port: next.server.port, restore_command: `cp ${archive}/%f %p` };
       await configure(old, {

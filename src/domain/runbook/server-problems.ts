@@ -169,11 +169,12 @@ export const serverProblems = {
     over: '`slotkeeper list` shows the member as streaming.',
   },
   wal_not_archived: {
-    means: 'This former primary has WAL that never reached the archive. A backup cannot be recovered across the gap.',
+    means:
+      'The archive lacks WAL of this former primary, or the leader cannot fill a hole that a failover left there. A backup cannot be recovered across the gap.',
     byItself:
-      'The agent keeps the files in a spool directory and retries `archive_command`. It never archives WAL of an abandoned timeline.',
-    toDo: 'Fix `archive_command` on this member. With `archive_library`, archive the files yourself or take a new backup, and then delete the spool directory. Delete a directory of diverged WAL once its transactions are no longer needed.',
-    over: 'The spool directory is gone.',
+      'The agent retries `archive_command`. A former primary keeps its files in a spool directory. WAL of an abandoned timeline is never archived.',
+    toDo: 'Fix `archive_command` on this member. If the message asks for it, set `postgresql.recovery_conf.restore_command`, or delete the truncated file from the archive. For a spool directory and an `archive_library`, archive the files yourself or take a new backup, and then delete the spool directory. Delete a directory of diverged WAL once its transactions are no longer needed.',
+    over: 'The spool directory is gone, and `slotkeeper doctor` finds no missing history file.',
   },
   configuration_failed: {
     means:

@@ -56,9 +56,11 @@ export function archiveCompleter(): (work: ManagedContext, waits: boolean, signa
     const complete = async (access: ArchiveAccess): Promise<void> => {
       const archive = commands.hasLibrary ? { ...access, put: throughArchiver(work, signal) } : access;
       const of = JSON.stringify([timeline, commands]);
-      if (waits && commands.restore !== '' && unchecked?.of !== of)
+      let stored = await archive.get(own.name);
+      if (stored === null && waits && commands.restore !== '' && unchecked?.of !== of) {
         await until(async () => (await archive.get(own.name)) !== null, visibleMs, clock, signal);
-      const stored = await archive.get(own.name);
+        stored = await archive.get(own.name);
+      }
       if (stored === null) {
         if (unchecked?.of !== of)
           unchecked = { of, why: await addUnchecked(commands.hasLibrary ? null : archive, own) };

@@ -29,7 +29,7 @@ export interface DataMemory {
   readonly compared: Compared | null;
   /** The agent has already tried to put slots into this new copy before its first start. */
   readonly hasTriedSlots: boolean;
-  /** WAL from the server's time as a primary may wait to be archived. Checked after each start as a standby. */
+  /** The archive may lack WAL or history files that this server has. Checked after each start, and in each term as the leader. */
   readonly mayHavePendingWal: boolean;
 }
 

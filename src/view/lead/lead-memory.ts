@@ -135,13 +135,13 @@ function dataAfter(view: View, { done, startedAtMs }: Extract<Outcome, { kind: '
   switch (action.kind) {
     case 'promote':
     case 'record_term':
-      return { ...data, recordedTerm: action.term, writtenUnder: null };
+      return { ...data, recordedTerm: action.term, writtenUnder: null, mayHavePendingWal: true };
     case 'start_server':
       return {
         ...data,
         recordedTerm: action.term,
         writtenUnder: action.term === null ? data.writtenUnder : null,
-        mayHavePendingWal: data.mayHavePendingWal || action.term === null,
+        mayHavePendingWal: true,
       };
     case 'archive_wal':
       return { ...data, mayHavePendingWal: false };
