@@ -72,6 +72,8 @@ export type DiskState =
       readonly isUnled: boolean;
       /** The branch points of its newest timeline's history file, oldest first; empty on timeline 1. */
       readonly switches: readonly { readonly timeline: number; readonly lsn: Lsn }[];
+      /** Why the server has exited, as its log says; absent = it was shut down, or the log does not tell. */
+      readonly complaint?: string;
       /** Absent = it has no logical slot. */
       readonly consumers?: ConsumersOnDisk;
     };

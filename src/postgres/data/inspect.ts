@@ -3,6 +3,7 @@ import type { ControlData, DiskState } from '../../domain/disk.ts';
 import { namesIn } from '../files/data-directory.ts';
 import { consumersOnDisk } from './consumers-on-disk.ts';
 import { parseControlData } from '../files/control-data.ts';
+import { lastComplaint } from '../control/last-complaint.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { inEnglish, programFile, runProgram } from '../control/program.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../files/recovery-signal.ts';
@@ -27,9 +28,11 @@ export async function inspect(work: ManagedContext, signal: AbortSignal): Promis
   if (major === null) return { kind: 'foreign', what: contents.slice(0, 3).map(shorten).join(', ') };
   const control = await controlData(work, signal);
   const consumers = await consumersOnDisk(directory, major, control, timelineOf(control));
+  const complaint = control.state.startsWith('shut down') ? null : await lastComplaint(work, signal);
   return {
     kind: 'cluster',
     control,
+    ...(complaint === null ? {} : { complaint }),
     isStandby: await isStandbyOnDisk(directory, major),
     isCopy: names.includes('backup_label'),
     ...(consumers === null ? {} : { consumers }),

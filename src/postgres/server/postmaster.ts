@@ -2,6 +2,8 @@ import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { describeError } from '../../base/errors.ts';
 import { type ProcessIdentity, spawnedWith } from '../../process/process-table.ts';
+import { lastComplaint } from '../control/last-complaint.ts';
+import { excerptOf } from '../control/log-complaint.ts';
 import { spawnProgram } from '../control/server-program.ts';
 import { untilUnitHasEnded } from '../control/server-unit.ts';
 import type { ServerUser } from '../files/server-user.ts';
@@ -13,7 +15,7 @@ import { savedStartEnvironment, startedByAgent } from '../conf/kept-environment.
 export interface Postmaster extends ProcessIdentity {
   /** How it ended, in words; null = it runs. */
   ended(): string | null;
-  /** The end of its standard output since its start. */
+  /** The end of its standard output since its start, or the reason for its exit from its logging collector. Without secrets. */
   said(): Promise<string>;
   signal(signal: NodeJS.Signals): void;
 }
@@ -55,7 +57,7 @@ export async function launch(
     return {
       ...spawnedWith(pid),
       ended: () => end,
-      said: () => textFrom(logFile, size),
+      said: async () => withComplaint(work, await textFrom(logFile, size)),
       signal: (signal) => void child.kill(signal),
     };
   } finally {
@@ -77,12 +79,20 @@ async function openLog(path: string, user: ServerUser): Promise<FileHandle> {
   throw new Error(`${path} belongs to another user, so the server cannot write its log there`);
 }
 
+async function withComplaint(work: ManagedContext, output: string): Promise<string> {
+  const excerpt = excerptOf(output);
+  // Until the collector has started, its files are those of an earlier run.
+  const isCollected = output.includes('logging collector');
+  const complaint = isCollected ? await lastComplaint(work, new AbortController().signal) : null;
+  return complaint ?? excerpt;
+}
+
 async function textFrom(path: string, from: number): Promise<string> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
     const { size } = await file.stat();
     // The file may have been rotated since the start.
-    const start = Math.max(size < from ? 0 : from, size - 2_000);
+    const start = Math.max(size < from ? 0 : from, size - 100_000);
     const { buffer, bytesRead } = await file.read(Buffer.alloc(Math.max(0, size - start)), 0, null, start);
     return buffer.toString('utf8', 0, bytesRead).trim();
   } finally {

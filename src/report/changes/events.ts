@@ -70,6 +70,8 @@ function serverEvents(before: View | null, next: View): AgentEvent[] {
     const isUnexpected = trouble === 'not_running' && isOurs && !isOwn && freshLook((before ?? next).local) !== null;
     events.push({ kind: 'server_unreachable', trouble, why, ageMs: next.nowMs - sinceMs, isOwn, isUnexpected });
   }
+  const complaint = complaintOf(next);
+  if (complaint !== null && complaint !== complaintOf(before)) events.push({ kind: 'server_exited', why: complaint });
   if (change?.kind === 'good' && look !== null) {
     const { role, versionNum } = look;
     const isFirst = (before?.local.look ?? null) === null;
@@ -82,6 +84,11 @@ function serverEvents(before: View | null, next: View): AgentEvent[] {
     events.push({ kind: 'role_changed', from, to, timeline: look?.timeline ?? 0, isOwn });
   }
   return events;
+}
+
+function complaintOf(view: View | null): string | null {
+  const disk = view?.local.disk;
+  return disk?.kind === 'cluster' ? (disk.complaint ?? null) : null;
 }
 
 /** Whether slotkeeper stops or starts the server, or has just done so, which explains what it sees. */

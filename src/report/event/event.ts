@@ -109,6 +109,8 @@ export interface EventKinds {
     isOwn: boolean;
     isUnexpected: boolean;
   };
+  /** `why`: the message in the server's log that explains an exit which nobody requested. */
+  server_exited: { why: string };
   /** `isFirst`: this run of the agent has not seen it before. */
   server_reachable: { outageMs: number | null; version: string; role: Role; isFirst: boolean; isOwn: boolean };
 

@@ -87,6 +87,7 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
     const text = `PostgreSQL does not answer${since(ageMs)}: ${troubles[trouble ?? 'other'] ?? why}`;
     return unless(isOwn, aging(ageMs, text));
   },
+  server_exited: ({ why }) => warn(`PostgreSQL has exited with: ${why}`),
   server_reachable: ({ outageMs, version, role, isFirst, isOwn }) => {
     const text = `PostgreSQL answers again${outageMs === null ? '' : `, after ${duration(outageMs)}`}`;
     return unless(isOwn, info(isFirst ? `PostgreSQL ${version} is running as a ${role}` : text));

@@ -5,6 +5,7 @@ import type { AgentEvent } from '../../../src/report/event/event.ts';
 import { eventsBetween } from '../../../src/report/changes/events.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
 import type { Contact, SessionState, View } from '../../../src/view/view.ts';
+import { aDisk } from '../../support/lead.ts';
 import { aFailure } from '../../support/situations.ts';
 import { aKey, aMember, aPrimaryLook, aTurn, aView, nowMs, sessionOf, someKeys } from '../../support/turns.ts';
 
@@ -179,6 +180,12 @@ describe('server', () => {
       nowMs: atMs,
       local: { ...local, contact: { kind: 'broken', sinceMs: nowMs, why: 'no' }, trouble: 'not_running', ...over },
     });
+
+  test('has exited, and its own message is quoted once', () => {
+    const exited = away({ disk: aDisk({}, { complaint: 'PANIC: disk full' }) }, nowMs);
+    expect(eventsBetween(away({}, nowMs), exited)).toEqual([{ kind: 'server_exited', why: 'PANIC: disk full' }]);
+    expect(eventsBetween(exited, exited)).toEqual([]);
+  });
 
   test('goes away, starts, comes back', () => {
     const [running, stopped, starting, back] = [

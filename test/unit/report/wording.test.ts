@@ -99,6 +99,7 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
     'error',
     'PostgreSQL does not answer, for 61 s now: it is starting',
   ],
+  server_exited: [{ why: 'PANIC: disk full' }, 'warn', 'PostgreSQL has exited with: PANIC: disk full'],
   server_reachable: [
     { outageMs: null, version: '15.18', role: 'standby', isFirst: true, isOwn: false },
     'info',
