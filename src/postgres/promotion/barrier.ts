@@ -1,4 +1,4 @@
-import { childrenOf, commandLineOf, type ProcessIdentity } from '../../process/process-table.ts';
+import { childrenOf, commandLineOf, isAlive, type ProcessIdentity } from '../../process/process-table.ts';
 import { signal as send } from '../../process/signals.ts';
 import type { Connection } from '../connection/client.ts';
 import { findServer, harmlessChild } from '../files/server-processes.ts';
@@ -11,6 +11,8 @@ export interface Barrier {
   /** Tells the startup process about the file `promote`, as the postmaster would. */
   readonly forwardPromotion: () => void;
   readonly isUp: () => boolean;
+  /** False once the startup process has ended, with or without success. */
+  readonly isRecovering: () => boolean;
   /** May be called repeatedly. */
   readonly lift: () => Promise<void>;
 }
@@ -50,7 +52,12 @@ export async function raiseBarrier(
     // There is no need to wait: a backend handles SIGTERM before it starts another statement.
     for (const child of children)
       if (!spared.has(child.pid) && !harmlessChild.test(commandLineOf(child.pid))) send(child, 'SIGTERM');
-    return { forwardPromotion: () => void send(startup, 'SIGUSR2'), isUp: () => isSuspended(postmaster), lift };
+    return {
+      forwardPromotion: () => void send(startup, 'SIGUSR2'),
+      isUp: () => isSuspended(postmaster),
+      isRecovering: () => isAlive(startup),
+      lift,
+    };
   } catch (error) {
     await lift();
     throw error;

@@ -53,7 +53,7 @@ export async function promoteBeyond(steps: PromotionSteps, signal: AbortSignal):
   const onProgress = (): void => void stall.refresh();
   try {
     await requestPromotion(steps, barrier, signal);
-    await untilPrimary(steps, onProgress, signal);
+    await untilPrimary(steps, barrier, onProgress, signal);
     await passPositions(connection, beyond, signal, onProgress);
     if (barrier?.isUp() === false) steps.warn?.('the write barrier ended before the WAL skip');
     await steps.beforeOpening?.();
@@ -88,12 +88,20 @@ async function replayBacklog({ connection, clock }: PromotionSteps, signal: Abor
   return last.lsn;
 }
 
-async function untilPrimary(steps: PromotionSteps, onProgress: () => void, signal: AbortSignal): Promise<void> {
+async function untilPrimary(
+  steps: PromotionSteps,
+  barrier: Barrier | null,
+  onProgress: () => void,
+  signal: AbortSignal,
+): Promise<void> {
   let last = 0n;
   for (;;) {
+    const hasEnded = barrier?.isRecovering() === false;
     const { isStandby, replayed } = await steps.connection.run(recoveryProgress(), signal);
     if (!isStandby || replayed > last) onProgress();
     if (!isStandby) return;
+    // A suspended postmaster does not notice this, and would leave the session open.
+    if (hasEnded) throw new Error('the startup process has exited');
     last = replayed;
     await pause(steps.clock, pollMs, signal);
   }

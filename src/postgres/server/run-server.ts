@@ -21,6 +21,7 @@ import { controlData, controlText } from '../data/inspect.ts';
 import { clearLeftLock } from './left-lock.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { connectLocally, majorOf } from '../conf/own-server.ts';
+import { lastComplaint } from '../control/last-complaint.ts';
 import { pause } from '../control/pause.ts';
 import { type Postmaster, launch } from './postmaster.ts';
 import { runProgram } from '../control/program.ts';
@@ -30,6 +31,7 @@ import { startableAsStandby } from '../conf/standby-minimums.ts';
 import { stopFast, stopImmediately, stopOrphans } from './stop-server.ts';
 import { takeTimelines } from '../files/taken-timelines.ts';
 import { writeTerm } from '../files/term-file.ts';
+import { withoutTruncatedWal } from './truncated-wal.ts';
 import { untilStarted } from './until-started.ts';
 import { writePrimary, writeStandby } from '../conf/upstream-conf.ts';
 import { isClosedForWrites, openForWrites, promoteClosed } from './writers.ts';
@@ -185,9 +187,24 @@ export async function promoteServer(
     // Tells a `slotkeeper promote --prepare` that is left from Patroni's time not to raise a second barrier.
     await runProgram({ file, args, user, environment: { PROMOTED_BY_SLOTKEEPER: '1' } }, settings.clock, signal);
   }
-  // Only after `pre_promote`: if that fails, the standby has written nothing in this term.
-  await writeTerm(place.directory, settings.member, term);
-  await takeTimelines(place.directory, newestTimeline);
+  const promote = async (): Promise<void> => {
+    // Only after `pre_promote`: if that fails, the standby has written nothing in this term.
+    await writeTerm(place.directory, settings.member, term);
+    await takeTimelines(place.directory, newestTimeline);
+    await endRecovery(work, beyond, signal, warn);
+  };
+  await withoutTruncatedWal(work, promote, signal);
+  // So that pg_rewind, which reads the timeline from the control file, can be used at once. The checkpoint is not awaited.
+  void checkpointLocally(work, new AbortController().signal).catch(() => undefined);
+}
+
+async function endRecovery(
+  work: ManagedContext,
+  beyond: Lsn | null,
+  signal: AbortSignal,
+  warn?: SkipWarning,
+): Promise<void> {
+  const { place } = work;
   let isRequested = false;
   const request = async (): Promise<void> => {
     await requestPromotion(place.directory, signal);
@@ -205,8 +222,6 @@ export async function promoteServer(
       throw error;
     });
   }
-  // So that pg_rewind, which reads the timeline from the control file, can be used at once. The checkpoint is not awaited.
-  void checkpointLocally(work, new AbortController().signal).catch(() => undefined);
 }
 
 async function untilPromoted(work: ManagedContext, signal: AbortSignal): Promise<void> {
@@ -217,7 +232,12 @@ async function untilPromoted(work: ManagedContext, signal: AbortSignal): Promise
     const isPromoted = (await readIdentity(place.directory.root))?.role === 'primary';
     if (signal.aborted) throw new ServerError('promote: stopped waiting; the promotion continues', 'timeout', null);
     if ((await postmasterPid(place.directory)) === null) {
-      throw new ServerError('promote: the server has exited', 'not_running', null);
+      const complaint = await lastComplaint(work, signal);
+      throw new ServerError(
+        `promote: the server has exited${complaint === null ? '' : `: ${complaint}`}`,
+        'not_running',
+        null,
+      );
     }
     if (isPromoted) return;
     await pause(settings.clock, askEveryMs, signal);
