@@ -56,7 +56,8 @@ import { tellTurns } from './report/changes/telling.ts';
 import { withTimeout } from './base/with-timeout.ts';
 import { callbacksOf } from './view/lead/commands.ts';
 import { partsOf } from './view/observation.ts';
-import { configOf, isPaused } from './view/select.ts';
+import { isLeftUnfenced } from './view/lead/unfenced.ts';
+import { configOf } from './view/select.ts';
 
 export interface RunOptions {
   readonly agentVersion: string;
@@ -220,7 +221,7 @@ export async function runAgent(
   const turns$ = agent(settings, ports, stopped(ending)).pipe(
     tap((turn) => {
       const { keys } = turn.view.consul;
-      isLeftRunning = isPaused(turn.view);
+      isLeftRunning = isLeftUnfenced(turn.view);
       // In time for this turn's actions, which read their settings only after an await.
       cluster = configOf(turn.view)?.lead ?? cluster;
       if (config.ha === 'observe' && keys !== null && hasPatroni(keys) && !patroni.signal.aborted) {
