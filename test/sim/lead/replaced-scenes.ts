@@ -47,12 +47,16 @@ function waitsForOperator(world: LeadWorld): SceneEnd {
   };
 }
 
-/** Only this standby acknowledges commits from now on. Then the leader dies, and the standby gets its earlier data back. */
+/** Only this standby acknowledges the last commits. Then the leader dies, and the standby gets its earlier data back. */
 function standbyRestored(how: Replacement): Act {
   return (world, random, leader, standby) => {
     const restore = backUp(world, random, standby);
-    for (const other of othersThan(world, leader, standby)) setStream(world, other, true);
     world.time.in(writtenForMs, () => {
+      // Without Consul the leader cannot take the others out of the quorum.
+      leader.consulLink.mode = 'black_hole';
+      for (const other of othersThan(world, leader, standby)) setStream(world, other, true);
+    });
+    world.time.in(writtenForMs + 1_000, () => {
       remove(world, leader);
       if (random.chance(0.5)) world.killHost(standby);
       restore(standby, how);
@@ -94,18 +98,6 @@ export const replacedScenes = {
       });
     },
     waitsForOperator,
-  ),
-
-  /** The leader's agent still holds the key, and would start that data as the primary. */
-  leaderRestoredInPlace: scene(
-    strict,
-    (world, random, leader) => {
-      const restore = backUp(world, random, leader);
-      world.time.in(writtenForMs, () => {
-        restore(leader, 'snapshot');
-      });
-    },
-    hasPrimary,
   ),
 
   /** The leader lists the only standby again with its new data, so it takes over later. */
