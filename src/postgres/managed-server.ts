@@ -18,6 +18,7 @@ import { layoutOf } from './conf/layout.ts';
 import { checkpointForHandover } from './server/password-check.ts';
 import { oneSource } from './remote/one-source.ts';
 import { placeOf } from './files/place.ts';
+import { withoutReplayConflicts } from './promotion/replay-conflicts.ts';
 import { readLine } from './remote/read-line.ts';
 import { remoteReader } from './remote/read-remote-slots.ts';
 import { rewindData } from './rebuild/rewind.ts';
@@ -152,7 +153,9 @@ export function createManagedServer(
         : // Not through `doing`, which reads the disk.
           urgentStop.stopWith(() => stopImmediately(place.directory, settings.clock)),
     promote: (term, newestTimeline, beyond, signal, warn) =>
-      fenced('promote', signal, (work, limited) => promoteServer(work, term, newestTimeline, beyond, limited, warn)),
+      fenced('promote', signal, (work, limited) =>
+        withoutReplayConflicts(work, () => promoteServer(work, term, newestTimeline, beyond, limited, warn)),
+      ),
     passPositions: (beyond, signal, warn) =>
       fenced('allow writes', signal, (work, limited) => openForWrites(work, beyond, limited, warn)),
     checkpoint: (signal) => doing('write a checkpoint', (work) => checkpointForHandover(work, signal)),
