@@ -21,6 +21,8 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
       agentConfig: { watchdog: { mode: 'off' } },
       settings: {
         archive_mode: 'on',
+        max_standby_streaming_delay: -1,
+        max_standby_archive_delay: -1,
         archive_command: 'while test -e ../archive-hangs; do sleep 1; done; cp %p ../%f',
       },
     });
@@ -30,8 +32,8 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
 
     const flag = ({ server }: SandboxMember, name: string): string => join(server.home, name);
     const startOf = ({ server }: SandboxMember): Promise<unknown> => server.query('select pg_postmaster_start_time()');
-    const request = (): Promise<unknown> => {
-      const value = JSON.stringify({ leader: leader.name, member: candidate.name });
+    const request = (from: string | null = leader.name): Promise<unknown> => {
+      const value = JSON.stringify({ leader: from, member: candidate.name });
       return cluster().client.transact(
         [{ verb: 'set', key: cluster().keys.failover, value }],
         AbortSignal.timeout(timeoutMs),
@@ -118,6 +120,30 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
       const started = await startOf(leader);
       await whileFrozen(candidate, switchOver);
       expect(await startOf(leader)).toEqual(started);
+    });
+
+    test('waits for a candidate whose replay is blocked by a query, which a failover ends', async () => {
+      const started = await startOf(leader);
+      await leader.server.query('create table sales()');
+      await eventually(() => candidate.server.query('table sales'), { what: 'the table', timeoutMs });
+      const report = candidate.server.query('select pg_sleep(600), count(*) from sales').catch(String);
+      await eventually(
+        async () =>
+          (await candidate.server.query(`select from pg_stat_activity where wait_event = 'PgSleep'`)).length > 0,
+        { what: 'the report', timeoutMs },
+      );
+      await leader.server.query('alter table sales add note text');
+      await request();
+      await eventually(
+        async () =>
+          (await cluster().read()).members.get(leader.name)?.value?.extras?.handoverWaits?.includes('replay is behind'),
+        { what: 'the leader to report the replay', timeoutMs },
+      );
+      expect(await startOf(leader)).toEqual(started);
+      await request(null);
+      expect(await report).toContain('terminat');
+      await untilRequestIsGone();
+      expect(await untilWhole(cluster())).toBe(candidate.name);
     });
 
     test('does not wait for a dead third member', async () => {

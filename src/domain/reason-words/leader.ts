@@ -155,7 +155,11 @@ export const leaderReasons = {
     `the server of ${member} is ${state}`,
   candidate_not_streaming: ({ member }: Member) => `${member} is not streaming from this server`,
   /** Without the exact lag: each new number would cause another write of the member key. */
-  candidate_lags: ({ member }: Member) => `${member} is more than 16 MiB of WAL behind`,
+  candidate_lags: ({ member, replay }: Member & { readonly replay?: 'paused' | 'behind' }) => {
+    if (replay === undefined) return `${member} is more than 16 MiB of WAL behind`;
+    const causes = replay === 'behind' ? ' (a conflicting query, recovery_min_apply_delay, or a backlog)' : '';
+    return `WAL replay is ${replay} on ${member}${causes}`;
+  },
   candidate_not_synchronous: ({ member }: Member) =>
     `${member} is not synchronous (slotkeeper failover promotes it anyway, which may lose commits)`,
   candidate_slots_unready: ({ member, slots }: { readonly member: string; readonly slots: readonly string[] }) =>

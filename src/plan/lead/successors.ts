@@ -31,6 +31,17 @@ export function hasAnswered(keys: ClusterKeys, look: ServerLook, name: string, {
   return (answer === undefined || answer === id) && confirmedBy(look, name) >= position;
 }
 
+/** Why the member's promotion would have to wait for replay, by its own report; null = it reports nothing. */
+export function replayDelayOf(keys: ClusterKeys, name: string): Reason | null {
+  const replay = keys.members.get(name)?.value?.extras?.candidacy?.replay;
+  return replay === undefined ? null : { code: 'candidate_lags', member: name, replay };
+}
+
+/** Whether the member has replayed the checkpoint before the roll call. That needs no report, and no backlog is too small. */
+export function hasReplayed(look: ServerLook, name: string, { position }: RollCall): boolean {
+  return (streamOf(look, name)?.replayLsn ?? 0n) >= position;
+}
+
 /** A standby this far behind the best one may be dead. With a full socket, its walsender would block the shutdown checkpoint. */
 const nearBytes = 1024n * 1024n;
 
@@ -74,8 +85,8 @@ function streamOf(look: ServerLook, name: string): ReplicationClient | undefined
   return look.replication.find((stream) => stream.state === 'streaming' && isStreamOf(stream, name));
 }
 
-/** The slot shows what the standby has flushed, also while its replay is delayed. */
+/** What the standby has flushed, also while its replay is delayed. */
 function confirmedBy(look: ServerLook, name: string): Lsn {
   const stream = streamOf(look, name);
-  return maxLsn(stream?.replayLsn ?? 0n, findSlot(look, stream?.slotName ?? '')?.restartLsn ?? 0n);
+  return maxLsn(stream?.flushLsn ?? stream?.replayLsn ?? 0n, findSlot(look, stream?.slotName ?? '')?.restartLsn ?? 0n);
 }

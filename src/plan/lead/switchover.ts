@@ -11,7 +11,7 @@ import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { gateToEmpty } from '../slots/standby-gate.ts';
-import { hasAnswered, unreadyBecause } from './successors.ts';
+import { hasAnswered, hasReplayed, replayDelayOf, unreadyBecause } from './successors.ts';
 
 /** How long the leader waits for the first answer to its roll call, and how long for all of them. */
 const firstAnswerMs = 7_000;
@@ -32,11 +32,11 @@ type SwitchoverAnswer =
   /** `why` null = the request is done, or empty. */
   | { readonly kind: 'clear'; readonly why: Reason | null }
   | { readonly kind: 'wait'; readonly why: Reason }
-  /** `successors`: the candidates that have shown life; empty = the roll call is not over. */
-  | { readonly kind: 'now'; readonly successors: readonly string[]; readonly silence: Reason | null };
+  /** `successors`: the candidates that have passed the roll call; empty = the roll call is not over. */
+  | { readonly kind: 'now'; readonly successors: readonly string[]; readonly delay: Reason | null };
 
 /**
- * A switchover, one step per turn. A checkpoint is written, the candidate shows that it is alive, consumers are released,
+ * A switchover, one step per turn. A checkpoint is written, the candidate shows that it is alive and has replayed it, consumers are released,
  * and the server gets a fast shutdown so that the candidate receives all WAL.
  * Then its last position is published and the key is released (`release.ts`).
  */
@@ -77,7 +77,7 @@ export function handoverWaits(view: View): Reason | null {
   if (verdict.kind === 'wait') return verdict.why;
   const { request } = view.memory.lead;
   // Published before the request is dropped, so that whoever waits for the result learns the reason.
-  if (verdict.kind === 'now' && verdict.silence !== null) return verdict.silence;
+  if (verdict.kind === 'now' && verdict.delay !== null) return verdict.delay;
   const isSlow = request !== null && view.nowMs - request.sinceMs >= slowCheckpointMs;
   return verdict.kind === 'now' && !isCheckpointed(view) && isSlow ? { code: 'checkpoint_first' } : null;
 }
@@ -133,7 +133,12 @@ function verdictOn(view: View): SwitchoverAnswer {
   const occasion = { ...occasionOf(request, configOf(view)), isDue: true };
   const refusal = occasion.kind === 'switchover' ? byPasswords(view) : null;
   if (refusal !== null) return refusal;
-  const found = addresseesOf(keys, request).map((name) => ({ name, why: unreadyBecause(keys, look, name, occasion) }));
+  // Clients cannot write while the successor replays. A manual failover accepts that.
+  const needsReplay = occasion.kind === 'switchover' && look.role === 'primary';
+  const found = addresseesOf(keys, request).map((name) => ({
+    name,
+    why: unreadyBecause(keys, look, name, occasion) ?? (needsReplay ? replayDelayOf(keys, name) : null),
+  }));
   const ready = found.filter(({ why }) => why === null).map(({ name }) => name);
   const why =
     obstacle(view, request) ??
@@ -143,7 +148,7 @@ function verdictOn(view: View): SwitchoverAnswer {
           request,
           found.flatMap((one) => one.why ?? []),
         ));
-  if (why === null) return byRollCall(view, keys, look, ready);
+  if (why === null) return byRollCall(view, keys, look, ready, { needsReplay, ifBlocked });
   return { kind: ifBlocked, why };
 }
 
@@ -155,18 +160,30 @@ function byPasswords({ failures, memory, nowMs }: View): SwitchoverAnswer | null
   return { kind: nowMs - failure.lastAtMs < refusalShownMs ? 'wait' : 'clear', why };
 }
 
-function byRollCall(view: View, keys: ClusterKeys, look: ServerLook, ready: readonly string[]): SwitchoverAnswer {
+function byRollCall(
+  view: View,
+  keys: ClusterKeys,
+  look: ServerLook,
+  ready: readonly string[],
+  { needsReplay, ifBlocked }: { readonly needsReplay: boolean; readonly ifBlocked: 'clear' | 'wait' },
+): SwitchoverAnswer {
   const { request, checkpointedAtMs } = view.memory.lead;
   const call = request?.rollCall;
-  const open = { kind: 'now', successors: [], silence: null } as const;
+  const open = { kind: 'now', successors: [], delay: null } as const;
   const isCurrent = look.role === 'standby' || (isCheckpointed(view) && call?.atMs === checkpointedAtMs);
   if (call === undefined || !isCurrent) return open;
-  const successors = ready.filter((name) => hasAnswered(keys, look, name, call));
+  const alive = ready.filter((name) => hasAnswered(keys, look, name, call));
+  const successors = alive.filter((name) => !needsReplay || hasReplayed(look, name, call));
   const waitedMs = view.nowMs - call.atMs;
   if (successors.length < ready.length && waitedMs < allAnswersMs) return open;
   if (successors.length > 0) return { ...open, successors };
-  const silence: Reason = { code: 'candidate_silent', members: ready };
-  return waitedMs >= firstAnswerMs ? { kind: 'clear', why: silence } : { ...open, silence };
+  const [behind] = alive;
+  const delay: Reason =
+    behind === undefined
+      ? { code: 'candidate_silent', members: ready }
+      : { code: 'candidate_lags', member: behind, replay: 'behind' };
+  if (waitedMs < firstAnswerMs) return { ...open, delay };
+  return { kind: behind === undefined ? 'clear' : ifBlocked, why: delay };
 }
 
 function obstacle(view: View, { candidate, scheduledAt }: FailoverRequest): Reason | null {

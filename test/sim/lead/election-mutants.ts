@@ -1,4 +1,5 @@
 import { mayHaveMoreData } from '../../../src/plan/lead/more-data.ts';
+import { hasReplayed, replayDelayOf } from '../../../src/plan/lead/successors.ts';
 import { replayReport } from '../../../src/view/lead/replay.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
@@ -20,6 +21,15 @@ export const electionMutants: readonly LeadMutant[] = [
     finds: ['outcome'],
     breaks: () => {
       replace(replayReport, () => () => ({}));
+    },
+  },
+  {
+    name: 'L5: a switchover asks only what its candidate has received',
+    scene: 'switchoverWithoutReplay',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(replayDelayOf, () => () => null);
+      replace(hasReplayed, () => () => true);
     },
   },
 ];

@@ -1,7 +1,9 @@
+import { encodeFailover } from '../../../src/consul/codec/lead.ts';
 import type { Random } from '../random.ts';
+import { simKeys } from '../sim-agent.ts';
 import type { LeadScene } from './lead-scenes.ts';
 import type { LeadMember, LeadWorld } from './lead-world.ts';
-import { leaderOf, othersThan, remove, setStream } from './scene-moves.ts';
+import { leaderOf, once, othersThan, remove, setStream } from './scene-moves.ts';
 
 interface Cast {
   readonly leader: LeadMember;
@@ -65,4 +67,28 @@ export const electionScenes = {
       remove(world, leader);
     });
   }),
+
+  /** An operator asks for a switchover to a standby that receives WAL, but has just stopped replaying it. */
+  switchoverWithoutReplay: {
+    config: { synchronousMode: 'off', withSlots: false, failsafeMode: false },
+    lastsMs: 20_000,
+    happens: () => undefined,
+    endsWith: (world) => {
+      const leader = leaderOf(world);
+      if (leader === null) return () => 'there was no leader at the start';
+      const candidate = othersThan(world, leader).find(({ tags }) => tags.nofailover !== true)!;
+      candidate.host.server.replayPaused = true;
+      const request = { leader: leader.name, candidate: candidate.name, scheduledAt: null, force: true };
+      world.time.in(1_000, () => world.putByHand(simKeys.failover, encodeFailover(request)));
+      let hasStopped = false;
+      once(
+        world,
+        () => !leader.host.isWritable,
+        () => (hasStopped = true),
+      );
+      world.time.in(15_000, () => world.putByHand(simKeys.failover, ''));
+      world.time.in(16_000, () => (candidate.host.server.replayPaused = false));
+      return () => (hasStopped ? `${leader.name} was stopped for ${candidate.name}` : null);
+    },
+  },
 } as const satisfies Record<string, LeadScene>;

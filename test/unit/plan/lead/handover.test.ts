@@ -111,6 +111,33 @@ describe('the primary keeps running', () => {
     expect(stops(leader(withBeta(key), {}, 0x9000n))).toBe(false);
     expect(stops(leader(withBeta(key)))).toBe(true);
   });
+
+  test.each([
+    ['paused', 'WAL replay is paused on beta'],
+    ['behind', 'WAL replay is behind on beta'],
+  ] as const)('for a candidate whose replay is %s, unless the request is a failover', (replay, why) => {
+    const keys = withBeta(saying('beta', { candidacy: { unfit: null, replay } }));
+    for (const request of [{}, { candidate: null }, { scheduledAt: at(-5_000) }]) {
+      const view = leader({ ...keys, failover: aRequest(request) });
+      expect(stops(view)).toBe(false);
+      expect(holdOf(view, 'switchover')).toContain(why);
+    }
+    expect(stops(leader({ ...keys, failover: aRequest({ leader: null }) }))).toBe(true);
+  });
+
+  test('until the candidate has replayed the checkpoint that it has received', () => {
+    const replayedTo = (replayLsn: bigint): View => {
+      const view = leader({});
+      const look = view.local.look!;
+      const replication = look.replication.map((stream) => ({ ...stream, flushLsn: 0x4f00n, replayLsn }));
+      return { ...view, local: { ...view.local, look: { ...look, replication } } };
+    };
+    const blocked = replayedTo(0x4e00n);
+    expect(stops(blocked)).toBe(false);
+    expect(plan(later(blocked, 1_000)).member.extras?.handoverWaits).toContain('WAL replay is behind on beta');
+    expect(holdOf(later(blocked, 7_000), 'switchover')).toContain('WAL replay is behind on beta');
+    expect(stops(replayedTo(0x4f00n))).toBe(true);
+  });
 });
 
 test('a lag that the shutdown will close is no obstacle', () => {
