@@ -72,6 +72,10 @@ export type DiskState =
       readonly isUnled: boolean;
       /** The branch points of its newest timeline's history file, oldest first; empty on timeline 1. */
       readonly switches: readonly { readonly timeline: number; readonly lsn: Lsn }[];
+      /** See `ServerLook`. */
+      readonly dataId?: string;
+      /** After a primary's crash: about where its WAL ends, rounded up; absent = unknown. */
+      readonly walEnd?: Lsn;
       /** Why the server has exited, as its log says; absent = it was shut down, or the log does not tell. */
       readonly complaint?: string;
       /** Absent = it has no logical slot. */

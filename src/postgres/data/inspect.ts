@@ -1,5 +1,7 @@
 import { shorten } from '../../base/printable.ts';
 import type { ControlData, DiskState } from '../../domain/disk.ts';
+import { dataIdOf } from '../files/data-id.ts';
+import { walReach } from '../wal/written-end.ts';
 import { namesIn } from '../files/data-directory.ts';
 import { consumersOnDisk } from './consumers-on-disk.ts';
 import { parseControlData } from '../files/control-data.ts';
@@ -29,9 +31,12 @@ export async function inspect(work: ManagedContext, signal: AbortSignal): Promis
   const control = await controlData(work, signal);
   const consumers = await consumersOnDisk(directory, major, control, timelineOf(control));
   const complaint = control.state.startsWith('shut down') ? null : await lastComplaint(work, signal);
+  const walEnd = control.state === 'in production' ? await walReach(directory.wal, timelineOf(control)) : null;
   return {
     kind: 'cluster',
     control,
+    ...(await dataIdOf(directory.root)),
+    ...(walEnd === null ? {} : { walEnd }),
     ...(complaint === null ? {} : { complaint }),
     isStandby: await isStandbyOnDisk(directory, major),
     isCopy: names.includes('backup_label'),

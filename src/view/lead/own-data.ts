@@ -46,7 +46,8 @@ function foundData(view: View): FoundData {
   const { disk } = view.local;
   if (server !== null || disk?.kind !== 'cluster' || view.running.has('server'))
     return { id: server?.dataId ?? null, position: null };
-  return { id: null, position: disk.control.state === 'shut down' ? disk.control.checkpointLsn : null };
+  const position = disk.control.state === 'shut down' ? disk.control.checkpointLsn : (disk.walEnd ?? null);
+  return { id: disk.dataId ?? null, position };
 }
 
 /** While a standby streams, the leader may have listed a later position than this poll shows. The leader compares them then. */

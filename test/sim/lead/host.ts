@@ -153,6 +153,8 @@ export class Host {
         minRecoveryEndTimeline: isStandby ? server.branch.at(server.replayed).timeline : null,
         isRewindable: true,
       },
+      dataId: server.dataId,
+      ...(this.#wasPrimary && !this.#wasClean ? { walEnd: server.branch.end } : {}),
       isStandby,
       isCopy: false,
       term: this.term,

@@ -34,6 +34,7 @@ import {
   serversApart,
   streamBreaks,
 } from './partition-events.ts';
+import { dataReplaced } from './replaced-data.ts';
 
 /** What can happen, as the tally calls it, with how often it does in relation to the others. */
 const events: readonly (readonly [what: string, weight: number, event: LeadEvent])[] = [
@@ -60,6 +61,7 @@ const events: readonly (readonly [what: string, weight: number, event: LeadEvent
   ['switchovers asked for', 5, switchover],
   ['pauses', 1, paused],
   ['standbys taken out by hand', 1, standbyRunsAlone],
+  ['backups taken', 2, dataReplaced],
 ];
 const totalWeight = events.reduce((sum, [, weight]) => sum + weight, 0);
 

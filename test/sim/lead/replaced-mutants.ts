@@ -1,4 +1,8 @@
+import { supportsCandidate } from '../../../src/cluster/quorum.ts';
 import { replacedBecause } from '../../../src/cluster/sync.ts';
+import { replacedDataBecause } from '../../../src/plan/lead/replaced-data.ts';
+import { ownVote } from '../../../src/plan/lead/quorum-votes.ts';
+import { withListedData } from '../../../src/plan/lead/sync-data.ts';
 import { replacedStandbysAfter } from '../../../src/view/lead/replaced-standbys.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
@@ -18,6 +22,37 @@ export const replacedMutants: readonly LeadMutant[] = [
     finds: ['lost write'],
     breaks: () => {
       replace(replacedBecause, (real) => (keys, name, found) => real(keys, name, { ...found, position: null }));
+    },
+  },
+  {
+    name: 'replaced data: it votes',
+    scene: 'voterFromSnapshot',
+    finds: ['lost write'],
+    breaks: () => {
+      replace(supportsCandidate, (real) => (_keys, voter, end, own) => real(null, voter, end, own));
+      replace(ownVote, () => ({ memory }) => {
+        const { ballot } = memory.lead;
+        return ballot?.end == null ? null : { term: ballot.term, ...ballot.end };
+      });
+    },
+  },
+  {
+    name: "replaced data: the leader's own data is not listed",
+    scene: 'leaderFromSnapshot',
+    finds: ['lost write'],
+    breaks: () => {
+      replace(withListedData, (real) => (view, sync) => {
+        const data = [...(real(view, sync).data ?? [])].filter(([name]) => name !== sync.leader);
+        return data.length === 0 ? sync : { ...sync, data: new Map(data) };
+      });
+    },
+  },
+  {
+    name: 'replaced data: the holder of the leader key starts it as the primary',
+    scene: 'leaderRestoredInPlace',
+    finds: ['lost write'],
+    breaks: () => {
+      replace(replacedDataBecause, () => () => null);
     },
   },
   {

@@ -100,6 +100,18 @@ export const replacedScenes = {
     waitsForOperator,
   ),
 
+  /** The leader's agent still holds the key, and would start that data as the primary. */
+  leaderRestoredInPlace: scene(
+    { ...strict, primaryStartTimeout: 300 },
+    (world, random, leader) => {
+      const restore = backUp(world, random, leader);
+      world.time.in(writtenForMs, () => {
+        restore(leader, 'snapshot');
+      });
+    },
+    hasPrimary,
+  ),
+
   /** The leader lists the only standby again with its new data, so it takes over later. */
   replacedAndListedAgain: scene(
     strict,

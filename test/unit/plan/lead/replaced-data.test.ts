@@ -166,6 +166,22 @@ describe('the leader', () => {
     expect(kindsOf(stopped(listedAt - 8n))).toContain('release_leader');
   });
 
+  test('does not start a copy, or older data that was not shut down, as the primary', () => {
+    const starts = (found: { dataId: string; walEnd?: bigint }): boolean =>
+      kindsOf(
+        managed('alpha', {
+          config: strict,
+          keys: managedKeys({ sync: aKey(sync) }),
+          local: down(aDisk({ state: 'in production', checkpointLsn: 0x1000n }, found)),
+          lead: { mayWriteSinceMs: null },
+        }),
+      ).includes('start_server');
+    expect(starts({ dataId: 'data of alpha', walEnd: listedAt })).toBe(true);
+    expect(starts({ dataId: 'data of alpha' })).toBe(true);
+    expect(starts({ dataId: 'data of alpha', walEnd: listedAt - 8n })).toBe(false);
+    expect(starts({ dataId: 'a copy', walEnd: listedAt })).toBe(false);
+  });
+
   test('stops a primary that runs on older data, also after it has written past the listed position', () => {
     const older = polled(polled(alpha({}), { currentLsn: 0x1000n }), { currentLsn: 0x5000n });
     expect(actionsOf(older, 'stop_server')).toMatchObject([{ why: { cause: { cause: { code: 'data_older' } } } }]);
