@@ -30,6 +30,7 @@ import { noPositions, positionsAfterLook, positionsAfterOutcome } from './slots/
 import { memoryOf } from './slots/slot-memory.ts';
 import { gateAfterChange } from './slots/standby-gate.ts';
 import { isTemplateWanted } from './slots/templates.ts';
+import { verdictsAfterLook } from './slots/standby-verdicts.ts';
 import type { CopyMemory, Memory, View } from './view.ts';
 
 /**
@@ -133,7 +134,8 @@ export function memoryAfterLook(view: View, look: ServerLook, startedAtMs: numbe
   if (before !== null && before.systemIdentifier !== look.systemIdentifier) return memory;
   if (look.role === 'standby') {
     const movedAtMs = before !== null && movedSlots(before, look) ? view.nowMs : memory.movedAtMs;
-    return { ...memory, movedAtMs, firstPositions: new Map(), promotion: null };
+    const asStandby = verdictsAfterLook(memory.asStandby, before, look);
+    return { ...memory, movedAtMs, firstPositions: new Map(), promotion: null, asStandby };
   }
   if (before === null)
     return { ...memory, firstPositions: firstPositionsBetween(memory.firstPositions, null, look, view.ledger) };

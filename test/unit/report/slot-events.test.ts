@@ -1,10 +1,22 @@
 import { saidSlot } from '../../../src/domain/check.ts';
 import { describe, expect, test } from 'vitest';
-import type { SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
+import type { LogicalSlot, SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
 import { slotEventsBetween, type ToldSlots, verdictEvents } from '../../../src/report/changes/slot-events.ts';
 import { wordsOf } from '../../../src/report/words/wording.ts';
 import type { View } from '../../../src/view/view.ts';
-import { aKey, aStatus, aView, nowMs, nowWallMs, someKeys, because } from '../../support/turns.ts';
+import { after } from '../../support/situations.ts';
+import {
+  aKey,
+  aLogicalSlot,
+  aPrimaryLook,
+  aStandbyLook,
+  aStatus,
+  aView,
+  nowMs,
+  nowWallMs,
+  someKeys,
+  because,
+} from '../../support/turns.ts';
 
 const verdictOf = (slot: string, verdict: Verdict, over: Partial<SlotVerdict> = {}): SlotVerdict => ({
   slot,
@@ -117,6 +129,29 @@ describe('promotion', () => {
     expect(slotEventsBetween(aView('beta'), promoted(2))).toEqual([
       { kind: 'promoted', timeline: 2, slots: 3, unready: [saidSlot(verdicts[1]!)] },
     ]);
+  });
+
+  test('does not call a copy ready that has gone, or was replaced or invalidated, since the last leader', () => {
+    const copy = (name: string, over: Partial<LogicalSlot> = {}) => aLogicalSlot({ name, identity: 'first', ...over });
+    const names = ['kept', 'gone', 'replaced', 'invalid'];
+    const before = aStandbyLook({ slots: names.map((name) => copy(name)) });
+    const slots = [copy('kept'), copy('replaced', { identity: 'second' }), copy('invalid', { walStatus: 'lost' })];
+    const remembered = { timeline: 1, verdicts: names.map((name) => verdictOf(name, ready)), published: new Map() };
+    const usual = aView('beta');
+    const view: View = {
+      ...usual,
+      consul: { ...usual.consul, keys: someKeys({ leader: null }) },
+      local: { ...usual.local, look: before },
+      memory: { ...usual.memory, asStandby: { ...remembered, reached: null } },
+    };
+    const looks = [aStandbyLook({ slots }), aPrimaryLook({ slots, timeline: 2 })];
+    const next = after(
+      view,
+      looks.map((look) => ({ kind: 'look', startedAtMs: nowMs, look })),
+    );
+    expect(slotEventsBetween(view, next).find(({ kind }) => kind === 'promoted')).toMatchObject({
+      unready: names.slice(1).map((slot) => ({ slot })),
+    });
   });
 
   test('is said once', () => {
