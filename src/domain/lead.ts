@@ -84,6 +84,8 @@ export interface Candidacy {
   /** The reason code of `unfit`; older agents publish none. */
   readonly unfitCode?: string;
   readonly replay?: ReplayDelay;
+  /** Its server has a `recovery_min_apply_delay`, which a promotion ignores. */
+  readonly delaysReplay?: true;
 }
 
 /** The key `failover`, as Patroni and its tools write it: a request of an operator. */

@@ -172,7 +172,10 @@ export function readBid(object: JsonObject | null, complain: Complain): Bid | nu
 
 /** `slotkeeper.candidacy` of a member key. */
 export function readCandidacy(object: JsonObject | null, complain: Complain): Candidacy | null {
-  return object === null ? null : readUnfit(object, complain, 'slotkeeper.candidacy');
+  if (object === null) return null;
+  const place = 'slotkeeper.candidacy';
+  const delaysReplay = flagField(object, 'delays_replay', complain, place);
+  return { ...readUnfit(object, complain, place), ...(delaysReplay === true ? { delaysReplay } : {}) };
 }
 
 function readUnfit(object: JsonObject, complain: Complain, place: string): Candidacy {
@@ -185,8 +188,13 @@ function readUnfit(object: JsonObject, complain: Complain, place: string): Candi
   };
 }
 
-export function candidacyToJson({ unfit, unfitCode, replay }: Candidacy): JsonObject {
-  return withoutNulls({ unfit, unfit_code: unfitCode ?? null, replay: replay ?? null });
+export function candidacyToJson({ unfit, unfitCode, replay, delaysReplay }: Candidacy): JsonObject {
+  return withoutNulls({
+    unfit,
+    unfit_code: unfitCode ?? null,
+    replay: replay ?? null,
+    delays_replay: delaysReplay ?? null,
+  });
 }
 
 export function bidToJson(bid: Bid): JsonObject {

@@ -60,7 +60,9 @@ function dataBid(view: View): Bid | null {
 export function ownCandidacy(view: View): Candidacy | null {
   if (view.self.ha !== 'manage' || ownBid(view) !== null) return null;
   const unfit = holdsLeader(view) ? null : unfitBecause(view);
-  return { ...reportOf(unfit), ...replayReport(view) };
+  const look = freshLook(view.local);
+  const isDelayed = look?.role === 'standby' && look.settings.delaysReplay === true;
+  return { ...reportOf(unfit), ...replayReport(view), ...(isDelayed ? { delaysReplay: true } : {}) };
 }
 
 /**

@@ -37,6 +37,11 @@ export function replayDelayOf(keys: ClusterKeys, name: string): Reason | null {
   return replay === undefined ? null : { code: 'candidate_lags', member: name, replay };
 }
 
+/** The replay of such a standby never becomes current, so waiting for that would rule out every switchover to it. */
+export function isDelayedOnPurpose(keys: ClusterKeys, name: string): boolean {
+  return keys.members.get(name)?.value?.extras?.candidacy?.delaysReplay === true;
+}
+
 /** Whether the member has replayed the checkpoint before the roll call. That needs no report, and no backlog is too small. */
 export function hasReplayed(look: ServerLook, name: string, { position }: RollCall): boolean {
   return (streamOf(look, name)?.replayLsn ?? 0n) >= position;

@@ -11,7 +11,7 @@ import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { gateToEmpty } from '../slots/standby-gate.ts';
-import { hasAnswered, hasReplayed, replayDelayOf, unreadyBecause } from './successors.ts';
+import { hasAnswered, hasReplayed, isDelayedOnPurpose, replayDelayOf, unreadyBecause } from './successors.ts';
 
 /** How long the leader waits for the first answer to its roll call, and how long for all of them. */
 const firstAnswerMs = 7_000;
@@ -134,10 +134,11 @@ function verdictOn(view: View): SwitchoverAnswer {
   const refusal = occasion.kind === 'switchover' ? byPasswords(view) : null;
   if (refusal !== null) return refusal;
   // Clients cannot write while the successor replays. A manual failover accepts that.
-  const needsReplay = occasion.kind === 'switchover' && look.role === 'primary';
+  const needsReplay = (name: string): boolean =>
+    occasion.kind === 'switchover' && look.role === 'primary' && !isDelayedOnPurpose(keys, name);
   const found = addresseesOf(keys, request).map((name) => ({
     name,
-    why: unreadyBecause(keys, look, name, occasion) ?? (needsReplay ? replayDelayOf(keys, name) : null),
+    why: unreadyBecause(keys, look, name, occasion) ?? (needsReplay(name) ? replayDelayOf(keys, name) : null),
   }));
   const ready = found.filter(({ why }) => why === null).map(({ name }) => name);
   const why =
@@ -165,7 +166,7 @@ function byRollCall(
   keys: ClusterKeys,
   look: ServerLook,
   ready: readonly string[],
-  { needsReplay, ifBlocked }: { readonly needsReplay: boolean; readonly ifBlocked: 'clear' | 'wait' },
+  { needsReplay, ifBlocked }: { readonly needsReplay: (name: string) => boolean; readonly ifBlocked: 'clear' | 'wait' },
 ): SwitchoverAnswer {
   const { request, checkpointedAtMs } = view.memory.lead;
   const call = request?.rollCall;
@@ -173,7 +174,7 @@ function byRollCall(
   const isCurrent = look.role === 'standby' || (isCheckpointed(view) && call?.atMs === checkpointedAtMs);
   if (call === undefined || !isCurrent) return open;
   const alive = ready.filter((name) => hasAnswered(keys, look, name, call));
-  const successors = alive.filter((name) => !needsReplay || hasReplayed(look, name, call));
+  const successors = alive.filter((name) => !needsReplay(name) || hasReplayed(look, name, call));
   const waitedMs = view.nowMs - call.atMs;
   if (successors.length < ready.length && waitedMs < allAnswersMs) return open;
   if (successors.length > 0) return { ...open, successors };

@@ -1,4 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { candidacyToJson, readCandidacy } from '../../../../src/consul/codec/lead.ts';
+import { ownCandidacy } from '../../../../src/plan/lead/race.ts';
 import { decodeFailover, decodeSync } from '../../../../src/consul/codec/lead.ts';
 import { readWith } from '../../../../src/consul/codec/reading.ts';
 import type { ClusterKeys, Key, Member, MemberExtras } from '../../../../src/domain/cluster.ts';
@@ -138,6 +140,13 @@ describe('the primary keeps running', () => {
     expect(holdOf(later(blocked, 7_000), 'switchover')).toContain('WAL replay is behind on beta');
     expect(stops(replayedTo(0x4f00n))).toBe(true);
   });
+});
+
+test('a configured replay delay is no obstacle, and the candidate reports it', () => {
+  const usual = managed('beta').local.look!;
+  const candidacy = ownCandidacy(managed('beta', { look: { settings: { ...usual.settings, delaysReplay: true } } }))!;
+  const read = readCandidacy(candidacyToJson({ ...candidacy, replay: 'behind' }), () => undefined)!;
+  expect(stops(leader(withBeta(saying('beta', { candidacy: read }))))).toBe(true);
 });
 
 test('a lag that the shutdown will close is no obstacle', () => {
