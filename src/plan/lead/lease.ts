@@ -1,5 +1,5 @@
 import { equal } from '../../base/equal.ts';
-import { consentsIn, evictableIn, olderWitnessesIn, witnessIdOf } from '../../cluster/lease.ts';
+import { consentsIn, evictableIn, witnessIdOf } from '../../cluster/lease.ts';
 import type { ClusterKeys, Key, Member } from '../../domain/cluster.ts';
 import { type LeaseTerms, longLeaseMs, shortLeaseMs } from '../../domain/lease.ts';
 import { fenceMarginMs, leasedTerm, ownLease, usualLeaseMs } from '../../view/lead/lease.ts';
@@ -20,7 +20,7 @@ export function planLease(view: View): readonly Intent[] {
   const own = ownLease(view);
   const terms = wantedTerms(view, keys, term);
   const over = keys.lease?.modifyIndex ?? 0;
-  if (own.kind === 'extended' && own.index === over && areCurrent(keys, own.terms, terms)) return [];
+  if (own.kind === 'extended' && own.index === over && equal(own.terms, terms)) return [];
   const unfenced = wantedUnfenced(view);
   const isBasic = own.kind === 'basic' && keys.lease?.value?.state !== 'extended';
   if (isBasic && terms === null && isUnfencedCurrent(view, unfenced)) return [];
@@ -31,13 +31,6 @@ export function planLease(view: View): readonly Intent[] {
   const basic = { state: 'basic' as const, over, ...(unfenced === null ? {} : { unfenced }) };
   const record = terms === null ? basic : { state: 'extended' as const, over, terms };
   return [act({ kind: 'publish_lease', session: session.id, term, record })];
-}
-
-/** An edit of the configuration changes no terms, unless a witness is an older agent, which needs the version to evict. */
-export function areCurrent(keys: ClusterKeys, terms: LeaseTerms, wanted: LeaseTerms | null): boolean {
-  if (wanted === null) return false;
-  const needsVersion = olderWitnessesIn(keys, wanted).length > 0;
-  return equal(terms, needsVersion ? wanted : { ...wanted, configIndex: terms.configIndex });
 }
 
 /** Frees the leader key once every witness has consented (L16). */

@@ -1,6 +1,5 @@
-import { equal } from '../../../src/base/equal.ts';
 import { consentsIn } from '../../../src/cluster/lease.ts';
-import { areCurrent, canVouch, planLease } from '../../../src/plan/lead/lease.ts';
+import { canVouch, planLease } from '../../../src/plan/lead/lease.ts';
 import { withLeaseEvent } from '../../../src/view/lead/lease-memory.ts';
 import { evictionLimit, listsAll, longGrant, ownAfterVoucher } from '../../../src/view/lead/own-lease.ts';
 import { isWitness, mayLeaseLast, mayVouch, wasAbsent, witnessed } from '../../../src/view/lead/seen-lease.ts';
@@ -69,12 +68,6 @@ export const leaseMutants: readonly LeadMutant[] = [
           (own, ...rest) =>
             own.kind === 'changing' ? own : real(own, ...rest),
       ),
-  },
-  {
-    name: 'L16: every edit changes the terms',
-    scene: 'editKeepsTerms',
-    finds: ['outcome'],
-    breaks: () => replace(areCurrent, () => (_keys, terms, wanted) => equal(terms, wanted)),
   },
   {
     name: 'L16: a member is listed before it can vouch',

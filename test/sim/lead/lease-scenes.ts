@@ -1,5 +1,4 @@
 import { ownLease } from '../../../src/view/lead/lease.ts';
-import { simKeys } from '../sim-agent.ts';
 import type { LeadScene, SceneEnd } from './lead-scenes.ts';
 import type { LeadMember, LeadWorld } from './lead-world.ts';
 import { endSessions, leaderOf, once, othersThan, remove, setStream } from './scene-moves.ts';
@@ -71,10 +70,6 @@ function outage({ consul, time }: LeadWorld, forMs = outageMs): void {
 
 function isChanging({ agent }: LeadMember): boolean {
   return agent?.turn != null && ownLease(agent.turn.view).kind === 'changing';
-}
-
-function leaseVersion({ consul }: LeadWorld): number | undefined {
-  return consul.state.keys.get(simKeys.lease)?.modifyIndex;
 }
 
 /** Consul stops once the leader has sent new terms, and before any other member has read them. */
@@ -177,15 +172,10 @@ export const leaseScenes = {
     });
   }),
   replacedHostReturns: scene(34_000, isEvicted, replacement),
-  editKeepsTerms: scene(
-    2_000,
-    (world) => {
-      let version: number | undefined;
-      world.time.in(settleMs - 1, () => (version = leaseVersion(world)));
-      return () => (leaseVersion(world) === version ? null : 'the terms were written again');
-    },
-    (world) => world.writeConfig({ ...world.config, primaryStartTimeout: 77 }),
-  ),
+  outageInEdit: scene(outageMs - 100, staysUpInOutage, (world, leader) => {
+    world.writeConfig({ ...world.config, primaryStartTimeout: 77 });
+    outageInChange(world, leader);
+  }),
   outageInJoin: scene(12_000 + outageMs - 100, staysUpInOutage, (world, leader, standbys) =>
     rejoin(world, standbys, () => outageInChange(world, leader)),
   ),

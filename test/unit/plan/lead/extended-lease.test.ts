@@ -129,11 +129,9 @@ describe('L16: the leader', () => {
     expect(wanted(read(alpha(), { members: membersWith(older('beta')) }))).toMatchObject({ terms });
   });
 
-  test('keeps its terms after an edit, unless an older witness needs the version', () => {
-    expect(wanted(edited(leading()))).toBeUndefined();
-    expect(wanted(edited(read(leading(), { members: membersWith(older('beta')) })))).toMatchObject({
-      terms: { configIndex: index + 1 },
-    });
+  test('keeps its terms after an edit, and only records the new version', () => {
+    expect(wanted(edited(leading()))).toMatchObject({ terms: { ...terms, configIndex: index + 1 } });
+    expect(leaseDeadlineMs(vouched(sent(edited(leading())), 20_000))).toBe(nowMs + 25_500);
   });
 
   test('keeps its terms when a witness changes its session, but not when it is replaced', () => {
