@@ -31,6 +31,8 @@ export interface TermOnDisk {
   readonly member: string;
   readonly systemIdentifier: string;
   readonly term: number;
+  /** The term was noted in another directory, from which these files were copied. Its server may still run. */
+  readonly isCopied?: true;
 }
 
 /** What earlier runs of the agent have recorded next to the data. It is read whether or not the server runs. */

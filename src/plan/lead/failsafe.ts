@@ -14,6 +14,7 @@ import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { wantedStatus } from '../slots/status.ts';
+import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
 
 const askEveryMs = 1_000;
 
@@ -66,9 +67,9 @@ function ttlAtStake(view: View): number | null {
   const { session } = view;
   const config = configOf(view);
   if (config === null) return null;
-  const { pause, lead } = config;
-  if (!lead.failsafeMode || pause || standbyClusterOf(view) !== null || servingServer(view.local)?.role !== 'primary')
-    return null;
+  // A paused leader still fences until that is on record.
+  if (!config.lead.failsafeMode || isLeftUnfenced(view) || standbyClusterOf(view) !== null) return null;
+  if (servingServer(view.local)?.role !== 'primary') return null;
   if (session.kind === 'none') return view.memory.lead.failsafe.agreement?.ttlSeconds ?? null;
   const { ttlSeconds, renewedAtMs } = session;
   const isRenewed = view.nowMs - renewedAtMs < leaseMs(ttlSeconds) * silentAfterTtls;

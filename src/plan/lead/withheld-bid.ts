@@ -9,7 +9,7 @@ import { isForced } from '../../view/lead/former-leader.ts';
 import { dueRequest } from '../../view/lead/handover.ts';
 import { startTimeoutSecondsOf } from '../../view/lead/requests.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { dataTerm, unfencedLeader } from '../../view/lead/unfenced.ts';
+import { dataTerm, unfencedLeader, wasPrimarySince } from '../../view/lead/unfenced.ts';
 import { configOf, hasBidSinceVacant, isPaused, sessionId } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { brokenBecause } from './broken.ts';
@@ -32,7 +32,7 @@ function hasOtherData(view: View): boolean {
   if (unfenced?.leader !== view.self.name) return false;
   // A major upgrade replaces the data on the same host, and then publishes the new system identifier.
   const isUpgraded = (view.consul.keys?.initialize?.modifyIndex ?? 0) > unfenced.index;
-  return !isUpgraded && dataTerm(view) < unfenced.dataTerm;
+  return !isUpgraded && !wasPrimarySince(view, unfenced.dataTerm);
 }
 
 /** Whether the server here may be the only one with the last commits, and is expected to run soon. */

@@ -5,6 +5,7 @@ import type { NotesOnDisk } from '../../domain/disk.ts';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, ownershipOf, postmasterPid } from './data-directory.ts';
+import { dataIdOf } from './data-id.ts';
 import { isMissing } from './durable-file.ts';
 import { readLockFile } from './lock-file.ts';
 import { refuseNewerFile, replaceStored } from './stored-file.ts';
@@ -18,6 +19,8 @@ const termFile = z.object({
   term: z.number().int().nonnegative().nullable(),
   /** The postmaster that ran when the term was noted. */
   postmaster: z.string().optional(),
+  /** Of the directory in which it was noted. A backup has the file, too. */
+  dataId: z.string().optional(),
 });
 
 type TermFile = z.infer<typeof termFile>;
@@ -40,11 +43,16 @@ export async function readLastTerm(
   await refuseNewerFile('term', path);
   const file = parse(text);
   if (file === null) throw new Error(`${path} has an invalid format`);
-  const { term, postmaster, ...place } = file;
+  const { term, postmaster, dataId, ...place } = file;
   const isOurs = file.member === member && file.systemIdentifier === (await systemIdentifierIn(directory));
   if (!isOurs || term === null) return { term: null, isUnled: isOurs };
   const isPromoted = postmaster !== undefined && postmaster === (await postmasterOf(directory));
-  return { term: { ...place, term }, isUnled: false, ...(isPromoted ? { isPromoted } : {}) };
+  const isCopied = dataId !== undefined && dataId !== ((await dataIdOf(directory.root)).dataId ?? dataId);
+  return {
+    term: { ...place, term, ...(isCopied ? { isCopied } : {}) },
+    isUnled: false,
+    ...(isPromoted ? { isPromoted } : {}),
+  };
 }
 
 /** Identifies one run of the server. The lock file of a crashed one is harmless, because its next start replaces it. */
@@ -56,7 +64,8 @@ async function postmasterOf({ root }: DataDirectory): Promise<string | undefined
 /** On disk when this resolves. `term`: null = made here by initdb, and led by nobody yet. */
 export async function writeTerm(directory: DataDirectory, member: string, term: number | null): Promise<void> {
   const postmaster = await postmasterOf(directory);
-  const contents: TermFile = { member, systemIdentifier: await systemIdentifierIn(directory), term, postmaster };
+  const systemIdentifier = await systemIdentifierIn(directory);
+  const contents: TermFile = { member, systemIdentifier, term, postmaster, ...(await dataIdOf(directory.root)) };
   const path = join(directory.root, storedFiles.term.name);
   await replaceStored('term', path, `${JSON.stringify(stamped('term', contents))}\n`, await ownershipOf(directory));
 }

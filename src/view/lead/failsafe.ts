@@ -10,6 +10,7 @@ import type { View } from '../view.ts';
 import { acceptanceOf } from './acceptance.ts';
 import { heldTerm, leadingTerm, leasedTerm, leaseDeadlineMs, mayWrite, promisedUntilMs } from './lease.ts';
 import { believedCeiling, believedPositions } from './told-positions.ts';
+import { wasPrimarySince } from './unfenced.ts';
 
 export function noFailsafe(nowMs: number): FailsafeMemory {
   return {
@@ -33,6 +34,14 @@ export function failsafeOthers(view: View): ReadonlyMap<string, string> | null {
   const { name } = view.self;
   const isOther = ([member]: readonly [string, string]): boolean => member !== name && !member.startsWith(`${name}/`);
   return new Map([...joined(listed, view.memory.lead.failsafe.attempted)].filter(isOther));
+}
+
+/** A write of an earlier term cannot succeed once another member leads, who then decides whom the key lists. */
+export function failsafeAfterKeys(view: View): FailsafeMemory {
+  const { failsafe } = view.memory.lead;
+  const leader = view.consul.keys === null ? null : leaderName(view.consul.keys);
+  const isObsolete = leader !== null && leader !== view.self.name && failsafe.attempted.size > 0;
+  return isObsolete ? { ...failsafe, attempted: new Map() } : failsafe;
 }
 
 /** Both lists. One name at two addresses may be two hosts, so the second is kept as `name/url`; no name has a slash. */
@@ -60,9 +69,8 @@ export function unlistedBecause(view: View): Reason | null {
 }
 
 /** Then no other server can be the one that continues, so a cluster also starts after all its addresses have changed. */
-function hasLastLeadersData({ consul, memory }: View): boolean {
-  const { recordedTerm, writtenUnder } = memory.lead.data;
-  return (recordedTerm ?? writtenUnder?.term ?? 0) >= (consul.keys?.terms?.value?.at(-1)?.term ?? 0);
+function hasLastLeadersData(view: View): boolean {
+  return wasPrimarySince(view, view.consul.keys?.terms?.value?.at(-1)?.term ?? 0);
 }
 
 /** Why this member's server must not accept writes, even if the member holds the leader key; null = no agreement binds it. */

@@ -15,7 +15,13 @@ import type { ConfiguredMemory, LeadMemory, View, Memory } from '../view.ts';
 import { ballotAfter } from './ballot.ts';
 import { type DataMemory, newData } from './data-memory.ts';
 import { leaderAddressOf } from './failsafe-report.ts';
-import { failsafeAfterOutcome, failsafeAfterStart, noFailsafe, withoutIdleAgreement } from './failsafe.ts';
+import {
+  failsafeAfterKeys,
+  failsafeAfterOutcome,
+  failsafeAfterStart,
+  noFailsafe,
+  withoutIdleAgreement,
+} from './failsafe.ts';
 import { replacedSyncAfter, requestAfter, unfinishedHandoverAfter } from './handover.ts';
 import { heldTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs, longestLeaseMs, mayWrite, ownLease } from './lease.ts';
 import { memberSlotsAfter } from './member-slots.ts';
@@ -321,7 +327,8 @@ function downSinceAfter(before: View, view: View): number | null {
 
 /** What a jump of the wall clock changes: agreements from before it may end earlier. */
 function afterClocks(before: View, view: View): Pick<LeadMemory, 'clockJump' | 'failsafe'> {
-  const { clockJump: last, failsafe } = view.memory.lead;
+  const last = view.memory.lead.clockJump;
+  const failsafe = failsafeAfterKeys(view);
   const lostMs = wallJumpMs(
     { atMs: before.nowMs, wallMs: before.nowWallMs },
     { atMs: view.nowMs, wallMs: view.nowWallMs },

@@ -14,6 +14,12 @@ export function dataTerm({ memory }: View): number {
   return recordedTerm ?? writtenUnder?.term ?? 0;
 }
 
+/** Whether the server here is the one that was the primary in that term, or in a later one. A copy of its data is not. */
+export function wasPrimarySince(view: View, term: number): boolean {
+  const { recordedTerm, writtenUnder } = view.memory.lead.data;
+  return dataTerm(view) >= term && (recordedTerm !== null || writtenUnder?.isCopied !== true);
+}
+
 /** What this member, as the leader, must have in the lease key; null = it fences, or has nothing to fence. */
 export function wantedUnfenced(view: View): Unfenced | null {
   const isWritten = standbyClusterOf(view) === null || mayWrite(view);
@@ -51,9 +57,9 @@ export function unfencedAfter({ consul: { keys }, memory: { lead } }: View): Lea
   const leader = keys.members.get(leaderName(keys) ?? '')?.value ?? null;
   if (record !== null) {
     const index = keys.lease?.modifyIndex ?? 0;
-    // Patroni and release 0.1.0 know no lease key, so they neither remove the record nor depend on it.
+    // Patroni and older agents do not know the record, so they may lead without removing it.
     const wasObsolete = lead.unfenced?.index === index && lead.unfenced.isObsolete;
-    return { ...record, index, isObsolete: leader === null ? wasObsolete : leader.extras?.leaseConsent === undefined };
+    return { ...record, index, isObsolete: leader === null ? wasObsolete : leader.extras?.witness === undefined };
   }
   const isLost = keys.lease?.value == null || lead.lease.seen.kind === 'uncertain';
   return isLost && leader?.pause !== false ? lead.unfenced : null;

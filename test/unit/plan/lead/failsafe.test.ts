@@ -17,6 +17,7 @@ import {
   membersKey,
   term,
   vacantKeys,
+  withLead,
 } from '../../../support/lead.ts';
 import { actionsOf, after, declared, done, failed, holdOf, kindsOf, later } from '../../../support/situations.ts';
 import { aKey, aPhysicalSlot, aPrimaryLook, aStandbyLook, aStatus, nowMs, sessionOf } from '../../../support/turns.ts';
@@ -189,6 +190,19 @@ describe('L11: a leader without Consul', () => {
     const [action] = actionsOf(view, 'publish_failsafe');
     const lost = after(view, [{ kind: 'started', action: action! }, failed(action!)]);
     expect([...question(later(lost, 3_000)).members.values()]).toEqual([urlOf('beta'), elsewhere]);
+  });
+
+  test('asks during a pause until it has stopped fencing', () => {
+    const paused = { ...cutOff(), config: { ...config, pause: true } };
+    expect(kindsOf(paused)).toContain('ask_failsafe');
+    expect(kindsOf(withLead(paused, { guard: null }))).not.toContain('ask_failsafe');
+  });
+
+  test('forgets whom it tried to list once another member leads', () => {
+    const failsafe = { ...managed('beta').memory.lead.failsafe, attempted: new Map([['gone', elsewhere]]) };
+    const attemptedBy = (name: string): number =>
+      later(managed(name, { config, lead: { failsafe } }), 1).memory.lead.failsafe.attempted.size;
+    expect([attemptedBy('alpha'), attemptedBy('beta')]).toEqual([1, 0]);
   });
 
   test('an agreement of fewer than are listed by now counts for nothing', () => {
@@ -415,6 +429,9 @@ describe('L11: whom nobody asks', () => {
       });
     expect(unlistedBecause(moved('beta'))).toEqual({ code: 'failsafe_unlisted' });
     expect(unlistedBecause(moved('alpha'))).toBeNull();
+    const writtenUnder = { member: 'alpha', systemIdentifier: '1', term, isCopied: true } as const;
+    const copy = withLead(moved('alpha'), { data: { recordedTerm: null, writtenUnder } });
+    expect(unlistedBecause(copy)).toEqual({ code: 'failsafe_unlisted' });
   });
 
   test('a key without anything in it says nothing', () => {

@@ -119,11 +119,24 @@ describe('L10: a leader that has stopped fencing', () => {
     expect(acquires(waiting({ terms }))).toBe(true);
   });
 
-  test('no longer counts once Patroni has led under its name', () => {
-    const members = new Map([...membersKey('beta'), ['alpha', memberKeyOf('alpha', { extras: null })]]);
+  test.each([
+    ['Patroni', null],
+    ['an older agent', { ...aMember('alpha').extras!, leaseConsent: 0 }],
+  ])('no longer counts once %s has led under its name', (_who, extras) => {
+    const members = new Map([...membersKey('beta'), ['alpha', memberKeyOf('alpha', { extras })]]);
     const { unfenced: seen } = later(managed('beta', { keys: managedKeys({ lease, members }) }), 1).memory.lead;
     expect(unfencedLeader(later(beta({ lease }, { lead: { unfenced: seen } }), 1))).toBeNull();
     expect(unfencedLeader(later(beta({ lease }), 1))).toEqual(unfenced);
+  });
+
+  test('gets no bid from a copy of its data', () => {
+    const withNote = (note: object): View => {
+      const writtenUnder = { member: 'alpha', systemIdentifier, term, ...note };
+      const config = leadConfig({ primaryStartTimeout: 0 });
+      return alpha({ lease }, { config, lead: { unfenced, data: { writtenUnder } } });
+    };
+    expect(ownBid(withNote({}))).not.toBeNull();
+    expect(ownBid(withNote({ isCopied: true }))).toBeNull();
   });
 
   test('gets no bid from other data under its name, unless an operator decides', () => {
