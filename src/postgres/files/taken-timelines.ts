@@ -9,9 +9,15 @@ import { isMissing, replaceFile } from './durable-file.ts';
 
 /**
  * A history file without a parent timeline. No recovery can follow it; it only reserves the number. Archives contain this
- * text and refuse another under the same name, so it must never change.
+ * text and refuse another under the same name, so it must never change. Barman rejects a file without an entry, so it has one
+ * for timeline 0, which does not exist.
  */
-export const placeholder = '# slotkeeper: another server has this timeline\n';
+export const placeholder = '0\t0/0\tslotkeeper: another server has this timeline\n';
+
+/** Release 0.2.0 wrote only a comment. */
+export function isPlaceholder(text: string): boolean {
+  return text === placeholder || text === '# slotkeeper: another server has this timeline\n';
+}
 
 /** Reserves the numbers from 2 to `newest`, so that a promotion of this standby takes a higher one. */
 export async function takeTimelines(directory: DataDirectory, newest: number): Promise<void> {
@@ -33,7 +39,7 @@ export async function giveTimelinesBack(directory: DataDirectory): Promise<void>
   // Of fixed width, so that they sort by number: the newest comes first.
   for (const name of (await historyFiles(directory)).toSorted().toReversed()) {
     const path = join(directory.wal, name);
-    if ((await readFile(path, 'utf8')) !== placeholder) return;
+    if (!isPlaceholder(await readFile(path, 'utf8'))) return;
     await rm(path, { force: true });
   }
 }

@@ -20,6 +20,7 @@ export function switchesIn(text: string): readonly TimelineSwitch[] {
   return text.split('\n').flatMap((line) => {
     const [, timeline = '', position = '', reason = ''] = /^\s*(\d+)\s+(\S+)\s*(.*?)\s*$/.exec(line) ?? [];
     const lsn = parseLsn(position);
-    return lsn === undefined ? [] : [{ timeline: Number(timeline), lsn, reason }];
+    // Timeline 0 is the entry of a placeholder.
+    return lsn === undefined || Number(timeline) === 0 ? [] : [{ timeline: Number(timeline), lsn, reason }];
   });
 }

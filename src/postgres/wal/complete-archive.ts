@@ -24,9 +24,13 @@ import { filesBefore, isWaiting, ownTimeline, type OwnTimeline, type WalFile } f
 const fileMs = 60_000;
 /** Some tools return a file only a while after they have accepted it. */
 const visibleMs = 20_000;
+/** A `restore_command` that fails for longer probably reads another archive, as that of a restored cluster's original. */
+const unreadMs = 300_000;
 const offeredMs = 10_000;
 /** The ends of so many timelines are checked, because each check fetches a whole WAL file. */
 const recentTimelines = 3;
+/** The usual commands with which archiving is suspended without a restart. */
+const discardsWal = /^\s*((\/usr)?(\/bin\/)?true|:|exit 0|cd \.)\s*$/;
 
 /**
  * Returns a function that completes the archive up to the timeline of a primary, and throws if it cannot. It waits until the
@@ -35,6 +39,8 @@ const recentTimelines = 3;
 export function archiveCompleter(): (work: ManagedContext, waits: boolean, signal: AbortSignal) => Promise<void> {
   /** So that retries do not archive the same files again and again. */
   let unchecked: { readonly of: string; readonly why: string | null } | null = null;
+  /** Since when `restore_command` has failed to return the server's own history file. */
+  let unread: { readonly of: string; readonly sinceMs: number } | null = null;
   /** A retry must look at this file again, although the archive now has the files after it. */
   let truncated: WalFile | null = null;
 
@@ -45,7 +51,7 @@ export function archiveCompleter(): (work: ManagedContext, waits: boolean, signa
     const timeline = Number.parseInt(newest.slice(0, 8), 16);
     if (timeline === 1 || (await hasBeenStandby(directory.root))) return;
     let commands = await archiveCommands(work, signal);
-    if (commands.mode === 'off') return;
+    if (commands.mode === 'off' || discardsWal.test(commands.archive)) return;
     // A placeholder must never be the newest timeline that a server finds: no restore or standby would start.
     if (await isWaiting(directory, historyFileName(timeline))) {
       if (!waits) return;
@@ -57,14 +63,22 @@ export function archiveCompleter(): (work: ManagedContext, waits: boolean, signa
       const archive = commands.hasLibrary ? { ...access, put: throughArchiver(work, signal) } : access;
       const of = JSON.stringify([timeline, commands]);
       let stored = await archive.get(own.name);
-      if (stored === null && waits && commands.restore !== '' && unchecked?.of !== of) {
-        await until(async () => (await archive.get(own.name)) !== null, visibleMs, clock, signal);
+      if (stored === null && commands.restore === '') {
+        if (unchecked?.of !== of)
+          unchecked = { of, why: await addUnchecked(commands.hasLibrary ? null : archive, own) };
+        if (unchecked.why !== null) throw new Error(unchecked.why);
+        return;
+      }
+      if (stored === null && unread?.of !== of) {
+        unread = { of, sinceMs: clock.monotonicMs() };
+        // Archiving may have been set up after this timeline began.
+        await archive.put(own.name, own.bytes);
+        await until(async () => (await archive.get(own.name)) !== null, waits ? visibleMs : 0, clock, signal);
         stored = await archive.get(own.name);
       }
       if (stored === null) {
-        if (unchecked?.of !== of)
-          unchecked = { of, why: await addUnchecked(commands.hasLibrary ? null : archive, own) };
-        const why = unchecked.why ?? (commands.restore === '' ? null : skippedIn(own));
+        const isRecent = clock.monotonicMs() - (unread?.sinceMs ?? 0) < unreadMs;
+        const why = skippedIn(own) ?? (isRecent ? `restore_command does not return ${own.name} yet` : null);
         if (why !== null) throw new Error(why);
         return;
       }

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type DataDirectory, historyFileName } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
-import { placeholder } from '../files/taken-timelines.ts';
+import { isPlaceholder, placeholder } from '../files/taken-timelines.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
 
 export interface HistoryFile {
@@ -25,11 +25,9 @@ export async function earlierTimelines(
   const files: HistoryFile[] = [];
   for (let earlier = timeline - 1; earlier >= 2; earlier -= 1) {
     const name = historyFileName(earlier);
-    const bytes =
-      ancestorsFile(history, earlier) ??
-      (await readFile(join(directory.wal, name)).catch(nullWhenMissing)) ??
-      Buffer.from(placeholder);
-    files.push({ timeline: earlier, name, bytes, isPlaceholder: bytes.toString() === placeholder });
+    const found = ancestorsFile(history, earlier) ?? (await readFile(join(directory.wal, name)).catch(nullWhenMissing));
+    const real = found === null || isPlaceholder(found.toString()) ? null : found;
+    files.push({ timeline: earlier, name, bytes: real ?? Buffer.from(placeholder), isPlaceholder: real === null });
   }
   return files;
 }

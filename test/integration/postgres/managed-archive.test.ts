@@ -2,6 +2,7 @@ import { readFile, readdir, rm, stat, truncate, writeFile } from 'node:fs/promis
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { archiveHoles } from '../../../src/postgres/wal/archive-holes.ts';
+import { archiveCompleter } from '../../../src/postgres/wal/complete-archive.ts';
 import { restoreSlots } from '../../../src/postgres/backup/restore-slots.ts';
 import { workOn } from '../../../src/postgres/conf/work-on.ts';
 import { createManagedServer } from '../../../src/postgres/managed-server.ts';
@@ -179,8 +180,16 @@ describe('the archive after failovers', { timeout: 90_000 }, () => {
     expect(await histories()).toEqual([2, 3, 4, 5]);
   });
 
-  test('an archive_library is given the missing file by the server', async () => {
+  test('an archive that cannot be read is reported, and gets no placeholder', async () => {
     await rm(history(4));
+    const failing = await workOn({ ...three.settings, recoveryConf: { restore_command: 'false' } });
+    await expect(archiveCompleter()(failing, false, never)).rejects.toThrow(
+      'a restore_command that returns 00000005.history',
+    );
+    expect(await histories()).toEqual([2, 3, 5]);
+  });
+
+  test('an archive_library is given the missing file by the server', async () => {
     const library = { archive_library: 'basic_archive', 'basic_archive.archive_directory': archive };
     await three.server.restart(three.plan(undefined, { ...archiving(''), ...library }), never);
     await three.server.archiveWal(never);

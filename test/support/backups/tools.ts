@@ -112,7 +112,11 @@ exec /usr/bin/python3 '${package_}/usr/bin/barman' --config '${config}' "$@"`,
     name: 'Barman',
     archiveCommand: `cp %p ${incoming}/%f`,
     restoreCommand: () => `${file} get-wal shop %f > "%p"`,
-    takeIn: () => call('archive-wal', 'shop'),
+    takeIn: async () => {
+      await call('archive-wal', 'shop');
+      // This parses every later history file.
+      await call('show-backup', 'shop', 'latest');
+    },
     backup: async () => {
       // `barman cron` would return before this has run.
       await call('archive-wal', 'shop');
