@@ -25,10 +25,10 @@ import { equal } from './base/equal.ts';
 import { describeError } from './base/errors.ts';
 import type { AgentConfig } from './config/agent.ts';
 import { waitAtMost } from './credentials/coalesced.ts';
-import { rotating } from './credentials/rotating.ts';
 import { watchCredentials } from './credentials/watch.ts';
 import type { LeadConfig } from './domain/config.ts';
 import type { Leaving } from './domain/lead.ts';
+import { rotating } from './credentials/rotating.ts';
 import type { AgentRequest } from './domain/request.ts';
 import { noCallbacks } from './domain/server-commands.ts';
 import { memberAddresses } from './names/member-addresses.ts';
@@ -137,7 +137,7 @@ export async function runAgent(
   const own = async (): Promise<void> => {
     if (replaces) {
       // A leader's lease is not renewed between the two agents, so what can fail or take time comes first.
-      await restTls(config.restapi.tls);
+      await rotating(() => restTls(config.restapi.tls)).get();
       await dismissPredecessor(config, stop);
     }
     await refuseTakenName(settings.self, settings.keys, outside);
