@@ -56,7 +56,7 @@ const table = {
   comesToRest: { rule: 'liveness', premise: 'the faults end', least: { slots: 66, lead: 40 } },
   staysAtRest: { rule: 'restless', premise: 'a cluster is left at rest', least: { lead: 2 } },
   onePrimary: { rule: 'two primaries', premise: 'the primary has changed', least: { lead: 15 } },
-  noWriterEvicted: { rule: 'two primaries', premise: 'a leader is evicted', least: { lead: 1 } },
+  noWriterEvicted: { rule: 'two primaries', premise: 'a leader is evicted', least: { lead: 3 } },
   noLostWrite: { rule: 'lost write', premise: 'writes begin after commits', least: { lead: 17 } },
   quorumOverlaps: { rule: 'overlap', premise: 'quorum commit is in effect', least: { lead: 11 } },
   noDivergedStandby: { rule: 'divergence', premise: 'streaming after a promotion', least: { lead: 33 } },

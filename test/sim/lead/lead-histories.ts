@@ -35,6 +35,7 @@ import {
   streamBreaks,
 } from './partition-events.ts';
 import { dataReplaced } from './replaced-data.ts';
+import { leaderOf, othersThan } from './scene-moves.ts';
 
 /** What can happen, as the tally calls it, with how often it does in relation to the others. */
 const events: readonly (readonly [what: string, weight: number, event: LeadEvent])[] = [
@@ -127,6 +128,27 @@ export async function wholeHistory(world: LeadWorld, random: Random, checks: Lea
   await comeToRest(checks, run, world, restMs, () => checks.unfinished());
   if (world.slots.isUsed && world.config.withSlots && random.chance(readyShare)) await becomeReady(world, checks, run);
   if (random.chance(stillShare)) await stayStill(world, checks, run);
+}
+
+/**
+ * Cuts the leader off until its witnesses can evict it. A random fault rarely lasts that long, or the session expires first.
+ * The random faults that follow meet the eviction or its election.
+ */
+export async function openWithEviction(
+  world: LeadWorld,
+  random: Random,
+  checks: LeadChecks,
+  run: RunUntil,
+): Promise<void> {
+  world.writeConfig({ ...world.config, ttl: 30, failoverTimeout: 5, failsafeMode: false });
+  world.consul.sessionTtlMinSeconds = 10;
+  await calm(world, checks, run);
+  await run(world.time.nowMs() + 2_000);
+  const leader = leaderOf(world);
+  if (leader === null) return;
+  leader.consulLink.mode = 'black_hole';
+  for (const other of othersThan(world, leader)) world.cluster.apart.part(leader.name, other.name);
+  await run(world.time.nowMs() + random.int(2_000, 5_000));
 }
 
 /** What such a world does when nothing goes wrong any more is not what is looked for. */

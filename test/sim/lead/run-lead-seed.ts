@@ -1,7 +1,7 @@
 import type { Counts } from '../tally.ts';
 import type { Violation } from '../violation.ts';
 import { LeadChecks } from './lead-checks.ts';
-import { play, type RunUntil, wholeHistory } from './lead-histories.ts';
+import { openWithEviction, play, type RunUntil, wholeHistory } from './lead-histories.ts';
 import type { LeadScene } from './lead-scenes.ts';
 import { type LeadSabotage, LeadWorld } from './lead-world.ts';
 
@@ -25,6 +25,9 @@ export interface LeadRunning {
   readonly keepLines?: number;
   readonly scene?: LeadScene | null;
 }
+
+/** One seed in so many begins with an eviction. */
+const evictionEvery = 12;
 
 /** One whole history. Never throws for what the history finds: the report says it. */
 export async function runLeadSeed(
@@ -58,6 +61,7 @@ export async function runLeadSeed(
       world.startAgent(member);
     });
   }
+  if (scene === null && seed % evictionEvery === 0) await openWithEviction(world, random, checks, run);
   if (scene === null) await wholeHistory(world, random, checks, run);
   else await play(world, random, scene, checks, run);
   for (const member of world.members) world.killAgent(member);
