@@ -191,7 +191,7 @@ export const serverProblems = {
       'A server runs on the data directory, but the agent cannot see its processes. It runs in another PID namespace, or `/proc` hides it. The agent cannot stop or fence it, so a failover could leave two primaries.',
     byItself:
       'The agent neither signals that server nor starts another one, and does not count it as stopped. With `ha: manage` an agent refuses to start beside it.',
-    toDo: "Run the agent as the server's user and in its PID namespace: `--pid=container:NAME` with Docker, `shareProcessNamespace: true` with Kubernetes. Or stop the server and let the agent start it.",
+    toDo: "Run the agent as the server's user and in its PID namespace: `--pid=container:NAME` with Docker, `shareProcessNamespace: true` with Kubernetes. Or stop the server and let the agent start it. If it is certain that no server runs and another program has its port, delete `postmaster.pid`.",
   },
   data_directory_unreadable: {
     means: 'The server is stopped, and the agent cannot read its data directory. The server is not started.',
