@@ -154,7 +154,7 @@ export class Host {
         isRewindable: true,
       },
       dataId: server.dataId,
-      ...(this.#wasPrimary && !this.#wasClean ? { walEnd: server.branch.end } : {}),
+      ...(server.role === 'primary' && !this.#wasClean ? { walEnd: server.branch.end } : {}),
       isStandby,
       isCopy: false,
       term: this.term,

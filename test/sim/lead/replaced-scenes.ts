@@ -18,7 +18,8 @@ function scene(config: Partial<LeadScopeConfig>, act: Act, end: (world: LeadWorl
   return {
     config,
     hasSlots: false,
-    lastsMs: 40_000,
+    hasDefaultConsul: true,
+    lastsMs: 45_000,
     endsWith: end,
     happens: (world, random) => {
       const electable = world.members.filter(({ tags }) => tags.nofailover !== true);
