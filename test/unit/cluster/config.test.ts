@@ -69,7 +69,10 @@ describe('without a good configuration', () => {
 
   test('the primary is fenced at the end of its lease, unless the cluster is paused', () => {
     expect(kindsOf(later(unknown('alpha'), 20_000))).toContain('stop_server');
-    expect(kindsOf(later(unknown('alpha', { ...invalid, pause: true }), 20_000))).not.toContain('stop_server');
+    const paused = unknown('alpha', { ...invalid, pause: true });
+    const lease = aKey(actionsOf(paused, 'publish_lease')[0]!.record);
+    const recorded = fold(paused, { kind: 'keys', keys: { ...paused.consul.keys!, lease }, ...now(paused) }, decode);
+    expect(kindsOf(later(recorded, 20_000))).not.toContain('stop_server');
     expect(isPausedIn(keysWith({ ...invalid, pause: 'on' }))).toBe(true);
   });
 

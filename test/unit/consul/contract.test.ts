@@ -29,8 +29,8 @@ test('the examples of the key contract are what slotkeeper writes', () => {
 });
 
 test('the contract names every key', () => {
-  const { prefix, membersPrefix, ...names } = keys;
-  for (const path of [...Object.values(names), `${membersPrefix}<name>`]) {
+  const { prefix, membersPrefix, namesakesPrefix, ...names } = keys;
+  for (const path of [...Object.values(names), `${membersPrefix}<name>`, `${namesakesPrefix}<name>/<session>`]) {
     expect(contract).toContain(`| \`${path.slice(prefix.length)}\``);
   }
 });

@@ -37,6 +37,7 @@ test("the names are Patroni's, and ours beside them", () => {
     failsafe: 'service/main/failsafe',
     terms: 'service/main/slotkeeper/terms',
     membersPrefix: 'service/main/members/',
+    namesakesPrefix: 'service/main/slotkeeper/namesakes/',
   });
 });
 
@@ -55,8 +56,8 @@ test('where a Patroni leads, only its configuration, its synchronous standbys an
 });
 
 test('every name is found again under its place', () => {
-  const { prefix, membersPrefix, ...names } = keys;
-  expect(membersPrefix.startsWith(prefix)).toBe(true);
+  const { prefix, membersPrefix, namesakesPrefix, ...names } = keys;
+  for (const folder of [membersPrefix, namesakesPrefix]) expect(folder.startsWith(prefix)).toBe(true);
   for (const [kind, path] of Object.entries(names)) expect(placeOf(keys, path)).toEqual({ kind });
 });
 
