@@ -1,16 +1,16 @@
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import ts from 'typescript';
+import { transform, type TransformOptions } from 'esbuild';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
 /** Plain JavaScript, as Node runs it by itself: loaders that translate while they load make code that runs slower. */
-const options: ts.CompilerOptions = {
-  module: ts.ModuleKind.ESNext,
-  target: ts.ScriptTarget.ES2022,
-  verbatimModuleSyntax: true,
-  rewriteRelativeImportExtensions: true,
+const options: TransformOptions = {
+  loader: 'ts',
+  target: 'es2022',
+  tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
 };
+const relativeImport = /((?:from|import) ?\(?"(\.[^"]*))\.ts"/g;
 
 export interface Program {
   readonly entry: string;
@@ -34,11 +34,11 @@ export async function compiled(entry: string, { isBreakable = false } = {}): Pro
     const text = await readFile(file, 'utf8');
     const to = targetOf(folder, file);
     await mkdir(path.dirname(to), { recursive: true });
-    const { outputText } = ts.transpileModule(text, { compilerOptions: options, fileName: file });
-    await writeFile(to, isBreakable ? breakable(outputText) : outputText);
-    for (const { fileName } of ts.preProcessFile(text).importedFiles) {
-      if (fileName.startsWith('.')) await translate(path.resolve(path.dirname(file), fileName));
-    }
+    const { code } = await transform(text, options);
+    const script = code.replaceAll(relativeImport, '$1.js"');
+    await writeFile(to, isBreakable ? breakable(script) : script);
+    const imported = [...code.matchAll(relativeImport)].map(([, , name = '']) => `${name}.ts`);
+    await Promise.all(imported.map((name) => translate(path.resolve(path.dirname(file), name))));
   };
   await translate(entry);
   return { entry: targetOf(folder, entry), remove: () => rm(folder, { recursive: true }) };

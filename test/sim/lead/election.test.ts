@@ -1,10 +1,9 @@
-import { expect, test } from 'vitest';
+import { test } from 'vitest';
 import { electionScenes } from './election-scenes.ts';
-import { explainLead, runLeadSeed } from './run-lead-seed.ts';
+import { useScenes } from './played-scenes.ts';
 
-test.each(Object.entries(electionScenes))('%s: the best standby leads', { timeout: 600_000 }, async (_name, scene) => {
-  for (let seed = 1; seed <= 4; seed += 1) {
-    const report = await runLeadSeed(seed, { scene });
-    expect(report.violation, explainLead(report)).toBeNull();
-  }
+const play = useScenes();
+
+test.each(Object.keys(electionScenes))('%s: the best standby leads', { timeout: 600_000 }, async (scene) => {
+  await play(scene, 4);
 });

@@ -187,8 +187,7 @@ export type LeadSceneName = keyof typeof leadScenes;
 export const sceneVariable = 'SLOTKEEPER_LEAD_SCENE';
 
 /** The scene that the environment asks for; null = everything may happen. Throws RangeError for a name that is none. */
-export function wantedScene(): LeadScene | null {
-  const name = process.env[sceneVariable];
+export function wantedScene(name = process.env[sceneVariable]): LeadScene | null {
   if (name === undefined) return null;
   const found = Object.entries<LeadScene>(leadScenes).find(([each]) => each === name);
   if (found === undefined) throw new RangeError(`no scene ${name}`);

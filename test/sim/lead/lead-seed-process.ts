@@ -7,9 +7,10 @@ import { explainLead, runLeadSeed } from './run-lead-seed.ts';
 
 // A process that runs ranges of seeds for `many-seeds.ts`, one after the other, until its parent is gone.
 
-const scene = wantedScene();
+type Question = SeedRange & { readonly scene?: string };
 
-async function run({ from, to }: SeedRange): Promise<RangeReport> {
+async function run({ from, to, scene: name }: Question): Promise<RangeReport> {
+  const scene = wantedScene(name);
   const digests: string[] = [];
   const tally = new Tally();
   let violation: RangeReport['violation'] = null;
@@ -24,7 +25,7 @@ async function run({ from, to }: SeedRange): Promise<RangeReport> {
 }
 
 useLightAborts();
-process.on('message', (range: SeedRange) => {
+process.on('message', (range: Question) => {
   void run(range).then((report) => process.send?.(report));
 });
 process.on('disconnect', () => process.exit());

@@ -1,8 +1,9 @@
-import { expect, test } from 'vitest';
+import { test } from 'vitest';
 import { leaseScenes } from './lease-scenes.ts';
-import { explainLead, runLeadSeed } from './run-lead-seed.ts';
+import { useScenes } from './played-scenes.ts';
 
-test.each(Object.entries(leaseScenes))('the lease keeps its time limits: %s', async (_name, scene) => {
-  const report = await runLeadSeed(1, { scene });
-  expect(report.violation, explainLead(report)).toBeNull();
+const play = useScenes();
+
+test.each(Object.keys(leaseScenes))('the lease keeps its time limits: %s', async (scene) => {
+  await play(scene);
 });

@@ -1,8 +1,8 @@
-import { expect, test } from 'vitest';
-import { explainLead, runLeadSeed } from './run-lead-seed.ts';
-import { slotScenes } from './slot-scenes.ts';
+import { test } from 'vitest';
+import { useScenes } from './played-scenes.ts';
 
-test.each([1, 2, 3, 4, 5, 6])('invalidated member slots are replaced, seed %i', async (seed) => {
-  const report = await runLeadSeed(seed, { scene: slotScenes.memberSlotsInvalidated });
-  expect(report.violation, explainLead(report)).toBeNull();
+const play = useScenes();
+
+test('invalidated member slots are replaced', { timeout: 600_000 }, async () => {
+  await play('memberSlotsInvalidated', 6);
 });
