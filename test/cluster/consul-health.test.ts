@@ -20,7 +20,7 @@ const settings = { ttl: 20, loop_wait: 2, retry_timeout: 3 };
 describe("the health of a cluster with ha: observe, in Consul's catalog", () => {
   const cluster = useCluster({ members: twoStandbys, major: 17, verdict: { required: ['reportsAgree'] } });
   const routed = (tag: string) => passingInstances(cluster().consul, 'test', tag).then((ids) => ids.toSorted());
-  const untilChecks = (names: readonly string[], Status: string, text: string) =>
+  const untilChecks = (names: readonly string[], Status: string, text: string | RegExp) =>
     expect
       .poll(() => serviceChecks(cluster().consul, 'test-slots'), waiting)
       .toEqual(
@@ -29,7 +29,7 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
             expect.objectContaining({
               CheckID: `test-slots/${name}:slots`,
               Status,
-              Output: expect.stringContaining(text) as string,
+              Output: expect.stringMatching(text) as string,
             }),
           ),
         ),
@@ -128,7 +128,8 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await standby.query(`alter system set primary_slot_name = 'no_such_slot'`);
     await standby.query('select pg_reload_conf()');
     await expect.poll(() => routed('replica'), waiting).toEqual(['test/beta']);
-    await untilChecks(all, 'warning', 'gamma: it does not stream from alpha');
+    // The leader's report of a silent standby replaces the first text after some seconds.
+    await untilChecks(all, 'warning', /gamma: it does not stream from alpha|gamma has stopped confirming WAL/);
     await standby.query('alter system reset primary_slot_name');
     await standby.follow(primary);
     await expect.poll(() => routed('replica'), waiting).toEqual(['test/beta', 'test/gamma']);
