@@ -8,6 +8,7 @@ import { oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
+import { isCiSelection } from '../support/extent.ts';
 
 async function configure({ agent }: SandboxMember, settings: Readonly<Record<string, unknown>>): Promise<void> {
   const file = parseDocument(await readFile(agent.configFile, 'utf8'));
@@ -18,7 +19,7 @@ async function configure({ agent }: SandboxMember, settings: Readonly<Record<str
 const post = ({ agent }: SandboxMember, path: string, body: object): Promise<Response> =>
   fetch(agent.restUrl + path, { method: 'POST', body: JSON.stringify(body) });
 
-describe.each(await completePostgres())(
+describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
   'a former primary, PostgreSQL $version',
   { timeout: 4 * timeoutMs },
   ({ major }) => {

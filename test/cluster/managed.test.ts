@@ -23,7 +23,7 @@ interface Variant {
 
 /** On each major with what it does by default, and where PostgreSQL synchronises slots itself also with that. */
 async function variants(): Promise<readonly Variant[]> {
-  return (await completePostgres()).flatMap(({ major, version }) => {
+  return (await completePostgres()).slice(0, isCiSelection ? 1 : undefined).flatMap(({ major, version }) => {
     const usual = { title: `ha: manage, from empty folders, PostgreSQL ${version}`, major, failoverSlots: {} };
     const native = { ...usual, title: `${usual.title}, native slots`, failoverSlots: { method: 'native' } };
     return major < nativeSince || isCiSelection ? [usual] : [usual, native];

@@ -15,6 +15,7 @@ import { memberState, previewedState, type MemberState } from '../support/patron
 import { MixedCluster } from '../support/patroni/mixed.ts';
 import { passingInstances } from '../support/services.ts';
 import { refereeOf } from '../support/verdict/referee.ts';
+import { isCiSelection } from '../support/extent.ts';
 
 const waiting = { timeout: 120_000, interval: 500 };
 /** The consumer of `orders` reads all the time. That of `audit` first connects after the failover. */
@@ -31,8 +32,8 @@ beforeAll(async () => {
   const url = await gitUrlOfWorkingCopy(await files.makeFolder('repository'));
   const install = async (place: 'global' | 'local'): Promise<string> =>
     npmInstall(url, await files.makeFolder(place), place);
-  const [global, local] = await Promise.all([install('global'), install('local')]);
-  installed = { global, local };
+  const [global, local] = await Promise.all([install('global'), isCiSelection ? null : install('local')]);
+  installed = { global, local: local ?? global };
   archive = await files.makeFolder('archive', 'server');
   archiveCommand = `cp %p ${archive}/%f`;
   mixed = await MixedCluster.open({
