@@ -180,7 +180,8 @@ describe.each((await eachPostgresSince(13)).slice(-1))('a restored server, Postg
     const first = /file ([0-9A-F]{24})/.exec(await readFile(join(backup, 'backup_label'), 'utf8'))?.[1] ?? '';
     const asked = join(archive, 'asked');
     const mounted = join(archive, 'mounted');
-    const hangs = `[ -e ${mounted} ] || exit 1; case %f in ${first}|*.history) cp ${archive}/%f %p;; *) touch ${asked}; while [ ! -e ${asked}.go ]; do [ -e ${asked} ] || exit 1; sleep 0.1; done; cp ${archive}/%f %p;; esac`;
+    // Only the server's own requests hang, not those with which the command searches the archive beforehand.
+    const hangs = `[ -e ${mounted} ] || exit 1; case %p/%f in *slotkeeper/*|*/${first}|*.history) cp ${archive}/%f %p;; *) touch ${asked}; while [ ! -e ${asked}.go ]; do [ -e ${asked} ] || exit 1; sleep 0.1; done; cp ${archive}/%f %p;; esac`;
     const restore = { wal_level: 'logical', restore_command: hangs };
     const restored = await unpackBackup(sandbox, backup, { name: 'stopped', postgres, settings: restore });
     // PostgreSQL would take it for an archive that ends with the backup.
