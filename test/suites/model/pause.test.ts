@@ -1,30 +1,7 @@
-import { execFile } from 'node:child_process';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
+import { useModel } from './spin.ts';
 
-const run = promisify(execFile);
-const model = await readFile(new URL('pause.pml', import.meta.url), 'utf8');
-const guards = [...model.matchAll(/^#define GUARD_(\w+) (\d+)$/gm)].map(([, name = '', number = '']) => ({
-  name,
-  number,
-}));
-
-let cwd: string;
-beforeAll(async () => {
-  cwd = await mkdtemp(join(tmpdir(), 'slotkeeper-model-'));
-  await writeFile(join(cwd, 'pause.pml'), model);
-  await run('spin', ['-a', 'pause.pml'], { cwd });
-  await run('gcc', ['-O0', '-w', '-DSAFETY', '-DNOREDUCE', '-o', 'pan', 'pan.c'], { cwd });
-}, 120_000);
-afterAll(() => rm(cwd, { recursive: true, force: true }));
-
-async function search(without: string): Promise<string> {
-  const { stdout } = await run(join(cwd, 'pan'), ['-m100000', '-w16', '-n'], { cwd, env: { WITHOUT: without } });
-  return stdout;
-}
+const { guards, search } = useModel('pause.pml', { optimization: 0, hashBits: 16 });
 
 test('no sequence of pauses, restarts and releases breaks a property of the model', async () => {
   const report = await search('0');
