@@ -175,8 +175,9 @@ function syncedAfter(
     const { incarnation, twoPhase } = slot.report;
     const known = before.synced.get(slot.name);
     const isSeenMade = known === undefined && before.waiting.slots.has(slot.name);
-    const from: SyncedFrom =
-      known?.incarnation === incarnation ? known : { incarnation, position, sinceMs: nowMs, isConfirmed: isSeenMade };
+    // PostgreSQL never moves a slot back, so a slot at an earlier position is a file copy that has replaced the known one.
+    const isKnown = known?.incarnation === incarnation && known.position <= position;
+    const from: SyncedFrom = isKnown ? known : { incarnation, position, sinceMs: nowMs, isConfirmed: isSeenMade };
     const isConfirmed = from.isConfirmed || position > from.position || from.position <= slot.position;
     const twoPhaseBy = from.twoPhaseBy ?? (twoPhase ? currentStatus(consul.keys)?.optime : null) ?? null;
     synced.set(slot.name, withFields(from, twoPhaseBy === null ? { isConfirmed } : { isConfirmed, twoPhaseBy }));

@@ -143,6 +143,16 @@ describe('a synchronised slot that may be from before', () => {
     expect(reasonOf(withLook(rejoined, { slots: [aSyncedSlot({ confirmedFlushLsn: 0x3001n })] }))).toBe('ready');
   });
 
+  test("is ready when a file copy at the consumer's position has replaced it", () => {
+    const replaced = withLook(later(rejoined, 5_000), { slots: [aSyncedSlot({ confirmedFlushLsn: 0x2800n })] });
+    expect(reasonOf(replaced)).toBe('ready');
+  });
+
+  test('is not ready when its replacement is past the published position too', () => {
+    const replaced = withLook(later(rejoined, 5_000), { slots: [aSyncedSlot({ confirmedFlushLsn: 0x2900n })] });
+    expect(reasonOf(replaced)).toContain('not_ready: at 0/2900, while the consumer has confirmed 0/2800');
+  });
+
   test('is ready at once when it was seen to be made', () => {
     const made = withLook(onStandby({ ...early, slots: [] }), {});
     expect(reasonOf(made)).toBe('ready');
