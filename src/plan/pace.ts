@@ -3,6 +3,7 @@ import type { Action } from '../domain/action.ts';
 import { hasPatroni, leaderName } from '../domain/cluster.ts';
 import { maxLsn } from '../domain/lsn.ts';
 import { isExcluded, type SlotVerdict } from '../domain/slot.ts';
+import { writingPollMs } from '../domain/status-pace.ts';
 import { leasedTerm } from '../view/lead/lease.ts';
 import { isJustInterrupted } from '../view/lead/interruption.ts';
 import { awaitsReply } from '../view/lead/replies.ts';
@@ -21,8 +22,6 @@ import { snapshotEveryMs } from './slots/snapshots.ts';
 const quickMs = 50;
 const quietMs = 600;
 const emptyMs = 1_000;
-/** The same for a primary that writes: as often as positions are published. */
-const writingMs = 2_000;
 /** A short query between two looks finds new slots and a large amount of new WAL within this time. */
 const glanceMs = 500;
 /** The same where a full look is needed. A slot that is created under load must be on the standbys within a second. */
@@ -113,7 +112,7 @@ function whileWriting(view: View, movedMs: number): ReturnType<typeof nextLook> 
   if (isWaitedFor || reportsPromptly(view) || view.consul.keys?.failover != null) return everyMs;
   return {
     // The budget for writes counts from now, the next look from the last one. An earlier look could not be published.
-    afterMs: leftMs === 0 ? writingMs : leftMs + view.nowMs - (local.lookedAtMs ?? view.nowMs),
+    afterMs: leftMs === 0 ? writingPollMs : leftMs + view.nowMs - (local.lookedAtMs ?? view.nowMs),
     glance: { everyMs: leftMs === 0 ? movedMs : glanceMs, followsConsumers: leftMs === 0 },
   };
 }

@@ -6,6 +6,7 @@ import { asTold } from '../domain/reason.ts';
 import { furthestOf, receivesSince, replicationStateOf } from '../domain/server.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import { patroniFormatVersion } from '../domain/version.ts';
+import { detailsEveryMs } from '../domain/status-pace.ts';
 import { reportedCommitRoles } from '../view/commit-role.ts';
 import { answeringServer } from '../view/health.ts';
 import { ownRollCall } from '../view/lead/handover.ts';
@@ -307,7 +308,7 @@ function isDue(view: View, change: StatusChange): boolean {
     case 'positions':
       return statusTokens(view) >= 1;
     case 'details':
-      return sinceMs >= 5_000;
+      return sinceMs >= detailsEveryMs;
     case 'optime':
       return sinceMs >= timesOf(view).loopWait * 1_000;
   }

@@ -252,6 +252,13 @@ describe('since when catalog rows are protected', () => {
       expect(verdictOf(arrived)).toMatchObject({ code: 'protection_not_confirmed' });
     });
 
+    test('is not ready by such a report when another run of the agent began the copy', () => {
+      const known = withLook('beta', { slots: [other] });
+      const restarted = { ...known, local: { ...known.local, look: null, copyInterrupted: true } };
+      const started = after(restarted, [look({ slots: [aLogicalSlot(), other] })]);
+      expect(verdictOf(started)).toMatchObject({ code: 'protection_not_confirmed' });
+    });
+
     test('is judged by the next report', () => {
       expect(verdictOf(after(arrived, [newer(700)]))?.kind).toBe('ready');
       expect(verdictOf(after(arrived, [newer(800)]))).toMatchObject({ code: 'link_protects_less' });
