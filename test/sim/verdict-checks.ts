@@ -31,6 +31,9 @@ export class VerdictChecks {
   /** What the agent of this member believes at this moment. */
   checkMemory(member: SlotMember): void {
     const run = member.agent;
+    // A frozen agent cannot learn anything, so its time to notice a change on the primary begins again when it resumes.
+    if (run === null)
+      for (const key of this.#wrongSinceMs.keys()) if (isInMemoryOf(member, key)) this.#wrongSinceMs.delete(key);
     if (run?.turn == null || !run.life.alive || member.server.role === 'primary') return;
     this.#checkVerdicts(member, 'in memory', run.turn.view.verdicts, 0);
   }
@@ -105,6 +108,10 @@ export class VerdictChecks {
     const reactionMs = isCascade ? Math.max(chainReactionMs, this.#world.knowledgeMs()) : chainReactionMs;
     return this.#world.time.nowMs() - changed < 2 * reactionMs ? reactionMs : 0;
   }
+}
+
+function isInMemoryOf({ name }: SlotMember, key: string): boolean {
+  return key.startsWith(`${name} `) && key.endsWith(' in memory');
 }
 
 /** What the key says; it is looked at again and again while it stays the same. */
