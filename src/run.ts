@@ -47,6 +47,7 @@ import { logEvent, logEvents, logSettings, openLog } from './report/log/log.ts';
 import { metricsPage, outcomeTally } from './report/metrics/metrics.ts';
 import { openRest } from './report/rest/rest.ts';
 import { accessOf } from './report/rest/access.ts';
+import { watchRestFailures } from './report/rest/failing.ts';
 import type { StartFront } from './report/rest/front-port.ts';
 import type { RequestPolicy } from './report/rest/handler.ts';
 import { restTls, serverOptions } from './report/http/tls.ts';
@@ -178,7 +179,8 @@ export async function runAgent(
       return { self: agentSettings(latest, agentVersion).self, problems };
     }),
   );
-  const ports = { ...outside, lifeline, requests$, reloads$, problems$: watchCredentials(credentials, outside.clock) };
+  const problems$ = merge(watchCredentials(credentials, outside.clock), watchRestFailures(said$, outside.clock));
+  const ports = { ...outside, lifeline, requests$, reloads$, problems$ };
   const tally = outcomeTally();
   const rest = await openRest(
     {

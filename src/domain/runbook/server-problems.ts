@@ -186,6 +186,12 @@ export const serverProblems = {
     means: 'The data directory contains files that are not a PostgreSQL cluster. The agent writes nothing there.',
     toDo: "Correct `postgresql.data_dir` in the agent's file, or move those files away.",
   },
+  rest_failing: {
+    means:
+      'The thread that serves the REST interface has failed three times in a row. Load balancers and Consul checks may take this member out of service, although its server runs.',
+    byItself: 'The agent starts the thread again every second. The problem ends when it has run for a minute.',
+    toDo: "Read the cause in the agent's log. If files of the program are missing, reinstall slotkeeper and restart the agent.",
+  },
   server_not_visible: {
     means:
       'A server runs on the data directory, but the agent cannot see its processes. It runs in another PID namespace, or `/proc` hides it. The agent cannot stop or fence it, so a failover could leave two primaries.',

@@ -114,6 +114,7 @@ export const symptoms: readonly Symptom[] = [
     check: "the agent's log on that host",
     codes: [
       'agent_down',
+      'rest_failing',
       'member_missing',
       'bootstrap_failed',
       'clone_failed',

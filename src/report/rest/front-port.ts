@@ -80,7 +80,8 @@ export async function keepFront(
   { take, lost }: FrontWatch,
 ): Promise<Front> {
   let settings: FrontSettings = { ...first, thread: 1 };
-  let isClosing = false;
+  const closing = new AbortController();
+  const isClosing = (): boolean => closing.signal.aborted;
   let present = begin(start, settings, take);
   const port = await Promise.race([present.listening, present.ended]);
   if (typeof port !== 'number') throw port;
@@ -89,9 +90,10 @@ export async function keepFront(
   const keep = async (): Promise<void> => {
     for (;;) {
       const error = await present.ended;
-      if (isClosing) return;
+      if (isClosing()) return;
       lost(error);
       await pause(restartMs, undefined, { ref: false });
+      if (isClosing()) return;
       settings = { ...settings, thread: settings.thread + 1 };
       present = begin(start, settings, take);
     }
@@ -105,7 +107,7 @@ export async function keepFront(
       present.send({ kind: 'tls', tls });
     },
     close: async () => {
-      isClosing = true;
+      closing.abort();
       const { send, end, ended } = present;
       send({ kind: 'close' });
       const cut = setTimeout(end, closingMs);

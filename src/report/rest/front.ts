@@ -4,6 +4,7 @@ import { createServer as createHttpsServer, Server as HttpsServer } from 'node:h
 import type { AddressInfo, Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { MessagePort } from 'node:worker_threads';
+import { describeError } from '../../base/errors.ts';
 import { hasBody, readBody, type Body } from '../http/body.ts';
 import { ClientConnection, limitConnections } from './connection.ts';
 import { isForPage } from './page-request.ts';
@@ -31,6 +32,12 @@ const mostConnections = 256;
 const idleTimeoutMs = 30_000;
 const closingMs = 1_000;
 
+const noPage: Reply = {
+  status: 503,
+  headers: { 'Content-Type': 'text/plain; charset=utf-8' },
+  text: "the web page could not be loaded; see the agent's log\n",
+};
+
 interface Asked {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
@@ -45,13 +52,14 @@ export function openFront(port: MessagePort, { thread, listen, tls }: FrontSetti
   const tell = (message: FromFront): void => port.postMessage(message);
   const inquiries = new Inquiries(thread, tell);
   // Loading the page's code takes time, and health checks come first.
-  const page = import('./page-server.ts').then(
-    ({ PageServer }) =>
-      new PageServer({
-        look: () => tell({ kind: 'look' }),
-        failed: (message) => tell({ kind: 'page_failed', message }),
-      }),
-  );
+  const failed = (message: string): void => tell({ kind: 'page_failed', message });
+  const page = import('./page-server.ts')
+    .then(({ PageServer }) => new PageServer({ look: () => tell({ kind: 'look' }), failed }))
+    .catch((error: unknown) => {
+      // Health checks pass through this thread, so a missing file of the page must not end it.
+      failed(`the web page could not be loaded: ${describeError(error)}`);
+      return null;
+    });
 
   const server: Server = tls === null ? createHttpServer(limits) : createHttpsServer({ ...limits, ...tls });
   server.setTimeout(idleTimeoutMs);
@@ -65,8 +73,12 @@ export function openFront(port: MessagePort, { thread, listen, tls }: FrontSetti
     const ask = (): Promise<void> =>
       new Promise((resolve) => {
         response.once('close', resolve);
-        if (isForPage(request)) void page.then((ready) => ready.answer(request, response));
-        else inquiries.ask({ request, response });
+        if (!isForPage(request)) inquiries.ask({ request, response });
+        else
+          void page.then(async (ready) => {
+            if (ready === null) send({ request, response }, noPage);
+            else await ready.answer(request, response);
+          });
       });
     connectionOf(request).inTurn(request, ask);
   });
@@ -90,10 +102,10 @@ export function openFront(port: MessagePort, { thread, listen, tls }: FrontSetti
       case 'seen':
       case 'sample':
       case 'line':
-        void page.then((ready) => ready.take(message));
+        void page.then((ready) => ready?.take(message));
         return;
       case 'close':
-        void Promise.all([close(server), page.then((ready) => ready.close())]).then(() => port.close());
+        void Promise.all([close(server), page.then((ready) => ready?.close())]).then(() => port.close());
     }
   });
 }
