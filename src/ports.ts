@@ -23,7 +23,8 @@ import { serverUserOf, type ServerUser } from './postgres/files/server-user.ts';
 import { createLocalServer } from './postgres/local-server.ts';
 import { keepLogin } from './postgres/connection/login.ts';
 import { createManagedServer } from './postgres/managed-server.ts';
-import { refuseOtherServer } from './postgres/conf/own-server.ts';
+import { refuseOtherServer, refuseWithoutPrograms } from './postgres/conf/own-server.ts';
+import { whyUnrestartable } from './postgres/control/unrestartable.ts';
 import { createPeers } from './peer/client.ts';
 import type { ManagedServer } from './postgres/managed-port.ts';
 import type { ManagedServerSettings } from './postgres/managed-settings.ts';
@@ -164,10 +165,17 @@ export async function dismissPredecessor(config: AgentConfig, stop: AbortSignal)
   await dismissHolder(config.postgresql.dataDir, config.name, stop);
 }
 
-/** Throws when the server at the configured address does not run on the data directory that this agent manages. */
+/** Throws when this agent could not manage its server: it is not the one at the configured address, or has no programs. */
 export async function expectOwnServer(config: AgentConfig): Promise<void> {
   const settings = managedServerSettings(config);
-  if (settings !== null) await refuseOtherServer(settings);
+  if (settings === null) return;
+  await refuseOtherServer(settings);
+  await refuseWithoutPrograms(settings);
+}
+
+/** Why this agent could not restart its server for a file copy of slots; null = no obstacle is known. */
+export function whyNoRestarts({ postgresql: { dataDir, control } }: AgentConfig): Promise<string | null> {
+  return whyUnrestartable(dataDir, control, 'unknown');
 }
 
 /**

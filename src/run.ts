@@ -40,7 +40,9 @@ import {
   holdManagedData,
   openLifeline,
   openPorts,
+  whyNoRestarts,
 } from './ports.ts';
+import { withoutRestarts } from './plan/slots/restart-problems.ts';
 import { readAgain, type AgentFile } from './reload.ts';
 import type { AgentEvent } from './report/event/event.ts';
 import { logEvent, logEvents, logSettings, openLog } from './report/log/log.ts';
@@ -149,6 +151,8 @@ export async function runAgent(
     logger.fatal(`slotkeeper could not start; PostgreSQL is not affected: ${describeError(error)}`);
     throw error;
   });
+  const why = await whyNoRestarts(config);
+  if (why !== null) logger.warn({ why }, `This agent cannot restart its server: ${why}; ${withoutRestarts.effect}`);
   const requests$ = new Subject<AgentRequest>();
   const said$ = new ReplaySubject<AgentEvent>(eventsKept);
   const lifeline = openLifeline(config, outside.consul.secretsInUse(), (text, facts) =>

@@ -165,6 +165,8 @@ export interface ServerLook {
   /** A standby's `timeline` comes from the control file, so its positions may belong to a later one. */
   readonly timelineMayBeStale?: true;
   readonly startedAtWallMs: number;
+  /** Standby: why its agent cannot stop and start it; absent = no obstacle is known. */
+  readonly unrestartable?: string;
   /** Changes with every start and reload; absent = unknown. */
   readonly configReadAtWallMs?: number;
   /** Primary: `pg_current_wal_lsn()`, written. Standby: null. */

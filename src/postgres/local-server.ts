@@ -6,6 +6,7 @@ import { storedFiles } from '../domain/stored-files.ts';
 import { type ConnectOptions, type Connection, connect, type KnownServer } from './connection/client.ts';
 import { createSlotKeeper } from './backup/slot-keeper.ts';
 import { dataDirectory, historyFileName } from './files/data-directory.ts';
+import { watchRestartability } from './control/unrestartable.ts';
 import { createFileCopy } from './copy/file-copy.ts';
 import { keepOwnerRecorded } from './data/volumes.ts';
 import { emptyLedger, readLedgerFile, withPlacedSlots, writeLedgerFile, type PlacedSlot } from './files/ledger.ts';
@@ -109,6 +110,10 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   const filesOnDisk = directory === null ? null : watchFilesOnDisk(directory);
   const withWalFacts = directory === null ? null : watchWalFiles(directory);
   const withTwoPhase = directory === null ? null : watchTwoPhase(directory);
+  const withRestartability =
+    directory === null || settings.control === null
+      ? null
+      : watchRestartability(directory.root, settings.control, clock);
   const slotIdentities = directory === null ? null : watchSlotIdentities(directory);
 
   const { slotNotes: report } = settings;
@@ -191,7 +196,8 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       const timeline = primaryTimeline(row);
       const found = timeline === null ? await timelineOfStandby(row, signal) : { timeline };
       const queried = { ...serverLook(row, found.timeline, seen), ...found };
-      const withSlots = (await withTwoPhase?.(queried)) ?? queried;
+      const withControl = (await withRestartability?.(queried)) ?? queried;
+      const withSlots = (await withTwoPhase?.(withControl)) ?? withControl;
       const withWal = (await withWalFacts?.(withSlots)) ?? withSlots;
       const look = declared === undefined ? withWal : publications.annotate(withWal, declared);
       return mappings?.annotate(look) ?? look;

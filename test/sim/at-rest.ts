@@ -19,7 +19,9 @@ export const unaidedMs = 12 * 60_000;
 
 /** Whether an agent names the command that allows restarts. */
 export function asksForRestart({ members }: SlotWorld): boolean {
-  return members.some(({ agent }) => agent?.turn?.plan.problems.some(({ code }) => code === 'restart_never'));
+  return members.some(({ agent }) =>
+    agent?.turn?.plan.problems.some(({ code }) => code === 'restart_never' || code === 'restart_impossible'),
+  );
 }
 
 /** What is not yet as it has to be; null = nothing. */

@@ -52,6 +52,7 @@ export class PgServer {
   /** `dbname` in `primary_conninfo`. */
   upstreamDatabase: string | null = null;
   replayPaused = false;
+  isUnrestartable = false;
   /** PostgreSQL's own synchronisation of slots is at work here. */
   isSyncing = false;
   /** What agents leave in the data directory. */

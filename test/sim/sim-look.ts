@@ -18,6 +18,7 @@ export function lookAt(server: PgServer, systemIdentifier: string, nowWallMs: nu
     role: server.role,
     timeline: server.branch.at(server.position).timeline,
     startedAtWallMs: server.startedAtMs,
+    ...(server.isUnrestartable && !isPrimary ? { unrestartable: 'it runs in another container' } : {}),
     currentLsn: isPrimary ? server.branch.end : null,
     receivedLsn: isPrimary ? null : server.received,
     replayedLsn: isPrimary ? null : server.replayed,

@@ -21,7 +21,7 @@ import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { toJson } from '../terminal/json.ts';
 import { detailedConcerns } from '../status/detailed-concerns.ts';
 import { barrierFindings } from './barrier-checkup.ts';
-import { hiddenServerFindings } from './hidden-server.ts';
+import { restartFindings } from './restart-checkup.ts';
 import { memberFindings } from './member-checkup.ts';
 import { groupsFinding } from './server-groups.ts';
 import { ignoreSkipped, skippedIn, skippedLines, type Skip, type SkippedCheck } from './skipped.ts';
@@ -94,7 +94,7 @@ export async function diagnoseFrom(
   return [
     restFinding(config.name, config.restapi),
     ...(groups === null ? [] : [groups]),
-    ...(await hiddenServerFindings(config)),
+    ...(await restartFindings(config)),
     ...(await barrierFindings(config.name, config.postgresql.dataDir)),
     ...units.map((unit) => bootUnitFinding(config.name, unit)),
     ...(await consulFindings(config, signal, skip)),

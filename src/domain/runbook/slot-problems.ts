@@ -75,6 +75,14 @@ export const slotProblems = {
     toDo: "Start the consumer, or find out why it does not confirm. A consumer whose database is quiet needs a heartbeat there: `SELECT pg_logical_emit_message(true, 'heartbeat', '')`. Remove a slot that is no longer needed. `max_slot_wal_keep_size` protects the disk at the cost of the slot.",
     over: 'The warning disappears from `slotkeeper status` when the slot retains half as much.',
   },
+  restart_impossible: {
+    means:
+      "Some slots need a file copy on this standby, but its agent cannot stop and start the server. It does not find `pg_ctl`, cannot see the server's processes, or would end the server's container.",
+    byItself:
+      'The agent leaves the server running. From PostgreSQL 16 on, most slots become ready once their consumers advance.',
+    toDo: "On a host, set `postgresql.bin_dir` and restart the agent. With containers, run the agent in the server's container, which must keep running when the postmaster stops.",
+    over: slotsSayReady,
+  },
   restart_never: {
     means:
       'Some slots cannot become ready on this standby until their consumers advance or you allow a restart. `failover_slots.restart` forbids the restart.',

@@ -9,7 +9,7 @@ import { serverLists } from '../../domain/url.ts';
 import { followsRemoteSlots } from '../../view/lead/standby-cluster.ts';
 import type { FollowedSlot } from '../../view/select.ts';
 import { configOf, ownUpstream, sessionId } from '../../view/select.ts';
-import { mayRestartFor, methodsOf } from '../../view/slots/method.ts';
+import { mayRestartFor, methodsOf, whyNoRestart } from '../../view/slots/method.ts';
 import type { View, LocalView } from '../../view/view.ts';
 import { mayStart } from '../may-start.ts';
 import type { Intent } from '../intent.ts';
@@ -118,6 +118,8 @@ function notYet(view: View, look: ServerLook, slot: FollowedSlot): Reason | null
 function obstacleOf(view: View, look: ServerLook): Reason | null {
   const config = configOf(view);
   if (config === null) return { code: 'no_config' };
+  const impossible = whyNoRestart(look);
+  if (impossible !== null) return { code: 'could_not_be_copied', message: impossible };
   if (!mayRestartFor(view, look)) return { code: 'restart_forbidden' };
   if (config.pause) return { code: 'paused' };
   // The leader and the turn may have changed since Consul last answered.

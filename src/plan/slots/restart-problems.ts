@@ -1,9 +1,10 @@
 import { heartbeat } from '../../domain/heartbeat.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { majorOf } from '../../domain/version.ts';
 import { findSlot, type FollowedSlot } from '../../view/select.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
-import { mayRestartFor, methodOf } from '../../view/slots/method.ts';
+import { mayRestartFor, methodOf, templatesSince, whyNoRestart } from '../../view/slots/method.ts';
 import { isStalled } from '../../view/slots/stalled.ts';
 import { templateFor } from '../../view/slots/templates.ts';
 import type { View } from '../../view/view.ts';
@@ -11,28 +12,64 @@ import { needsNewFeedback } from './feedback.ts';
 import { stuckNativeSlots } from './native-copies.ts';
 import { needsReplacement } from './standby-slots.ts';
 
-/** Slots that become ready here only by a restart, which is not allowed, or once their consumers confirm something newer. */
+/** What an operator is told about an agent that cannot restart its server. */
+export const withoutRestarts = {
+  effect: `slots cannot be copied by file, which is the only method before PostgreSQL ${templatesSince}`,
+  layout:
+    "set postgresql.bin_dir on a host; with containers, run the agent in the server's, which must outlive the postmaster",
+} as const;
+
+/** Slots that wait for a restart that is not allowed or not possible, or for their consumers to confirm something newer. */
 export function restartProblems(view: View, look: ServerLook, followed: readonly FollowedSlot[]): readonly Problem[] {
-  if (mayRestartFor(view, look)) return [];
+  const isAllowed = mayRestartFor(view, look);
+  const impossible = whyNoRestart(look);
+  if (isAllowed && impossible === null) return [];
   const mayHaveCopies = excludedBecause(view) === null;
   const native = new Set(mayHaveCopies ? stuckNativeSlots(view, look) : []);
-  const stuck = followed.filter((slot) => {
-    if (native.has(slot) || needsNewFeedback(view, look, slot)) return true;
+  const needsCopy = (slot: FollowedSlot): boolean => {
+    if (native.has(slot)) return true;
     if (!mayHaveCopies || slot.report.invalidation !== null) return false;
     if (isStalled(view, look, slot)) return true;
     if (findSlot(look, slot.name) !== undefined && !needsReplacement(view, look, slot)) return false;
     const method = methodOf(view, look, slot);
     return method === 'file_copy' || (method === 'template' && templateFor(look, slot).kind === 'newer');
-  });
-  if (stuck.length === 0) return [];
-  const names = stuck.map((slot) => slot.name).join(', ');
+  };
+  const uncopied = new Set(followed.filter(needsCopy));
+  // Feedback is renewed over SQL, which needs only the permission.
+  const forbidden = followed.filter(
+    (slot) => (impossible === null && uncopied.has(slot)) || (!isAllowed && needsNewFeedback(view, look, slot)),
+  );
   return [
-    {
-      code: 'restart_never',
-      subject: names,
-      severity: 'warning',
-      what: `slots cannot become ready here until their consumers advance or you allow a restart: ${names}`,
-      fix: `advance their consumers with a heartbeat in their database (\`${heartbeat}\`), or run \`slotkeeper edit-config --set failover_slots.restart=allow\``,
-    },
+    ...(impossible === null || uncopied.size === 0 ? [] : [impossibleProblem(look, [...uncopied], impossible)]),
+    ...(forbidden.length === 0 ? [] : [forbiddenProblem(forbidden)]),
   ];
+}
+
+const advanceConsumers = `advance their consumers with a heartbeat in their database (\`${heartbeat}\`)`;
+
+function forbiddenProblem(slots: readonly FollowedSlot[]): Problem {
+  const names = namesOf(slots);
+  return {
+    code: 'restart_never',
+    subject: names,
+    severity: 'warning',
+    what: `slots cannot become ready here until their consumers advance or you allow a restart: ${names}`,
+    fix: `${advanceConsumers}, or run \`slotkeeper edit-config --set failover_slots.restart=allow\``,
+  };
+}
+
+function impossibleProblem(look: ServerLook, slots: readonly FollowedSlot[], why: string): Problem {
+  const names = namesOf(slots);
+  const isOnlyMethod = majorOf(look.versionNum) < templatesSince;
+  return {
+    code: 'restart_impossible',
+    subject: names,
+    severity: isOnlyMethod ? 'error' : 'warning',
+    what: `slots need a file copy here (${names}), but ${why}`,
+    fix: isOnlyMethod ? withoutRestarts.layout : `${advanceConsumers}, or ${withoutRestarts.layout}`,
+  };
+}
+
+function namesOf(slots: readonly FollowedSlot[]): string {
+  return slots.map((slot) => slot.name).join(', ');
 }

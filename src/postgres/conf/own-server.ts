@@ -1,8 +1,10 @@
-import { hasProc, isOwnTable } from '../../process/process-table.ts';
+import process from 'node:process';
+import { hasProc, isOwnTable, sharesMounts } from '../../process/process-table.ts';
 import { type ConnectOptions, type Connection, connect } from '../connection/client.ts';
 import { dataDirectory, hasLockFile } from '../files/data-directory.ts';
 import { ServerError } from '../port.ts';
 import { findServer, hiddenServerFix, uncertaintyOf } from '../files/server-processes.ts';
+import { missingProgram } from '../control/installed.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
 import type { ManagedServerSettings } from '../managed-settings.ts';
@@ -47,6 +49,23 @@ export async function refuseOtherServer({
     (await hasLockFile(dataDirectory(dataDir)))
       ? `the server on port ${address.port} does not use ${dataDir}, or its processes are not visible; ${advice}, or ${hiddenServerFix}`
       : `the server on port ${address.port} does not use ${dataDir}; ${advice}`,
+  );
+}
+
+/** Throws when the agent could never start a server, as in a container without PostgreSQL. */
+export async function refuseWithoutPrograms({
+  dataDir,
+  binDir,
+  binNames,
+}: Pick<ManagedServerSettings, 'dataDir' | 'binDir' | 'binNames'>): Promise<void> {
+  const name = binNames.postgres ?? 'postgres';
+  const missing = binDir === null && name.includes('/') ? null : missingProgram(name, binDir, process.env['PATH']);
+  if (missing === null) return;
+  // A server on this host still needs its lease, also while its package is being replaced.
+  const { postmaster } = await findServer(dataDir);
+  if (postmaster !== null && sharesMounts(postmaster.pid)) return;
+  throw new Error(
+    `ha: manage needs PostgreSQL's programs, but ${missing}; correct that setting, or run the agent where PostgreSQL is installed`,
   );
 }
 

@@ -21,6 +21,7 @@ import { type DataDirectory, walFileSuffix, walFileSuffixes } from '../files/dat
 import { readMappings } from '../mappings/read-mappings.ts';
 import { ServerError } from '../port.ts';
 import { checkUnattendedRestart } from '../conf/unattended-restart.ts';
+import { whyUnrestartable } from '../control/unrestartable.ts';
 import { serverUserOf } from '../files/server-user.ts';
 import type { LocalServerSettings } from '../settings.ts';
 import { copyTarget } from '../sql/copy-target.ts';
@@ -49,6 +50,7 @@ export async function prepareCopy(
 ): Promise<{ readonly work: CopyWork; readonly skipped: readonly SkippedSlot[] }> {
   const here = await preparation.look(signal);
   if (!here.inRecovery) throw new ServerError('copy slots: this server is a primary', 'other', null);
+  await refuseImpossibleRestart(preparation);
   await refuseForeignTimeline(preparation, signal);
   const target = await targetOf(preparation, here, signal);
   const fetched = await fetchAll(preparation, request, here, target, signal);
@@ -93,6 +95,11 @@ async function requirePrimary(
   } finally {
     await primary.close();
   }
+}
+
+async function refuseImpossibleRestart({ settings: { control }, directory }: CopyPreparation): Promise<void> {
+  const why = control === null ? null : await whyUnrestartable(directory.root, control, 'answering');
+  if (why !== null) throw new ServerError(`copy slots: the server was not stopped, because ${why}`, 'other', null);
 }
 
 /** A working server is not stopped if it would not start again. */

@@ -97,3 +97,8 @@ export function mayRestartFor(view: View, look: ServerLook): boolean {
   const isLastResort = view.self.ha === 'manage' && method !== 'template';
   return restart === null ? isOnlyWay || isLastResort : restart === 'allow';
 }
+
+/** Why no file copy can be made on this standby, whatever the configuration allows; null = no obstacle is known. */
+export function whyNoRestart({ unrestartable }: ServerLook): string | null {
+  return unrestartable === undefined ? null : `this agent cannot restart its server: ${unrestartable}`;
+}

@@ -26,7 +26,7 @@ import { undecodableBecause } from './decodable.ts';
 import { excludedBecause } from './exclusion.ts';
 import { otherSlotBecause, overLimitBecause, predatesBecause, twoPhaseBecause } from './incarnation.ts';
 import { withLastDrill } from './last-drill.ts';
-import { mayRestartFor, methodOf } from './method.ts';
+import { mayRestartFor, methodOf, whyNoRestart } from './method.ts';
 import { nativeVerdict } from './native.ts';
 import { undecodableWith } from './output-plugins.ts';
 import { wantedPhysicalSlots } from './physical-slots.ts';
@@ -229,7 +229,7 @@ export function isStillItsConsumers(view: View, look: ServerLook): boolean {
 
 /** What a missing followed slot waits for; null = nothing that is known. */
 function missingBecause(view: View, look: ServerLook, followed: FollowedSlot): Reason | null {
-  const skipped = view.memory.copies.get(followed.name)?.skipped ?? null;
+  const skipped = whyNoRestart(look) ?? view.memory.copies.get(followed.name)?.skipped ?? null;
   const copyError = view.failures.get('copy_slots')?.message ?? null;
   if (methodOf(view, look, followed) === 'template') {
     const answer = templateFor(look, followed);

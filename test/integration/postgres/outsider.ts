@@ -4,7 +4,8 @@ import { describeError } from '../../../src/base/errors.ts';
 import { barrierFindings } from '../../../src/cli/doctor/barrier-checkup.ts';
 import { fence } from '../../../src/lifeline/fence.ts';
 import { readMachineState } from '../../../src/lifeline/machine-state.ts';
-import { refuseOtherServer } from '../../../src/postgres/conf/own-server.ts';
+import { refuseOtherServer, refuseWithoutPrograms } from '../../../src/postgres/conf/own-server.ts';
+import { whyUnrestartable } from '../../../src/postgres/control/unrestartable.ts';
 import { dataDirectory, postmasterPid, reloadPostmaster } from '../../../src/postgres/files/data-directory.ts';
 import { findServer } from '../../../src/postgres/files/server-processes.ts';
 import { probeServer } from '../../../src/postgres/monitor/probe.ts';
@@ -18,7 +19,12 @@ const settings = JSON.parse(process.argv[2] ?? '') as ManagedServerSettings;
 const { dataDir } = settings;
 const directory = dataDirectory(dataDir);
 const never = new AbortController().signal;
+const restart = (binDir: string | null): Promise<string | null> =>
+  whyUnrestartable(dataDir, { kind: 'pg_ctl', binDir, logFile: null }, 'answering');
 const attempts = {
+  admitWithoutPrograms: () => refuseWithoutPrograms({ ...settings, binDir: '/nonexistent' }),
+  restart: () => restart(settings.binDir),
+  restartWithoutPrograms: () => restart('/nonexistent'),
   admit: () => refuseOtherServer(settings),
   find: () => postmasterPid(directory),
   probe: async () => (await probeServer(dataDir, settings, { trouble: 'not_running', sqlstate: null })).probe.processes,

@@ -151,6 +151,23 @@ describe('a server is found by its processes', () => {
       expect(await member.query('select 1 as one')).toEqual([{ one: 1 }]);
     });
 
+    test('a server is not restarted for a file copy without pg_ctl, or if it shares only its files', async () => {
+      expect(await tryFrom([], ['restart', 'restartWithoutPrograms'])).toEqual({
+        restart: null,
+        restartWithoutPrograms: 'the program pg_ctl is not in /nonexistent (postgresql.bin_dir)',
+      });
+      expect(await tryFrom([...ownProcesses, '--ipc', '--net', ...withoutSocket()], ['restart'])).toEqual({
+        restart: expect.stringContaining('not visible') as unknown,
+      });
+    });
+
+    test("an agent without PostgreSQL's programs manages only a server that runs on its own host", async () => {
+      expect(await tryFrom([], ['admitWithoutPrograms'])).toEqual({ admitWithoutPrograms: null });
+      expect(await tryFrom(['unshare', '--mount'], ['admitWithoutPrograms'])).toEqual({
+        admitWithoutPrograms: expect.stringContaining('the program postgres is not in /nonexistent') as unknown,
+      });
+    });
+
     test('the postmaster.pid of a crashed server proves nothing', async () => {
       const text = await readFile(lockFile(), 'utf8');
       await fence(member.dataDir, postmaster);
@@ -177,7 +194,8 @@ describe('a server is found by its processes', () => {
         await eventually(() => member.query('select 1'), { what: 'the server' });
         const advice: unknown = expect.stringContaining('--init');
         const inside = ['nsenter', '--target', String(first.pid), '--pid', '--mount'];
-        expect(await tryFrom(inside, ['suspend', 'doctor'])).toMatchObject({
+        expect(await tryFrom(inside, ['suspend', 'doctor', 'restart'])).toMatchObject({
+          restart: expect.stringContaining('main process of its container') as unknown,
           suspend: advice,
           doctor: [{ state: 'warning', fix: advice }],
         });

@@ -45,6 +45,7 @@ import { restoreMutants } from './restore-mutants.ts';
 import { quorumMutants } from './quorum-mutants.ts';
 import { replacedMutants } from './replaced-mutants.ts';
 import { successionMutants } from './succession-mutants.ts';
+import { sidecarMutants } from './sidecar-mutants.ts';
 import { tableSyncMutants } from './table-sync-mutants.ts';
 
 /** A rule that is broken on purpose: `finds` = what the checks then may find, in histories of the scene. */
@@ -428,4 +429,5 @@ export const leadMutants: readonly LeadMutant[] = [
   ...quorumMutants,
   ...replacedMutants,
   ...tableSyncMutants,
+  ...sidecarMutants,
 ];

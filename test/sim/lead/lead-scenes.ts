@@ -17,6 +17,7 @@ import { endSessions, leaderOf, once, othersThan, remove, setStream, synchronous
 import { siteScenes } from './site-scenes.ts';
 import { slotScenes } from './slot-scenes.ts';
 import { successionScenes } from './succession-scenes.ts';
+import { sidecarScenes } from './sidecar-scenes.ts';
 import { tableSyncScenes } from './table-sync-scenes.ts';
 import { takeoverScenes } from './takeover-scenes.ts';
 
@@ -61,6 +62,7 @@ export const leadScenes = {
   ...quorumScenes,
   ...replacedScenes,
   ...tableSyncScenes,
+  ...sidecarScenes,
   ...successionScenes,
 
   /** Its agent stands still for longer than any lease. */

@@ -28,6 +28,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/promotion.md': 'the primary stays up: test/cluster/promote.test.ts',
   'docs/drill.md': 'it needs a standby and traffic: test/suites/drill/broken.test.ts',
   'docs/name-servers.md': 'it has no commands',
+  'docs/containers.md': 'there is no container engine: test/suites/containers',
   'docs/restarts.md': 'nothing leads: test/cluster/restart.test.ts',
   'docs/security.md': 'there are no certificates: test/cluster/rotation.test.ts',
   'docs/data-directory.md': 'nothing leads: test/cluster/former-primary.test.ts',

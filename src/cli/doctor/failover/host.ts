@@ -1,8 +1,8 @@
-import { accessSync, constants } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { delimiter } from 'node:path';
 import { inProse } from '../../../base/command.ts';
 import { listed } from '../../../base/listed.ts';
 import type { AgentConfig } from '../../../config/agent.ts';
+import { isInstalled } from '../../../postgres/control/installed.ts';
 import { findServer } from '../../../postgres/files/server-processes.ts';
 import type { Account } from '../../../postgres/files/server-user.ts';
 import type { Finding } from '../checkup.ts';
@@ -38,15 +38,4 @@ export function accountFinding({ name, postgresql }: AgentConfig, owner: Account
   if (owner !== null && [0, owner.uid].includes(process.geteuid?.() ?? 0)) return null;
   const found = `slotkeeper promote and the replication logins were not checked: this user has no access to ${postgresql.dataDir}`;
   return warning(name, found, `run this command as root or as ${inProse(owner?.name ?? "the server's user")}`);
-}
-
-function isInstalled(program: string, folders: readonly string[]): boolean {
-  return folders.some((folder) => {
-    try {
-      accessSync(join(folder, program), constants.X_OK);
-      return true;
-    } catch {
-      return false;
-    }
-  });
 }

@@ -68,6 +68,17 @@ describe('a copy that starts too early while its consumer is idle', () => {
     expect(asksForRestart(later(twice, 10_000))).toBe(true);
   });
 
+  test.each(['allow', 'never'] as const)(
+    'is reported if the agent cannot restart its server: restart %s',
+    (restart) => {
+      const look = { unrestartable: 'the program pg_ctl is not on the PATH' };
+      const view = later(advanced(advanced(started({ slot: older, look, restart }), 690), 690), 10_000);
+      expect(kindsOf(view)).not.toContain('take_turn');
+      expect(asksForRestart(view)).toBe(false);
+      expect(problemsOf(view).find(({ code }) => code === 'restart_impossible')?.what).toContain(look.unrestartable);
+    },
+  );
+
   test('stays ready when a poll from before the advance arrives late', () => {
     const look = aStandbyLook({ slots: [aLogicalSlot(older)] });
     const moved = advanced(started({ slot: older }), 700);

@@ -1,0 +1,28 @@
+import type { AgentConfig } from '../../config/agent.ts';
+import { withoutRestarts } from '../../plan/slots/restart-problems.ts';
+import { whyUnrestartable } from '../../postgres/control/unrestartable.ts';
+import { dataDirectory } from '../../postgres/files/data-directory.ts';
+import { majorOnDisk } from '../../postgres/files/recovery-signal.ts';
+import { findServer, hiddenServerFix, hiddenServerText } from '../../postgres/files/server-processes.ts';
+import { templatesSince } from '../../view/slots/method.ts';
+import type { Finding } from './checkup.ts';
+
+/** Whether the agent can stop and start its server, before a slot or a failover needs that. */
+export async function restartFindings({ name, managed, postgresql }: AgentConfig): Promise<readonly Finding[]> {
+  const { dataDir, control } = postgresql;
+  const { isHidden, postmaster } = await findServer(dataDir);
+  const finding = { member: name, subject: isHidden ? 'server_not_visible' : 'restart_impossible' };
+  if (managed !== null && isHidden) {
+    const found = `${hiddenServerText(dataDir)}, so it cannot be managed`;
+    return [{ ...finding, state: 'error', found, fix: hiddenServerFix }];
+  }
+  // Without a server, this command's PATH would be judged in place of the agent's.
+  const why = isHidden || postmaster !== null ? await whyUnrestartable(dataDir, control, 'unknown') : null;
+  if (why === null) return [];
+  const found = `this agent cannot restart its server: ${why}`;
+  if (managed !== null) return [{ ...finding, state: 'warning', found, fix: withoutRestarts.layout }];
+  const major = await majorOnDisk(dataDirectory(dataDir)).catch(() => null);
+  return major !== null && major >= templatesSince
+    ? [{ ...finding, state: 'ok', found: `${found}; most slots are copied without a restart`, fix: null }]
+    : [{ ...finding, state: 'warning', found: `${found}; ${withoutRestarts.effect}`, fix: withoutRestarts.layout }];
+}
