@@ -3,6 +3,7 @@ import { catchError, concatMap, defer, groupBy, mergeMap, Observable, of, pairwi
 import { describeError } from '../base/errors.ts';
 import type { Left } from '../domain/lead.ts';
 import type { CallbackCommands, CallbackKind, CommandLine } from '../domain/server-commands.ts';
+import { dropProtection } from '../postgres/control/oom-protection.ts';
 import { asAccount, loginOf } from '../postgres/control/server-program.ts';
 import type { ServerUser } from '../postgres/files/server-user.ts';
 import { callbacksOf } from '../view/lead/commands.ts';
@@ -163,6 +164,7 @@ function runCallback(
       ...line.ids,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
+    dropProtection(child.pid);
     const end = (trouble: string | null): void => {
       subscriber.next({ callback, trouble, output: output.trim() });
       subscriber.complete();

@@ -3,11 +3,12 @@ import type { Clock } from '../../base/clock.ts';
 import { membersOf, type ProcessIdentity, spawnedWith } from '../../process/process-table.ts';
 import { signalGroup } from '../../process/signals.ts';
 import { runToEnd, type Command } from './command.ts';
+import { dropProtection } from './oom-protection.ts';
 import { pause } from './pause.ts';
 import type { ManagedServerSettings, Program, ProgramOption } from '../managed-settings.ts';
 
 /** A program that is run to its end. */
-export interface ProgramRun extends Omit<Command, 'name' | 'like'> {
+export interface ProgramRun extends Omit<Command, 'name'> {
   /** A file of the server's user in which the program's process id is put before it begins. */
   readonly pidFile?: string;
 }
@@ -24,8 +25,11 @@ const endingMs = 3_000;
  */
 export async function runProgram(run: ProgramRun, clock: Clock, signal: AbortSignal): Promise<string> {
   signal.throwIfAborted();
-  return runToEnd({ ...run, ...withPidFile(run), name: run.file }, async ({ pid }, exited) => {
+  // The previous server's environment is meant, not its protection from the OOM killer.
+  const like = run.like == null ? null : { ...run.like, oomScoreAdj: '' };
+  return runToEnd({ ...run, ...withPidFile(run), like, name: run.file }, async ({ pid }, exited) => {
     if (pid === undefined) return exited;
+    dropProtection(pid);
     const leader = spawnedWith(pid);
     const onAbort = (): void => void endGroup(leader, clock);
     // The signal may have been aborted while the output file was being opened.

@@ -4,6 +4,7 @@ import { describeError } from '../../base/errors.ts';
 import { type ProcessIdentity, spawnedWith } from '../../process/process-table.ts';
 import { lastComplaint } from '../control/last-complaint.ts';
 import { excerptOf } from '../control/log-complaint.ts';
+import { withAgentsProtection } from '../control/oom-protection.ts';
 import { spawnProgram } from '../control/server-program.ts';
 import { untilUnitHasEnded } from '../control/server-unit.ts';
 import type { ServerUser } from '../files/server-user.ts';
@@ -31,7 +32,7 @@ export async function launch(
   signal: AbortSignal,
 ): Promise<Postmaster> {
   const { settings, place, user } = work;
-  const like = await savedStartEnvironment(work);
+  const like = withAgentsProtection(await savedStartEnvironment(work));
   if (like !== null && like.unit !== null) await untilUnitHasEnded(like.unit, settings.clock);
   signal.throwIfAborted();
   const log = await openLog(logFile, user);
