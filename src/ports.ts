@@ -18,6 +18,7 @@ import { serviceName } from './domain/service.ts';
 import { dismissHolder, holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts';
 import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
 import { machineMs, type NoticeFacts } from './lifeline/message.ts';
+import { setDebianStart } from './postgres/control/debian-cluster.ts';
 import { localAddress } from './postgres/connection/local-address.ts';
 import { serverUserOf, type ServerUser } from './postgres/files/server-user.ts';
 import { createLocalServer } from './postgres/local-server.ts';
@@ -157,6 +158,11 @@ export function onOwnData(dataDir: string, member: string, managed: ManagedServe
 /** Locks the data directory of a managed server for this agent. Throws SharedDataError when another agent holds it. */
 export async function holdManagedData({ name, managed, postgresql }: AgentConfig): Promise<void> {
   if (managed !== null) await holdData(postgresql.dataDir, name);
+}
+
+/** Leaves the start of a managed server to its agent, where the system would start it at boot. Resolves to what was changed. */
+export function setStartAtBoot({ ha, postgresql }: AgentConfig): Promise<readonly string[]> {
+  return setDebianStart(postgresql.dataDir, ha);
 }
 
 /** Makes the running agent of this member exit, unless this one could not manage its server. */

@@ -40,6 +40,7 @@ import {
   holdManagedData,
   openLifeline,
   openPorts,
+  setStartAtBoot,
   whyNoRestarts,
 } from './ports.ts';
 import { withoutRestarts } from './plan/slots/restart-problems.ts';
@@ -153,6 +154,10 @@ export async function runAgent(
   });
   const why = await whyNoRestarts(config);
   if (why !== null) logger.warn({ why }, `This agent cannot restart its server: ${why}; ${withoutRestarts.effect}`);
+  await setStartAtBoot(config).then(
+    (changes) => changes.forEach((change) => logger.info(change)),
+    (error: unknown) => logger.warn(`Could not update Debian's cluster for ha: ${ha}: ${describeError(error)}`),
+  );
   const requests$ = new Subject<AgentRequest>();
   const said$ = new ReplaySubject<AgentEvent>(eventsKept);
   const lifeline = openLifeline(config, outside.consul.secretsInUse(), (text, facts) =>

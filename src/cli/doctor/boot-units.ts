@@ -1,11 +1,12 @@
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { shell, typed } from '../../base/command.ts';
 import type { Finding } from './checkup.ts';
-import { storedFiles } from '../../domain/stored-files.ts';
+import { debianClusters, debianSetting, startsAtBoot } from '../../postgres/control/debian-cluster.ts';
 
 /** Where systemd finds the units that start at boot: the enabled ones, and those that Debian's generator adds for each cluster. */
-const wantedIn = ['etc/systemd/system', 'run/systemd/generator'];
+const generated = 'run/systemd/generator';
+const wantedIn = ['etc/systemd/system', generated];
 const unitName = /^postgresql(?:@(?<major>[^-]+)-(?<cluster>.+)|[@-]?\d+)\.service$/;
 
 /**
@@ -18,7 +19,12 @@ export async function bootUnits(dataDir: string, root = '/'): Promise<readonly s
     const wants = (await namesIn(join(root, folder))).filter((name) => name.endsWith('.wants'));
     for (const name of (await Promise.all(wants.map((each) => namesIn(join(root, folder, each))))).flat()) {
       const match = unitName.exec(name);
-      if (match !== null && (await mayBeOn(dataDir, match.groups ?? {}, root))) found.add(name);
+      if (match === null) continue;
+      const { major, cluster = '' } = match.groups ?? {};
+      const config = major === undefined ? null : join(root, debianClusters, major, cluster);
+      // The generator runs again at the next boot, with `start.conf` as it is then.
+      if (config !== null && folder === generated && !(await startsAtBoot(config))) continue;
+      if (config === null || (await mayBeOn(dataDir, config))) found.add(name);
     }
   }
   return [...found].sort();
@@ -29,7 +35,7 @@ export function bootUnitFinding(member: string, unit: string): Finding {
   const fix =
     major === undefined
       ? typed(shell`systemctl disable ${unit}`)
-      : typed(shell`echo manual > /etc/postgresql/${major}/${cluster}/start.conf && systemctl daemon-reload`);
+      : typed(shell`echo manual > /etc/postgresql/${major}/${cluster}/start.conf && systemctl disable ${unit}`);
   return {
     member,
     subject: 'boot',
@@ -40,14 +46,9 @@ export function bootUnitFinding(member: string, unit: string): Finding {
 }
 
 /** Debian's configuration of that cluster tells; other units do not name their data directory. */
-async function mayBeOn(dataDir: string, { major, cluster }: Partial<Record<string, string>>, root: string) {
-  if (major === undefined || cluster === undefined) return true;
-  const folder = join(root, 'etc/postgresql', major, cluster);
-  const texts = await Promise.all(
-    ['postgresql.conf', storedFiles.baseConf.name].map((name) => readFile(join(folder, name), 'utf8').catch(() => '')),
-  );
-  const said = /^\s*data_directory\s*=?\s*'([^']+)'/m.exec(texts.join('\n'))?.[1];
-  return said === undefined || resolve(said) === resolve(dataDir);
+async function mayBeOn(dataDir: string, cluster: string): Promise<boolean> {
+  const said = await debianSetting(cluster, 'data_directory');
+  return said === null || resolve(said) === resolve(dataDir);
 }
 
 function namesIn(path: string): Promise<readonly string[]> {

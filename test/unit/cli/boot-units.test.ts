@@ -37,3 +37,12 @@ test('those of Red Hat’s packages do not say where their data is', async () =>
   expect(await bootUnits('/data/pg', root)).toEqual(['postgresql-15.service']);
   expect(bootUnitFinding('alpha', 'postgresql-15.service').fix).toBe('`systemctl disable postgresql-15.service`');
 });
+
+test('start.conf decides about a generated unit before the generator has run again, but not about an enabled one', async () => {
+  await put('run/systemd/generator/postgresql.service.wants/postgresql@15-main.service');
+  await put('etc/postgresql/15/main/start.conf', '# auto\nmanual # a comment\n');
+  expect(await bootUnits(dataDir, root)).toEqual([]);
+  await put('etc/systemd/system/multi-user.target.wants/postgresql@15-main.service');
+  expect(await bootUnits(dataDir, root)).toEqual(['postgresql@15-main.service']);
+  expect(bootUnitFinding('alpha', 'postgresql@15-main.service').fix).toContain('systemctl disable');
+});
