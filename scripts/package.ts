@@ -1,18 +1,20 @@
 // Makes what people install, in `packages/`: `npm run package [-- --arch x64|arm64] [npm] [deb] [rpm] [image]`, all of it by default.
 // The packages bring their own Node.js along: distributions have none that is supported for as long as a database host runs.
 
-import { chmod, copyFile, cp, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, copyFile, cp, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { unpackPackage } from '../test/sandbox/npm-package.ts';
 import { nodeReleases } from '../test/sandbox/releases.ts';
 import { run } from '../test/sandbox/run.ts';
+import { addDebianFiles } from './package/debian.ts';
 import { completionScript, manPage } from './package/man-page.ts';
 import { copyManual } from './package/manual.ts';
 import { removeWhatOnlyDevelopersRead } from './package/prune.ts';
+import { put, removeExecutePermission } from './package/tree.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const parts = join(root, 'scripts', 'package');
@@ -43,29 +45,17 @@ const makers: Readonly<Record<string, Maker>> = {
   },
 
   deb: async (tree, arch) => {
-    const file = debFile(arch);
-    const control = join(tree, 'DEBIAN');
-    await cp(join(parts, 'deb'), control, { recursive: true });
-    for (const name of ['postinst', 'prerm']) await chmod(join(control, name), 0o755);
-    const fields = {
-      ...{ Package: 'slotkeeper', Version: version, Architecture: machines[arch].deb, Section: 'database' },
-      ...{ Priority: 'optional', Maintainer: 'slotkeeper', Suggests: 'postgresql, consul' },
-      // Without it the agent may not restart a server by systemd.
-      ...{ Recommends: 'polkitd | policykit-1', 'Installed-Size': String(await kibibytesBelow(tree)) },
-      Depends: 'libc6 (>= 2.28), libstdc++6, libatomic1, util-linux',
-      Description: `${summary}\n ${description}`,
-    };
-    const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\n`);
-    await writeFile(join(control, 'control'), lines.join(''));
-    await run(
-      'dpkg-deb',
-      ['--root-owner-group', '-Zxz', `-z${compressionLevel}`, '--build', tree, join(outputs, file)],
-      {
-        timeoutMs: packingMs,
-      },
-    );
-    await rm(control, { recursive: true });
-    return `packages/${file}`;
+    const file = join(outputs, debFile(arch));
+    const own = await mkdtemp(join(tmpdir(), 'slotkeeper-deb-'));
+    try {
+      // Hard links: the other packages must not get Debian's files.
+      await run('cp', ['--archive', '--link', `${tree}/.`, own]);
+      await addDebianFiles(own, { version, summary, description, architecture: machines[arch].deb });
+      await run('dpkg-deb', ['--root-owner-group', ...compression.deb, '--build', own, file], { timeoutMs: packingMs });
+    } finally {
+      await rm(own, { recursive: true, force: true });
+    }
+    return `packages/${debFile(arch)}`;
   },
 
   rpm: async (tree, arch) => {
@@ -73,7 +63,7 @@ const makers: Readonly<Record<string, Maker>> = {
     const defined = {
       ...{ _topdir: top, _rpmdir: outputs, _rpmfilename: '%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm' },
       ...{ given_version: version, given_summary: summary, given_description: description, given_tree: tree },
-      given_level: compressionLevel,
+      given_payload: compression.rpm,
     };
     const defines = Object.entries(defined).flatMap(([name, value]) => ['--define', `${name} ${value}`]);
     const spec = join(parts, 'slotkeeper.spec');
@@ -93,15 +83,6 @@ const makers: Readonly<Record<string, Maker>> = {
   },
 };
 
-/** As Debian counts it, for what apt says before it installs. */
-async function kibibytesBelow(folder: string): Promise<number> {
-  const entries = await readdir(folder, { withFileTypes: true, recursive: true });
-  const sizes = entries.map(async (entry) =>
-    entry.isFile() ? Math.ceil((await stat(join(entry.parentPath, entry.name))).size / 1024) : 1,
-  );
-  return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0);
-}
-
 function debFile(arch: Arch): string {
   return `slotkeeper_${version}_${machines[arch].deb}.deb`;
 }
@@ -115,6 +96,8 @@ async function layOut(tree: string, arch: Arch): Promise<void> {
   await run('npm', ['ci', '--omit=dev', '--ignore-scripts'], { cwd: program, timeoutMs: packingMs });
   await cp(join(root, 'dist'), join(program, 'dist'), { recursive: true });
   await removeWhatOnlyDevelopersRead(program);
+  // Their first lines name a Node.js of the system. Only the launcher runs them, with the packaged one.
+  await removeExecutePermission(program);
 
   const runtime = await mkdtemp(join(tmpdir(), 'slotkeeper-node-'));
   const unpacked = await unpackPackage(`node-linux-${arch}`, nodeReleases[arch], runtime);
@@ -128,16 +111,9 @@ async function layOut(tree: string, arch: Arch): Promise<void> {
   await put(tree, 'usr/lib/systemd/system/slotkeeper.service', await part('slotkeeper.service'));
   await put(tree, 'usr/share/polkit-1/rules.d/slotkeeper.rules', await part('slotkeeper.rules'));
   await put(tree, 'etc/slotkeeper/slotkeeper.yml', await part('slotkeeper.yml'));
-  await put(tree, 'usr/share/man/man1/slotkeeper.1.gz', gzipSync(await manPage(version, summary)));
+  await put(tree, 'usr/share/man/man1/slotkeeper.1.gz', gzipSync(await manPage(version, summary), { level: 9 }));
   await put(tree, 'usr/share/bash-completion/completions/slotkeeper', await completionScript());
   await copyManual(root, join(tree, 'usr/share/doc/slotkeeper'));
-}
-
-async function put(tree: string, path: string, content: Buffer | string, mode = 0o644): Promise<void> {
-  const file = join(tree, path);
-  await mkdir(dirname(file), { recursive: true });
-  await writeFile(file, content);
-  await chmod(file, mode);
 }
 
 const { values, positionals } = parseArgs({
@@ -145,7 +121,8 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 });
 /** `--fast` is for packages that only tests install. */
-const compressionLevel = values.fast === true ? '0' : '6';
+const compression =
+  values.fast === true ? { deb: ['-Zgzip', '-z1'], rpm: 'w1.gzdio' } : { deb: ['-Zxz', '-z6'], rpm: 'w6.xzdio' };
 const arch = values.arch ?? process.arch;
 const asked = positionals.length > 0 ? positionals : Object.keys(makers);
 // The image is made of the .deb.

@@ -2,7 +2,7 @@
 %global __os_install_post %{nil}
 %global _build_id_links none
 %global debug_package %{nil}
-%global _binary_payload w%{given_level}.xzdio
+%global _binary_payload %{given_payload}
 
 Name: slotkeeper
 Version: %{given_version}
