@@ -27,6 +27,8 @@ export interface MemberSummary {
   readonly timeline: number | null;
   /** Bytes behind the leader; absent on the leader. */
   readonly lag?: number | 'unknown';
+  /** Absent = no slotkeeper agent has published this member. */
+  readonly agent_version?: string;
   /** Absent = the member has none. */
   readonly site?: string;
   readonly tags: Readonly<Record<string, unknown>>;
@@ -111,6 +113,7 @@ function summarizeMember(
     port: address?.port ?? null,
     timeline: member?.timeline ?? null,
     ...(behind === null ? {} : { lag: lagBytes(member?.xlogLocation ?? null, behind.optime) }),
+    ...(member?.extras == null ? {} : { agent_version: member.extras.agentVersion }),
     ...(member?.site == null ? {} : { site: member.site }),
     tags: member?.tags.raw ?? {},
     pending_restart: member?.pendingRestart ?? false,
