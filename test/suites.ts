@@ -140,6 +140,25 @@ export const suites: Readonly<Record<string, Suite>> = {
     needs: ['debootstrap', 'rpm'],
     packages: ['deb', 'rpm'],
   },
+  hosts: {
+    about: 'the .deb and the Ansible role on booted hosts with systemd (root)',
+    folder: 'suites/hosts',
+    ci: all,
+    timeoutMinutes: 20,
+    // The hosts run this machine's packages.
+    needs: [
+      'ansible-core',
+      'python3-apt',
+      'postgresql-15',
+      'systemd',
+      'systemd-sysv',
+      'dbus',
+      'iproute2',
+      'libatomic1',
+    ],
+    alsoNeeds: ['ansible-lint', 'lintian', 'polkitd', 'procps'],
+    packages: ['deb'],
+  },
   docs: {
     about: 'every command in the manual, on fresh hosts (root)',
     folder: 'suites/docs',

@@ -56,7 +56,7 @@ jobs:
           - differential drill events majors
           - firstday cases patroni adoption
           - consumers backups upgrade page install
-          - packages docs
+          - packages hosts docs
     container: *debian
     steps:
       - *checkout

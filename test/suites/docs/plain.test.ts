@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, test } from 'vitest';
 import { Sandbox } from '../../sandbox/processes.ts';
-import { bootHosts, debianRoot, type Host } from '../../support/docs/hosts.ts';
+import { bootHosts, debianRoot, type Host } from '../../support/hosts/hosts.ts';
 import { played } from '../../support/docs/not-run.ts';
 import { play } from '../../support/docs/play.ts';
-import { startConsulOn, startReplication } from '../../support/docs/replication.ts';
+import { startConsulOn, startReplication } from '../../support/hosts/replication.ts';
 
 const packages = fileURLToPath(new URL('../../../packages/', import.meta.url));
 

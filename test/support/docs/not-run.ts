@@ -27,6 +27,8 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/switchover.md': 'nothing leads: test/cluster/handover.test.ts',
   'docs/promotion.md': 'the primary stays up: test/cluster/promote.test.ts',
   'docs/drill.md': 'it needs a standby and traffic: test/suites/drill/broken.test.ts',
+  'docs/systemd.md': 'nothing leads: test/suites/hosts/long/package.test.ts',
+  'docs/ansible.md': 'for a clone of this repository: test/suites/hosts/long/role.test.ts',
   'docs/name-servers.md': 'it has no commands',
   'docs/containers.md': 'there is no container engine: test/suites/containers',
   'docs/restarts.md': 'nothing leads: test/cluster/restart.test.ts',

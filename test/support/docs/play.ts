@@ -1,8 +1,8 @@
 import { expect } from 'vitest';
 import { eventually } from '../eventually.ts';
-import type { Host } from './hosts.ts';
+import type { Host } from '../hosts/hosts.ts';
 import { missingIn, stepsOf, type Step } from './page.ts';
-import { answers } from './replication.ts';
+import { answers } from '../hosts/replication.ts';
 import { whyNotAnAnswer, whyNotRun, wordsFor } from './not-run.ts';
 
 /** What a page lets people do on each host; the rest is typed on the first one. */

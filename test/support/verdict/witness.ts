@@ -14,6 +14,8 @@ export type Acceptance = 'local' | 'acknowledged';
 /** `passive` only asks whether the session is read-write. It writes no WAL, so an idle cluster stays idle. */
 export type Probe = Acceptance | 'passive';
 
+type Watched = Pick<PostgresServer, 'name'> & { connUrl(): string };
+
 const passive = {
   everyMs: 100,
   reconnectMs: 500,
@@ -45,7 +47,7 @@ export class Witness {
 
   readonly #onSlots: SlotListener;
 
-  constructor(servers: readonly PostgresServer[], probe: Probe, onSlots: SlotListener) {
+  constructor(servers: readonly Watched[], probe: Probe, onSlots: SlotListener) {
     this.#onSlots = onSlots;
     this.probe = probe;
     for (const server of servers) void this.#watch(server);
@@ -60,7 +62,7 @@ export class Witness {
     this.#stop.abort();
   }
 
-  async #watch(server: PostgresServer): Promise<void> {
+  async #watch(server: Watched): Promise<void> {
     const { signal } = this.#stop;
     const { everyMs, reconnectMs, query } = this.probe === 'passive' ? passive : writing;
     // The start time of the postmaster whose run is still open.

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { chmod } from 'node:fs/promises';
+import { chmod, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { cached } from '../../sandbox/cache.ts';
@@ -7,9 +7,13 @@ import type { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { childrenOf, commandLineOf } from '../../sandbox/system.ts';
 import { eventually } from '../eventually.ts';
+import { makeControlGroup, removeControlGroup } from './control-group.ts';
 
 const script = fileURLToPath(new URL('hosts.sh', import.meta.url));
 const minutes = 60_000;
+
+/** For `eventually`. Each question to a host starts processes there. */
+export const patiently = { timeoutMs: 4 * minutes, intervalMs: 500 } as const;
 
 /** What a command printed, both streams together, and how it ended. */
 export interface Answer {
@@ -20,6 +24,10 @@ export interface Answer {
 /** A host with systemd, on which somebody types as root. */
 export interface Host {
   readonly name: string;
+  /** Its /run/postgresql as seen from here, which is the only way to its server. */
+  readonly socketFolder: string;
+  /** The arguments with which `nsenter` runs a command there, until the host reboots. */
+  readonly inside: (...command: readonly string[]) => Promise<readonly string[]>;
   /** Types a command into a shell at a terminal of 100 columns, and answers what it asks. Ends it after two minutes. */
   readonly type: (command: string, answers?: Answers) => Promise<Answer>;
   /** The same for what has to succeed: throws with what was printed. `input`: standard input. */
@@ -42,42 +50,61 @@ export function debianRoot(...packages: readonly string[]): Promise<string> {
   });
 }
 
+/** As `root`: the packages of this machine, which costs no installation. The hosts cannot change its files. */
+export const thisMachine = '/';
+
 /** Boots hosts with these names over that installation. They have a network of their own, and nobody else is in it. */
 export async function bootHosts(sandbox: Sandbox, root: string, ...names: readonly string[]): Promise<readonly Host[]> {
   const folder = await sandbox.makeFolder('hosts');
+  const group = await makeControlGroup();
   const lab = await sandbox.spawn({
     name: 'hosts',
     command: 'unshare',
-    args: ['--fork', '--pid', '--kill-child', '--mount', '--net', '--ipc', script, root, folder, ...names],
-    logFile: join(folder, 'hosts.log'),
+    args: ['--fork', '--pid', '--kill-child', '--mount', '--net', '--ipc', script, root, folder, group, ...names],
+    logFile: join(sandbox.folder, 'hosts.log'),
   });
-  const hosts = hostsOf(lab.pid, names);
-  for (const { name, type } of hosts) {
-    await eventually(async () => /^(?:running|degraded)/m.test((await type('systemctl is-system-running')).text), {
-      what: `${name} to boot`,
-      timeoutMs: 2 * minutes,
-    });
-  }
+  sandbox.atClose(async () => {
+    await lab.kill();
+    await eventually(() => removeControlGroup(group).then(() => true), { what: 'the hosts to end', ...patiently });
+  });
+  const hosts = names.map((name) => hostOf(name, join(folder, name), () => pidOf(lab.pid, name)));
+  const ended = lab.exited.then(() => Promise.reject(new Error('hosts.sh has ended')));
+  await Promise.race([Promise.all(hosts.map(untilBooted)), ended]).catch(async (error: unknown) => {
+    throw new Error(`the hosts did not boot:\n${await lab.logTail()}`, { cause: error });
+  });
   return hosts;
 }
 
-/** Those that this process has booted. */
-export function hostsOf(lab: number, names: readonly string[]): readonly Host[] {
-  return names.map((name) => hostOf(name, () => pidOf(lab, name)));
+/** `how`: a command that ends the host's systemd. Resolves when the host has booted again. */
+export async function reboot(host: Host, how = 'systemctl reboot'): Promise<void> {
+  await host.set('touch /run/before-reboot');
+  // The command may be killed before it returns.
+  await host.set(how).catch(() => undefined);
+  await eventually(() => host.set('test ! -e /run/before-reboot'), { what: `${host.name} to go down`, ...patiently });
+  await untilBooted(host);
 }
 
-/** Its first process, as seen from here. */
+async function untilBooted({ name, set }: Host): Promise<void> {
+  await eventually(async () => /^(?:running|degraded)/m.test(await set('systemctl is-system-running --wait || true')), {
+    what: `${name} to boot`,
+    ...patiently,
+  });
+}
+
+/** Its systemd, as seen from here. */
 async function pidOf(lab: number, name: string): Promise<number> {
   const [inner = 0] = await childrenOf(lab);
-  for (const pid of await childrenOf(inner)) {
-    if (!(await commandLineOf(pid)).trim().endsWith(` ${name}`)) continue;
-    const [systemd] = await childrenOf(pid);
-    if (systemd !== undefined) return systemd;
+  for (const loop of await childrenOf(inner)) {
+    const [boot] = await childrenOf(loop);
+    if (boot === undefined || !(await commandLineOf(boot)).trim().endsWith(` ${name}`)) continue;
+    const [first] = await childrenOf(boot);
+    // Before it has become systemd, its root is still this machine's.
+    if (first !== undefined && (await readFile(`/proc/${first}/comm`, 'utf8')) === 'systemd\n') return first;
   }
   throw new Error(`${name} does not run`);
 }
 
-function hostOf(name: string, find: () => Promise<number>): Host {
+function hostOf(name: string, socketFolder: string, find: () => Promise<number>): Host {
   const inside = async (...command: readonly string[]): Promise<readonly string[]> => {
     const pid = await find();
     const place = ['--mount', '--uts', '--ipc', '--net', '--pid', '--cgroup', `--root=/proc/${pid}/root`];
@@ -97,6 +124,8 @@ function hostOf(name: string, find: () => Promise<number>): Host {
   };
   return {
     name,
+    socketFolder,
+    inside,
     type: async (command, answers = []) => {
       const typed = `stty columns 100 rows 50 -echo; ${command}`;
       return talk(await inside('script', '--quiet', '--return', '--command', typed, '/dev/null'), { answers });

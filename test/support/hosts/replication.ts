@@ -3,12 +3,12 @@ import { findConsul } from '../../sandbox/locate.ts';
 import type { Host } from './hosts.ts';
 
 const data = '/var/lib/postgresql/15/main';
-const password = 'top';
+export const password = 'top-s3cret';
 const passwords = `*:*:*:*:${password}\n`;
 
 /** As Debian's packages leave it, but reachable, with what docs/install.md asks for. */
 const settings = { listen_addresses: '*', wal_level: 'logical' };
-const access = ['host replication repl 10.0.0.0/24 scram-sha-256', 'host all all 10.0.0.0/24 scram-sha-256'];
+const access = ['host replication all 10.0.0.0/24 scram-sha-256', 'host all all 10.0.0.0/24 scram-sha-256'];
 
 const consulUnit = (options: string): string => `[Unit]
 Description=Consul
@@ -48,7 +48,9 @@ export async function startReplication([primary, ...standbys]: readonly [Host, .
     await set(`systemctl stop postgresql@15-main && rm -r ${data}`);
     await set(`umask 077; cat > ~postgres/.pgpass && chown postgres: ~postgres/.pgpass`, passwords);
     const copy = `pg_basebackup --checkpoint=fast --pgdata=${data} --write-recovery-conf --create-slot --slot=${name}`;
-    await set(`cd / && runuser -u postgres -- ${copy} --dbname='host=${primary.name} user=repl'`);
+    await set(
+      `cd / && runuser -u postgres -- ${copy} --dbname='host=${primary.name} user=repl application_name=${name}'`,
+    );
     await set('systemctl start postgresql@15-main');
   }
 }
