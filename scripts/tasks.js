@@ -235,7 +235,7 @@ const compiler = 'typescript-native/bin/tsc';
 async function build() {
   const sources = filesBelow('src');
   const fingerprint = createHash('sha256');
-  for (const file of [...sources, 'tsconfig.json', 'tsconfig.build.json', 'package-lock.json']) {
+  for (const file of [...sources, 'scripts/bundle.js', 'tsconfig.json', 'tsconfig.build.json', 'package-lock.json']) {
     const { mtimeMs, size } = statSync(join(root, file));
     fingerprint.update(`${file} ${mtimeMs} ${size}\n`);
   }
@@ -247,7 +247,9 @@ async function build() {
   for (const project of ['tsconfig.build.json', join('src', 'page')]) {
     await run(process.execPath, [join('node_modules', compiler), '-p', project, '--noCheck'], { explain: true });
   }
-  const outputs = new Set(['.built-from']);
+  const { bundleFiles, makeBundle } = await import('./bundle.js');
+  await makeBundle(root);
+  const outputs = new Set(['.built-from', ...bundleFiles]);
   for (const source of sources) {
     const output = relative('src', source).replace(/\.ts$/, '.js');
     outputs.add(output);
@@ -259,6 +261,7 @@ async function build() {
   // Not emptied before: an agent may be running from there.
   for (const output of filesBelow('dist')) if (!outputs.has(relative('dist', output))) rmSync(join(root, output));
   if (outputs.has('bin.js')) chmodSync(join(root, 'dist', 'bin.js'), 0o755);
+  await run(process.execPath, [join('scripts', 'code-cache.js'), 'dist'], { explain: true });
   writeFileSync(stamp, state);
 }
 

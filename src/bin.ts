@@ -6,7 +6,7 @@ const needed = [20, 19] as const;
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 
 if (major > needed[0] || (major === needed[0] && minor >= needed[1])) {
-  void import('./main.ts');
+  void import('./bundle.ts').then(({ loadBundle }) => loadBundle().run());
 } else {
   console.error(
     `slotkeeper needs Node.js ${needed.join('.')} or later; this is ${process.version} (${process.execPath}).`,

@@ -1,9 +1,9 @@
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
-const forDevelopers = /\.(?:d\.[cm]?ts|map|md)$|^\.(?:npmrc|built-from)$|^package-lock\.json$/;
+const forDevelopers = /(?<!^program\.bundle)\.(?:d\.[cm]?ts|map|md)$|^\.(?:npmrc|built-from)$|^package-lock\.json$/;
 
-/** Removes types, source maps and documents, which are half of the libraries' size. Licences stay. */
+/** Removes types, source maps and documents, which are half of the libraries' size. Licences and the map of our bundle stay. */
 export async function removeWhatOnlyDevelopersRead(folder: string): Promise<void> {
   for (const entry of await readdir(folder, { withFileTypes: true, recursive: true })) {
     const path = join(entry.parentPath, entry.name);

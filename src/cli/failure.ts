@@ -2,6 +2,7 @@ import { describeError, Interrupted } from '../base/errors.ts';
 import { ConsulError } from '../consul/port.ts';
 import type { Problem } from '../domain/problem.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
+import { withSourcePositions } from './stack.ts';
 import type { Terminal } from './terminal/terminal.ts';
 
 /** The command line asks for something that cannot be. */
@@ -27,7 +28,7 @@ export function explainFailure(error: unknown, terminal: Terminal, debug: boolea
   terminal.err(`slotkeeper: ${isCutOff ? 'interrupted: ' : ''}${describeError(error)}`);
   if (error instanceof ConfigurationError) for (const line of problemLines(error.problems)) terminal.err(line);
   if (error instanceof UsageError) terminal.err('Try: slotkeeper --help');
-  if (debug && error instanceof Error && error.stack !== undefined) terminal.err(error.stack);
+  if (debug && error instanceof Error && error.stack !== undefined) terminal.err(withSourcePositions(error.stack));
   if (error instanceof UsageError) return exitCodes.usage;
   if (error instanceof ConfigurationError) return exitCodes.badConfiguration;
   if (isCutOff || error instanceof Interrupted) return exitCodes.interrupted;

@@ -112,7 +112,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     ...['connect', 'credentials', 'dry-turn.ts', 'ports.ts', 'run.ts'],
   ],
   'main.ts': ['cli'],
-  'bin.ts': ['main.ts'],
+  'bundle.ts': [],
+  'bin.ts': ['bundle.ts'],
 };
 
 /** The parts of a large folder, lowest first. Each imports only from those before it. */
@@ -257,6 +258,7 @@ describe('files', () => {
   test('none is dead: each is reached from the program, the scripts or the bench', () => {
     const entries = [
       'src/bin.ts',
+      'src/main.ts',
       'src/lifeline/main.ts',
       'src/report/rest/front-thread.ts',
       'src/page/main.ts',

@@ -1,5 +1,6 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
-import { createRequire } from 'node:module';
+// @ts-expect-error pg has no types for its inner modules.
+import cryptoOfPg from 'pg/lib/crypto/utils.js';
 
 /**
  * Makes `pg` compute SCRAM on the calling thread, which takes about 2 ms. It uses Web Crypto, which runs in libuv's thread pool:
@@ -8,7 +9,7 @@ import { createRequire } from 'node:module';
 export function computeScramInline(): void {
   const hashByName = (name: string, data: Uint8Array): Buffer =>
     createHash(name.replace('SHA-', 'sha')).update(data).digest();
-  Object.assign(createRequire(import.meta.url)('pg/lib/crypto/utils.js') as object, {
+  Object.assign(cryptoOfPg as object, {
     hashByName,
     sha256: (data: Uint8Array): Buffer => hashByName('SHA-256', data),
     hmacSha256: (key: Uint8Array, text: string): Buffer => createHmac('sha256', key).update(text).digest(),
