@@ -79,9 +79,13 @@ function advanceTemplate(view: View, template: LogicalSlot, waiting: readonly Fo
     slot.position < from &&
     view.nowMs - (view.memory.consumers.get(slot.name)?.movedAtMs ?? -Infinity) < consumerPauseMs;
   if (waiting.some(isWaitedFor)) return [];
-  const target = waiting
-    .filter((slot) => slot.position >= from)
-    .reduce((least: Lsn, slot) => minLsn(least, slot.position), limit);
+  // A copy that has begun can still wait for a connection, while its consumer has moved on.
+  const begun = [...view.running.values()].flatMap(({ action }) =>
+    action.kind === 'copy_from_template' ? [action.target] : [],
+  );
+  const target = [...waiting.map(({ position }) => position), ...begun]
+    .filter((position) => position >= from)
+    .reduce((least: Lsn, position) => minLsn(least, position), limit);
   if (target <= from) return [];
   const last = view.memory.slots.get(template.name)?.lastAdvance ?? null;
   if (last !== null && view.nowMs < last.endedAtMs + Math.max(advanceEveryMs, last.tookMs / advanceShare)) return [];

@@ -1,5 +1,4 @@
 import type { Clock } from '../../base/clock.ts';
-import { grouped } from '../../base/grouped.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { SlotPosition } from '../../domain/slot.ts';
 import { majorOf, oldestMajor } from '../../domain/version.ts';
@@ -12,6 +11,7 @@ import { type Advanced, advanceSlots } from '../sql/advance-slot.ts';
 import { endWithClient } from '../sql/create-logical-slot.ts';
 import type { LookRow } from '../sql/look.ts';
 import { slotSpan } from '../sql/slot-span.ts';
+import { inBatches } from './batches.ts';
 
 export interface Advance {
   readonly name: string;
@@ -38,13 +38,6 @@ export interface AdvancerOptions {
   readonly connect: (database: string, statementTimeoutMs: number, signal: AbortSignal) => Promise<Connection>;
 }
 
-interface Request extends Advance {
-  readonly signal: AbortSignal;
-  readonly resolve: (advanced: Advanced | undefined) => void;
-  readonly reject: (error: unknown) => void;
-}
-
-const mostInStatement = 100;
 const leastStepBytes = 128n * 1024n * 1024n;
 /** No step can be shorter than the longest transaction in it (FACTS 2), so each timeout multiplies the time allowed. */
 const timeoutFactor = 6;
@@ -52,61 +45,17 @@ const longestStepMs = 24 * 3_600_000;
 
 export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOptions): Advancer {
   let major = oldestMajor;
-  let queued: Request[] = [];
   /** Slots whose last advance failed. They get statements of their own, so that they cannot fail others (S5). */
   const failing = new Set<string>();
   /** The slots that advance in steps, with the time allowed for a step. */
   const stepping = new Map<string, number>();
   const runningSteps = new Set<Connection>();
 
-  const send = async (requests: readonly Request[]): Promise<void> => {
-    const [first] = requests;
-    if (first === undefined) return;
-    const { database, type, signal } = first;
-    const unlessOneFailed = (error: unknown): null => {
-      if (requests.length > 1 && error instanceof ServerError && error.sqlstate !== null) return null;
-      throw error;
-    };
-    try {
-      const statement = advanceSlots(type, requests, major);
-      const results = await pool.decode(
-        database,
-        (connection) => connection.run(statement, signal).catch(unlessOneFailed),
-        signal,
-      );
-      // Only separate statements show which slot has failed.
-      if (results === null) {
-        sendInParts(requests, 1);
-        return;
-      }
-      const postponed: Request[] = [];
-      for (const request of requests) {
-        const result = results.get(request.name);
-        if (result === 'postponed') postponed.push(request);
-        else request.resolve(result);
-      }
-      sendInParts(postponed, Math.ceil(postponed.length / 2));
-    } catch (error) {
-      for (const { reject } of requests) reject(error);
-    }
-  };
-
-  const sendInParts = (requests: readonly Request[], size: number): void => {
-    for (let from = 0; from < requests.length; from += size) void send(requests.slice(from, from + size));
-  };
-
-  const sendQueued = (): void => {
-    const statementOf = ({ name, type, database }: Request): string =>
-      failing.has(name) ? name : `${type} ${database}`;
-    for (const requests of grouped(queued, ({ signal }) => signal).values())
-      for (const group of grouped(requests, statementOf).values()) sendInParts(group, mostInStatement);
-    queued = [];
-  };
-
-  const enqueue = ({ name, type, database, target }: Advance, signal: AbortSignal): Promise<Advanced | undefined> =>
-    new Promise((resolve, reject) => {
-      if (queued.push({ name, type, database, target, signal, resolve, reject }) === 1) setImmediate(sendQueued);
-    });
+  const enqueue = inBatches<Advance, Exclude<Advanced, 'postponed'>>({
+    pool,
+    groupOf: ({ name, type }) => (failing.has(name) ? `only ${name}` : type),
+    statement: ({ type }, slots) => advanceSlots(type, slots, major),
+  });
 
   const step = async (
     { name, type, database, target }: Advance,

@@ -1,9 +1,10 @@
 import type { Advancer } from './advance.ts';
+import { inBatches } from './batches.ts';
 import { unless } from '../connection/expected-error.ts';
 import type { Pool } from '../connection/pool.ts';
 import { type LocalServer, ServerError } from '../port.ts';
 import { type Ask, requireMajor } from '../required-version.ts';
-import { type CopyObstacle, copyFromTemplate } from '../sql/copy-from-template.ts';
+import { type CopyAnswer, type CopyObstacle, copyFromTemplate } from '../sql/copy-from-template.ts';
 import { logStandbySnapshot } from '../sql/log-standby-snapshot.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
 
@@ -19,22 +20,25 @@ const obstacles: Readonly<Record<CopyObstacle, string>> = {
 export function templateActions(pool: Pool, ask: Ask, advance: Advancer['advance']): TemplateActions {
   /** Shared by the copies that start together. */
   let versionCheck: Promise<unknown> | null = null;
+  const copy = inBatches<Parameters<LocalServer['copyFromTemplate']>[0], Exclude<CopyAnswer, 'postponed'>>({
+    pool,
+    groupOf: ({ template }) => template,
+    statement: ({ template }, slots) => copyFromTemplate(template, slots),
+  });
   return {
     copyFromTemplate: async (slot, signal) => {
       const what = `copy slot ${slot.template} as ${slot.name}`;
       await (versionCheck ??= requireMajor(ask, 16, what, signal).finally(() => (versionCheck = null)));
       // If somebody else has just made the slot, it is advanced like any other existing slot.
-      const answer = await pool
-        .decode(slot.database, (connection) => connection.run(copyFromTemplate(slot), signal), signal)
-        .catch(unless(sqlstate.duplicateObject, { isAtTarget: false }));
-      if (typeof answer === 'string') {
+      const answer = (await copy(slot, signal).catch(unless(sqlstate.duplicateObject, null))) ?? 'needs_advance';
+      if (answer !== 'at_target' && answer !== 'needs_advance') {
         const state = answer === 'template_gone' ? sqlstate.undefinedObject : sqlstate.objectNotInPrerequisiteState;
         throw new ServerError(`${what}: ${obstacles[answer]}`, 'refused', state);
       }
       const { name, target } = slot;
       // No advance to the position where the copy already is. It would release old catalog rows, and the copy may have
       // been made to keep them.
-      if (answer.isAtTarget) return target;
+      if (answer === 'at_target') return target;
       return (await advance({ database: slot.database, name, type: 'logical', target }, signal)).position;
     },
     logStandbySnapshot: async (signal) => {

@@ -101,6 +101,22 @@ describe.each(await eachPostgres())('template slots on PostgreSQL $version', (po
     expect(await below.copyFromTemplate(twice, never)).toBe(target);
   });
 
+  testWhere(since16)('are copied together, and a copy that fails does not fail the others', async () => {
+    const target = (await below.look(never)).replayedLsn ?? 0n;
+    const wishes = [{}, { plugin: 'no_such_plugin' }, { target: 1n }, {}].map((over, at) => ({
+      ...{ ...wanted, name: `together_${at}`, target },
+      ...over,
+    }));
+    const results = await Promise.allSettled(wishes.map((wish) => below.copyFromTemplate(wish, never)));
+    expect(results).toMatchObject([
+      { value: target },
+      { reason: { sqlstate: await stateOfUnknownPlugin(standby) } },
+      { reason: { sqlstate: '55000' } },
+      { value: target },
+    ]);
+    for (const name of ['together_0', 'together_3']) await below.dropSlot({ name, type: 'logical' }, never);
+  });
+
   testWhere(since16)('serve every database, also one that came after them and has changed since', async () => {
     await primary.query('create database later');
     await primary.query('create table before (i int)', [], 'later');

@@ -137,6 +137,23 @@ describe('a template slot', () => {
     expect(actionsOf(view, 'advance_logical_slot')).toEqual([]);
   });
 
+  test('never passes the target of a copy that has begun, although its consumer has moved on', () => {
+    const view = standby({ slots: [aTemplate(), aLogicalSlot()], status: { templateLsn: 0x4800n } });
+    const target = aTemplate().confirmedFlushLsn! + 1n;
+    const action = {
+      kind: 'copy_from_template',
+      slot: 'sales',
+      template: shop,
+      database: 'shop',
+      plugin: 'pgoutput',
+      target,
+    } as const;
+    const copying = { ...view, running: new Map([['slot:sales', { action, sinceMs: nowMs }]]) };
+    expect(actionsOf(copying, 'advance_logical_slot')).toContainEqual(
+      expect.objectContaining({ kind: 'advance_logical_slot', slot: shop, target }),
+    );
+  });
+
   test('never passes a slot that is still to be made from it', () => {
     const logical = reports(['orders', aLogicalReport()], ['sales', aLogicalReport()]);
     const view = standby({ slots: [aTemplate(), aLogicalSlot()], status: { logical, templateLsn: 0x4800n } });
