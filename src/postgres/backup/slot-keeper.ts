@@ -1,14 +1,10 @@
 import { randomInt } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
-import type { Lsn } from '../../domain/lsn.ts';
 import { majorOf } from '../../domain/version.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
-import { type DataDirectory, ownershipOf, slotDirectory, snapshotPath } from '../files/data-directory.ts';
-import { isMissing } from '../files/durable-file.ts';
-import { checkSnapshotFile, parseSlotFile, withConfirmed, withoutSyncedMark } from '../files/slot-file.ts';
+import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
 import { createRestorePoints } from '../sql/create-restore-points.ts';
 import type { LookRow, SlotRow } from '../sql/look.ts';
@@ -27,8 +23,8 @@ import {
 } from './note-pace.ts';
 import { mostRestorePoints, restorePointNames } from './restore-points.ts';
 import { encodeSlotBackup, type UnrestorableSlot, type SavedSlot, type SlotBackup } from './slot-backup.ts';
+import { createSlotReader } from './slot-reader.ts';
 
-const attempts = 5;
 const writeWithinMs = 5_000;
 /** The wait after a failure. It grows with every further failure, up to a minute. */
 const failedMs = 10_000;
@@ -55,6 +51,7 @@ export interface SlotKeeperAccess {
 }
 
 export function createSlotKeeper({ directory, clock, ask, report }: SlotKeeperAccess): SlotKeeper {
+  const reader = createSlotReader(directory);
   let last: Written | null = null;
   /** A look without news. An idle server returns the same object again, which can be skipped. */
   let settled: LookRow | null = null;
@@ -67,12 +64,13 @@ export function createSlotKeeper({ directory, clock, ask, report }: SlotKeeperAc
     const saved: SavedSlot[] = [];
     const lost: UnrestorableSlot[] = [];
     const troubles: string[] = [];
+    reader.forgetAllBut(slots);
     for (const slot of slots) {
       const { name } = slot;
       const position = positionOf(slot.confirmedFlushLsn);
       try {
         if (isInvalid(slot)) lost.push({ name, position, why: 'PostgreSQL had invalidated it' });
-        else saved.push(await savedSlot(directory, name, position, major));
+        else saved.push(await reader.read(slot, major));
       } catch (error) {
         // A slot that is left out here would silently be missing after a restore.
         lost.push({ name, position, why: 'its files could not be read' });
@@ -110,6 +108,7 @@ export function createSlotKeeper({ directory, clock, ask, report }: SlotKeeperAc
       if (row === settled || work !== null || majorOf(row.versionNum) < slotBackupsSince) return;
       if (row.inRecovery) {
         [last, settled] = [null, row];
+        reader.forgetAllBut([]);
         return;
       }
       const slots = row.slots.filter(isWorthSaving);
@@ -138,23 +137,4 @@ function withoutFiles({ slots, lost, ...of }: SlotBackup): SlotBackup {
     slots: [],
     lost: [...lost, ...slots.map(({ name, state }) => ({ name, position: state.confirmedFlushLsn, why }))],
   };
-}
-
-/** The slot's state file and its snapshot, which must match. */
-async function savedSlot(directory: DataDirectory, name: string, confirmed: Lsn, major: number): Promise<SavedSlot> {
-  const path = join(slotDirectory(directory, name), 'state');
-  for (let attempt = 0; attempt < attempts; attempt += 1) {
-    const before = parseSlotFile(await readFile(path), major);
-    const snapshotFile = await readFile(snapshotPath(directory, before.restartLsn)).catch((error: unknown) => {
-      if (isMissing(error)) return null;
-      throw error;
-    });
-    const stateFile = await readFile(path);
-    const state = parseSlotFile(stateFile, major);
-    if (state.restartLsn !== before.restartLsn) continue;
-    if (snapshotFile !== null) checkSnapshotFile(snapshotFile);
-    const bytes = withConfirmed(withoutSyncedMark(stateFile, major), major, confirmed);
-    return { name, state: parseSlotFile(bytes, major), stateFile: bytes, snapshotFile };
-  }
-  throw new Error('it advanced during every attempt to read it');
 }

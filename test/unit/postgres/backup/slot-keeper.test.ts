@@ -138,6 +138,38 @@ describe('the slots of a server', () => {
     expect(told[1]).toMatch(/^could not read the files of slot s3: ENOENT/);
   });
 
+  describe('are read from their files', () => {
+    const { restartLsn, catalogXmin, confirmedFlushLsn } = parseSlotFile(realSlotFiles[17], 17);
+    const at = (position: bigint, over: Partial<SlotRow> = {}) => {
+      const start = { restartLsn: formatLsn(restartLsn), catalogXmin: String(catalogXmin) };
+      return slot('s1', { ...start, confirmedFlushLsn: formatLsn(position), ...over });
+    };
+    beforeEach(async () => {
+      await mkdir(join(folder, 'pg_logical', 'snapshots'), { recursive: true });
+      await writeFile(snapshotPath(dataDirectory(folder), restartLsn), realSnapshot);
+      await look([at(confirmedFlushLsn)], 0, 0);
+      await rm(join(folder, 'pg_replslot', 's1', 'state'));
+    });
+
+    it('only once while nothing but the position changes', async () => {
+      await look([at(confirmedFlushLsn + 8n)], 10, 1 << 20);
+      expect(lastNote()?.slots).toMatchObject([
+        { state: { confirmedFlushLsn: confirmedFlushLsn + 8n }, snapshotFile: realSnapshot },
+      ]);
+    });
+
+    it.each<[string, Partial<SlotRow>]>([
+      ['another restart_lsn', { restartLsn: formatLsn(restartLsn + 8n) }],
+      ['another catalog_xmin', { catalogXmin: String(catalogXmin + 1) }],
+      ['another plugin', { plugin: 'other' }],
+      ['two_phase', { twoPhase: true }],
+      ['an earlier position', { confirmedFlushLsn: formatLsn(confirmedFlushLsn - 8n) }],
+    ])('again with %s', async (_name, change) => {
+      await look([at(confirmedFlushLsn + 8n, change)], 10, 1 << 20);
+      expect(lastNote()?.lost).toMatchObject([{ name: 's1', why: 'its files could not be read' }]);
+    });
+  });
+
   it('are at least named where they do not fit into the WAL', async () => {
     const snapshot = Buffer.concat([realSnapshot, randomBytes(2 << 20)]);
     snapshot.writeUInt32LE(snapshot.length, 12);

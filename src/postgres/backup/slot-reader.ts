@@ -1,0 +1,65 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Lsn } from '../../domain/lsn.ts';
+import { type DataDirectory, slotDirectory, snapshotPath } from '../files/data-directory.ts';
+import { isMissing } from '../files/durable-file.ts';
+import { checkSnapshotFile, parseSlotFile, withConfirmed, withoutSyncedMark } from '../files/slot-file.ts';
+import type { SlotRow } from '../sql/look.ts';
+import { positionOf } from './note-pace.ts';
+import type { SavedSlot } from './slot-backup.ts';
+
+const attempts = 5;
+
+export interface SlotReader {
+  /** The slot's state file at the position of `row`, and the matching snapshot. */
+  readonly read: (row: SlotRow, major: number) => Promise<SavedSlot>;
+  readonly forgetAllBut: (rows: readonly SlotRow[]) => void;
+}
+
+/** Reads a slot's files again only if more than its confirmed position has changed. */
+export function createSlotReader(directory: DataDirectory): SlotReader {
+  let known = new Map<string, { readonly description: string; readonly files: SavedSlot }>();
+  return {
+    read: async (row, major) => {
+      const [description, confirmed] = [descriptionOf(row), positionOf(row.confirmedFlushLsn)];
+      const before = known.get(row.name);
+      const isKnown = before?.description === description && areFilesOf(before.files, row, confirmed);
+      const files = isKnown ? before.files : await filesOf(directory, row.name, major);
+      known.set(row.name, { description, files });
+      const stateFile = withConfirmed(files.stateFile, major, confirmed);
+      if (stateFile === files.stateFile) return files;
+      return { ...files, stateFile, state: { ...files.state, confirmedFlushLsn: confirmed } };
+    },
+    forgetAllBut: (rows) => {
+      const names = new Set(rows.map(({ name }) => name));
+      known = new Map([...known].filter(([name]) => names.has(name)));
+    },
+  };
+}
+
+function descriptionOf({ database, plugin, twoPhase, twoPhaseAt, failover }: SlotRow): string {
+  return JSON.stringify([database, plugin, twoPhase, twoPhaseAt, failover]);
+}
+
+/** A slot that is behind its files is another one of the same name. A missing snapshot can still be written. */
+function areFilesOf({ state, snapshotFile }: SavedSlot, row: SlotRow, confirmed: Lsn): boolean {
+  const isSameStart = state.restartLsn === positionOf(row.restartLsn) && String(state.catalogXmin) === row.catalogXmin;
+  return isSameStart && state.confirmedFlushLsn <= confirmed && snapshotFile !== null;
+}
+
+async function filesOf(directory: DataDirectory, name: string, major: number): Promise<SavedSlot> {
+  const path = join(slotDirectory(directory, name), 'state');
+  for (let attempt = 0; attempt < attempts; attempt += 1) {
+    const before = parseSlotFile(await readFile(path), major);
+    const snapshotFile = await readFile(snapshotPath(directory, before.restartLsn)).catch((error: unknown) => {
+      if (isMissing(error)) return null;
+      throw error;
+    });
+    const stateFile = await readFile(path);
+    const state = parseSlotFile(stateFile, major);
+    if (state.restartLsn !== before.restartLsn) continue;
+    if (snapshotFile !== null) checkSnapshotFile(snapshotFile);
+    return { name, state, stateFile: withoutSyncedMark(stateFile, major), snapshotFile };
+  }
+  throw new Error('it advanced during every attempt to read it');
+}
