@@ -193,6 +193,8 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       checkOwner?.();
       keeper?.saw(row);
       advancer.saw(row);
+      // A copy is advanced from its own database, and a login costs the server more than an advance.
+      pool.keepOpen((settings.connectionLimit ?? row.connectionShare ?? 0) - connectionsOutsidePool);
       const timeline = primaryTimeline(row);
       const found = timeline === null ? await timelineOfStandby(row, signal) : { timeline };
       const queried = { ...serverLook(row, found.timeline, seen), ...found };

@@ -129,8 +129,8 @@ export interface LocalServerSettings {
   /** The agent writes the server's `primary_conninfo` (`ha: manage`); absent = it does not. */
   readonly isManaged?: boolean;
   readonly timeouts: ServerTimeouts;
-  /** For all connections to this server together; absent = `defaultConnectionLimit`. */
-  readonly connectionLimit?: number;
+  /** For all connections to this server together; absent or null = `defaultConnectionLimit`, or a standby's share. */
+  readonly connectionLimit?: number | null;
   readonly clock: Clock;
   /**
    * Receives the reason when the slots' positions could not be recorded for restores. Null = they are not recorded by

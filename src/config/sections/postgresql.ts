@@ -50,7 +50,8 @@ export interface PostgresConfig {
   readonly control: ControlSettings;
   /** How long the server may take to stop or to start. */
   readonly pgCtlTimeoutSeconds: number;
-  readonly connectionLimit: number;
+  /** Null = it is not set. */
+  readonly connectionLimit: number | null;
   /** The agent's own role: `authentication.superuser`. */
   readonly credentials: Credentials;
   /** The role that standbys stream with: `authentication.replication`; null = the agent's own. */
@@ -125,8 +126,9 @@ const shape = {
   passfile: optional(text('a file name'), null),
   pg_ctl_timeout: setting('seconds to wait for the server to start or stop', optional(integer(1, 86_400), 60)),
   connection_limit: setting(
-    'the maximum number of connections that the agent opens to this server',
-    optional(integer(leastConnectionLimit, 1_000), defaultConnectionLimit),
+    'the maximum number of connections that the agent opens to this server; unless it is set, a standby with room may keep more',
+    optional(integer(leastConnectionLimit, 1_000), null),
+    { fallback: defaultConnectionLimit },
   ),
   commands: commandsSection,
   // The program that promotes also sets these.
@@ -178,7 +180,7 @@ interface ReadSection {
   readonly proxy_address: HostPort | null;
   readonly passfile: string | null;
   readonly pg_ctl_timeout: number;
-  readonly connection_limit: number;
+  readonly connection_limit: number | null;
   readonly commands: ControlSettings | null;
 }
 

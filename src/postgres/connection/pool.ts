@@ -8,7 +8,7 @@ import { givenUp } from './trouble.ts';
 export interface PoolOptions {
   readonly clock: Clock;
   readonly connect: (database: string, signal: AbortSignal) => Promise<Connection>;
-  /** How many connections may be open, idle ones included, over all databases. */
+  /** How many connections may be open, over all databases. Idle ones count, unless `keepOpen` allows more. */
   readonly maxOpen: number;
   /** Kept open per database when nothing runs on them. */
   readonly maxIdle: number;
@@ -34,6 +34,8 @@ export interface Pool {
   ): Promise<Result>;
   /** Calls `connect` when there is room. The connection counts until the caller closes it. */
   admit(duration: Duration, connect: () => Promise<Connection>, signal: AbortSignal): Promise<Connection>;
+  /** Lets idle connections stay until this many are open, and closes those beyond. No more work runs at once for that. */
+  keepOpen(most: number): void;
   close(): Promise<void>;
 }
 
@@ -60,6 +62,7 @@ export function createPool(options: PoolOptions): Pool {
   const waiting = new Set<Waiter>();
   const busy: Record<Duration, number> = { short: 0, decoding: 0, lasting: 0 };
   const allBusy = (): number => busy.short + busy.decoding + busy.lasting;
+  let maxKept = maxOpen;
   let closed = false;
   let isServingDue = false;
 
@@ -84,7 +87,7 @@ export function createPool(options: PoolOptions): Pool {
     const own = idleFor(waiter);
     if (own !== undefined) return take(own);
     const [oldest] = idle;
-    if (oldest !== undefined && allBusy() + idle.length > maxOpen) await take(oldest).close();
+    if (oldest !== undefined && allBusy() + idle.length > maxKept) await take(oldest).close();
     return null;
   };
 
@@ -175,6 +178,10 @@ export function createPool(options: PoolOptions): Pool {
       const connection = await opened(duration, connect());
       let closing: Promise<void> | null = null;
       return { ...connection, close: () => (closing ??= connection.close().finally(() => release(duration))) };
+    },
+    keepOpen: (most) => {
+      maxKept = Math.max(maxOpen, most);
+      for (const entry of idle.slice(0, Math.max(0, allBusy() + idle.length - maxKept))) void take(entry).close();
     },
     close: async () => {
       closed = true;

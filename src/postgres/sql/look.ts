@@ -108,6 +108,7 @@ const lookRow = z.object({
       sinceWallMs: z.number().nullable(),
     }),
   ),
+  connectionShare: z.number().nullish(),
   checkpointerListens: z.boolean(),
   replaysOwnWal: z.boolean().optional(),
   oldestTransaction: z
@@ -241,6 +242,16 @@ function standbyReply(major: number): string {
         'atMs', ${since(12, major, 'pg_catalog.floor(extract(epoch FROM c.reply_time) * 1000)', 'NULL')}) END`;
 }
 
+/**
+ * How many connections the agent may keep on a standby: a quarter, while other clients use at most half. A role with a limit of
+ * its own gets no share.
+ */
+const connectionShare = `CASE WHEN in_recovery THEN (
+    SELECT CASE WHEN (SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_get_activity(NULL) a WHERE a.datid IS NOT NULL
+      AND a.application_name IS DISTINCT FROM pg_catalog.current_setting('application_name')) <= m.most / 2 THEN m.most / 4 END
+    FROM pg_catalog.pg_roles r, (SELECT pg_catalog.current_setting('max_connections')::int AS most) m
+    WHERE r.rolname = session_user AND r.rolconnlimit < 0) END`;
+
 /** Only a walsender's command shows the position that its consumer asked for. */
 const startPattern = '[[:space:]]LOGICAL[[:space:]]+([0-9A-Fa-f]+/[0-9A-Fa-f]+)';
 
@@ -346,6 +357,7 @@ SELECT (pg_catalog.json_build_object(
       'sinceWallMs', pg_catalog.floor(extract(epoch FROM c.backend_start) * 1000)))
     FROM pg_catalog.pg_stat_replication c
     LEFT JOIN pg_catalog.pg_replication_slots s ON s.active_pid = c.pid), '[]'),
+  'connectionShare', ${connectionShare},
   'checkpointerListens', coalesce((
     SELECT ${checkpointerListens(major)} FROM pg_catalog.pg_stat_activity a WHERE a.backend_type = 'checkpointer'), true),
   'oldestTransaction', CASE WHEN NOT in_recovery THEN (

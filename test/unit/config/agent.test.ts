@@ -106,7 +106,7 @@ describe("an agent's configuration", () => {
         dataDir: '/data',
         control: { kind: 'pg_ctl', binDir: null, logFile: null },
         pgCtlTimeoutSeconds: 60,
-        connectionLimit: 10,
+        connectionLimit: null,
         credentials: {
           user: 'postgres',
           password: null,

@@ -50,6 +50,26 @@ describe('connections for what may hang', () => {
     expect(await second).toBe('');
   });
 
+  test('stay open for more databases while that is allowed, but do no more work at once', async () => {
+    const { pool, opened } = poolOf({ maxOpen: 2, maxIdle: 1, idleMs: 1_000 });
+    pool.keepOpen(4);
+    const round = async (): Promise<void> => {
+      const running = ['a', 'b', 'c', 'd'].map((database) => pool.run(database, statement, never));
+      for (let wave = 0; wave < 2; wave += 1) {
+        await settled();
+        const ends = opened.flatMap(({ finish }) => finish.splice(0));
+        expect(ends).toHaveLength(2);
+        for (const end of ends) end();
+      }
+      await Promise.all(running);
+    };
+    await round();
+    await round();
+    expect(opened.map(({ open }) => open)).toEqual([true, true, true, true]);
+    pool.keepOpen(0);
+    expect(opened.filter(({ open }) => open)).toHaveLength(2);
+  });
+
   test('are used again, per database, and closed when idle for long', async () => {
     const { pool, opened, scheduler } = poolOf({ maxOpen: 4, maxIdle: 1, idleMs: 1_000 });
     const run = async (database: string): Promise<void> => {
