@@ -1,4 +1,5 @@
 import type { DrillRecords } from './last-drill.ts';
+import type { SenderCounts } from './senders.ts';
 import type { Lsn } from './lsn.ts';
 import type { PublicationCheck } from './publications.ts';
 import type { Slot } from './slot.ts';
@@ -151,6 +152,7 @@ export interface Glance {
   /** Logical slots from which a consumer can read, and the sum of what their consumers have confirmed. */
   readonly readableSlots: number;
   readonly confirmed: bigint;
+  readonly senders: SenderCounts;
 }
 
 /** Everything that one look at the local server shows. */

@@ -6,7 +6,7 @@ import { isExcluded, type SlotVerdict } from '../domain/slot.ts';
 import { writingPollMs } from '../domain/status-pace.ts';
 import { leasedTerm } from '../view/lead/lease.ts';
 import { isJustInterrupted } from '../view/lead/interruption.ts';
-import { awaitsReply } from '../view/lead/replies.ts';
+import { awaitsAbsentStandby, awaitsReply } from '../view/lead/replies.ts';
 import { untilTokenMs } from '../view/memory.ts';
 import { holdsLeader, membersWaiting, reportsPromptly } from '../view/select.ts';
 import type { LeadMemory, View } from '../view/view.ts';
@@ -24,7 +24,7 @@ const quietMs = 600;
 const emptyMs = 1_000;
 /** A short query between two looks finds new slots and a large amount of new WAL within this time. */
 const glanceMs = 500;
-/** The same where a full look is needed. A slot that is created under load must be on the standbys within a second. */
+/** The same for consumers and standbys. A slot that is created under load must be on the standbys within a second. */
 const loadedMs = 250;
 /** How long the agent looks quickly after a consumer's last movement. Most consumers confirm once a second, or rarely. */
 const quickForMs = 2_000;
@@ -46,9 +46,13 @@ export interface LookAgain {
   readonly atLatestMs: number;
   /**
    * Primary: how often a short query runs between two looks, for what can't wait. `followsConsumers`: a consumer that has moved
-   * also causes a look. Null = no such query.
+   * also causes a look. `followsStandbys`: so does a change among the walsenders, or unconfirmed WAL. Null = no such query.
    */
-  readonly glance: { readonly everyMs: number; readonly followsConsumers: boolean } | null;
+  readonly glance: {
+    readonly everyMs: number;
+    readonly followsConsumers: boolean;
+    readonly followsStandbys: boolean;
+  } | null;
 }
 
 /** An idle consumer confirms its position every ten seconds, without any new WAL. */
@@ -102,19 +106,29 @@ function nextLook(view: View): number | Pick<LookAgain, 'afterMs' | 'glance'> {
   return (currentStatus(view.consul.keys)?.extras?.logical.size ?? 0) > 0 ? quietMs : emptyMs;
 }
 
-/** `movedMs`: how late a consumer's movement is noticed while it can be published at once. */
+/** `movedMs`: how late a full look notices a consumer's movement while it can be published at once. */
 function whileWriting(view: View, movedMs: number): ReturnType<typeof nextLook> {
   const { memory, local } = view;
   const leftMs = untilTokenMs(view);
-  const everyMs = leftMs === 0 ? movedMs : loadedMs;
   // If commits or consumers wait for standbys, a dead standby must be noticed soon.
-  const isWaitedFor = memory.gate.slots !== null || local.look?.settings.synchronousStandbyNames !== '';
-  if (isWaitedFor || reportsPromptly(view) || view.consul.keys?.failover != null) return everyMs;
+  const followsStandbys =
+    memory.gate.slots !== null || local.look?.settings.synchronousStandbyNames !== '' || reportsPromptly(view);
+  if ((followsStandbys && !areStandbysSteady(view)) || view.consul.keys?.failover != null)
+    return leftMs === 0 ? movedMs : loadedMs;
   return {
     // The budget for writes counts from now, the next look from the last one. An earlier look could not be published.
     afterMs: leftMs === 0 ? writingPollMs : leftMs + view.nowMs - (local.lookedAtMs ?? view.nowMs),
-    glance: { everyMs: leftMs === 0 ? movedMs : glanceMs, followsConsumers: leftMs === 0 },
+    glance: {
+      everyMs: leftMs === 0 || followsStandbys ? loadedMs : glanceMs,
+      followsConsumers: leftMs === 0,
+      followsStandbys,
+    },
   };
+}
+
+/** Whether a short query would show every change of the standbys that the leader waits for. */
+function areStandbysSteady(view: View): boolean {
+  return isLeaderSettled(view) && !awaitsAbsentStandby(view.memory.lead.replies);
 }
 
 /**

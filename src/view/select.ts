@@ -1,6 +1,7 @@
 import { onceForEach, onceForLastTwo } from '../base/once.ts';
 import { isPausedUnder, timesUnder, type ClusterTimes } from '../cluster/config.ts';
 import { addressOf, currentStatus, isRunningPrimary } from '../cluster/members.ts';
+import { isSyncStandby } from '../cluster/sync.ts';
 import type { LogicalSlotReport, Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
@@ -28,10 +29,10 @@ export function timesOf({ config }: View): ClusterTimes {
 
 /**
  * In synchronous mode nobody can take over before the leader has seen a standby stream and catch up. So members look at their
- * servers and publish as soon as they can; in other modes they save looks and writes.
+ * servers and publish as soon as they can. In other modes, and once a standby is synchronous, they save looks and writes.
  */
 export function reportsPromptly(view: View): boolean {
-  return configOf(view)?.lead.synchronousMode === true;
+  return configOf(view)?.lead.synchronousMode === true && !isSyncStandby(view.consul.keys, view.self.name);
 }
 
 /** The newest look, only while the server answers. */

@@ -1,11 +1,13 @@
 import type { Clock } from '../base/clock.ts';
 import { parseConfigDocument } from '../domain/config-document.ts';
 import type { ConfigDecoder } from '../domain/config.ts';
+import { equal } from '../base/equal.ts';
 import { describeError } from '../base/errors.ts';
 import type { NotesOnDisk } from '../domain/disk.ts';
 import type { Ledger } from '../domain/local.ts';
 import { type Lsn, maxLsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
+import { senderCounts } from '../domain/senders.ts';
 import type { ServerLook } from '../domain/server.ts';
 import type { DeclaredSlot } from '../domain/slot.ts';
 import type { NewerFormat } from '../domain/stored-format.ts';
@@ -15,6 +17,7 @@ import type { Observation } from '../view/observation.ts';
 import { newsBytes } from '../view/confirmed.ts';
 import { logicalSlots } from '../view/select.ts';
 import { newerFilesNews } from './newer-files.ts';
+import type { Glancing } from './rhythm.ts';
 import { within } from './timeout.ts';
 
 /** An observation before it is known when it was made. */
@@ -131,17 +134,18 @@ async function checkFormats(
 export async function hasNews(
   { server, clock }: LocalPlace,
   since: ServerLook | null,
-  followsConsumers: boolean,
+  glancing: Glancing | null,
   stop: AbortSignal,
 ): Promise<boolean> {
   const asked = await answerOf(clock, stop, 'read the WAL position', (signal) => server.glance(signal));
   // If the question failed, a look shows what is wrong.
-  if (!asked.ok || since === null) return true;
-  const { currentLsn, readableSlots, confirmed } = asked.value;
+  if (!asked.ok || since === null || glancing === null) return true;
+  const { currentLsn, readableSlots, confirmed, senders } = asked.value;
+  if (glancing.followsStandbys && !equal(senders, { ...senderCounts(since.replication), behind: 0 })) return true;
   const known = logicalSlots(since).flatMap(({ confirmedFlushLsn }) => confirmedFlushLsn ?? []);
   const hasMoved = confirmed !== known.reduce((sum, position) => sum + position, 0n);
   const hasWritten = currentLsn - (since.currentLsn ?? 0n) >= newsBytes;
-  return hasWritten || readableSlots !== known.length || (followsConsumers && hasMoved);
+  return hasWritten || readableSlots !== known.length || (glancing.followsConsumers && hasMoved);
 }
 
 /** The notes beside the data, with the saved cluster configuration decoded. */

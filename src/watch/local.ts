@@ -74,7 +74,7 @@ async function look(
     const endListening = place.server.listenToWrites({ onWal, onSlots });
     rhythm.begin(endListening === null || onWal === null ? 'something' : 'nothing');
     const seen = await lookOnce(place, remembered, emit, stop);
-    while ((await rhythm.wait()) === 'glance') if (await hasNews(place, seen, rhythm.followsConsumers(), stop)) break;
+    while ((await rhythm.wait()) === 'glance') if (await hasNews(place, seen, rhythm.glancing(), stop)) break;
     endListening?.();
   }
 }

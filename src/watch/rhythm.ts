@@ -15,6 +15,8 @@ export interface Glancing {
   readonly everyMs: number;
   /** Whether it is a reason to look that a consumer has moved. */
   readonly followsConsumers: boolean;
+  /** The same if a walsender has changed its state, or a standby has WAL to confirm. */
+  readonly followsStandbys: boolean;
 }
 
 /** Whether the server has written anything since the last look began; `something` also if that cannot be detected. */
@@ -65,9 +67,8 @@ export class Rhythm {
     this.#lookedAtMs = null;
   }
 
-  /** Whether it is a reason for the next look that a consumer has moved since the last one. */
-  followsConsumers(): boolean {
-    return this.#pace.glance?.followsConsumers === true;
+  glancing(): Glancing | null {
+    return this.#pace.glance;
   }
 
   noteActivity(): void {

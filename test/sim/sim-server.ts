@@ -1,3 +1,4 @@
+import { senderCounts } from '../../src/domain/senders.ts';
 import type { Ledger, TimelineSwitch } from '../../src/domain/local.ts';
 import { type Lsn, minLsn } from '../../src/domain/lsn.ts';
 import { majorOf } from '../../src/domain/version.ts';
@@ -81,7 +82,7 @@ export function simServer(
           slot.type === 'logical' ? [slot.confirmed] : [],
         );
         const confirmed = readable.reduce((sum, position) => sum + position, 0n);
-        return { currentLsn: server.branch.end, readableSlots: readable.length, confirmed };
+        return { currentLsn: server.branch.end, readableSlots: readable.length, confirmed, senders: senderCounts([]) };
       }),
     // Its agents look often enough as it is.
     onLost: () => () => undefined,

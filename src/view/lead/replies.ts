@@ -16,7 +16,7 @@ const longestStepMs = 1_000;
 const falseAlarmMs = 15_000;
 const falseAlarmsKeptMs = 300_000;
 
-type Sample = Pick<Replies, 'replyAtWallMs' | 'flushed' | 'unconfirmedBytes'>;
+type Sample = Pick<Replies, 'replyAtWallMs' | 'flushed' | 'unconfirmedBytes' | 'isAbsent'>;
 
 /**
  * Tracks the replies of the leader's standbys. PostgreSQL shows a dead connection as `streaming` until `wal_sender_timeout`. Time
@@ -55,6 +55,11 @@ export function awaitsReply(replies: LeadMemory['replies']): boolean {
   return [...replies.values()].some(({ waitedMs, silentUntil }) => waitedMs > 0 && silentUntil === null);
 }
 
+/** Whether a standby has lost its connection, and is not yet known to be silent. */
+export function awaitsAbsentStandby(replies: LeadMemory['replies']): boolean {
+  return [...replies.values()].some(({ isAbsent, silentUntil }) => isAbsent === true && silentUntil === null);
+}
+
 /** The silent standbys, each with the bytes that it has not confirmed. */
 export function silentStandbys(replies: LeadMemory['replies']): ReadonlyMap<string, bigint> {
   const silent = [...replies].filter(([, { silentUntil }]) => silentUntil !== null);
@@ -78,7 +83,12 @@ function connected(look: ServerLook, name: string, slot: string | null): Sample 
 /** A standby without a connection can still get WAL from the archive, which its key shows. */
 function disconnected(look: ServerLook, member: Member, { replyAtWallMs, flushed: last }: Replies): Sample {
   const flushed = maxLsn(last, member.xlogLocation ?? 0n);
-  return { replyAtWallMs, flushed, unconfirmedBytes: maxLsn(furthestOf(look) ?? 0n, flushed) - flushed };
+  return {
+    replyAtWallMs,
+    flushed,
+    unconfirmedBytes: maxLsn(furthestOf(look) ?? 0n, flushed) - flushed,
+    isAbsent: true,
+  };
 }
 
 function withSample(before: Replies | undefined, sample: Sample, nowMs: number): Replies {

@@ -7,6 +7,8 @@ export interface Replies {
   readonly replyAtWallMs: number | null;
   readonly flushed: Lsn;
   readonly unconfirmedBytes: bigint;
+  /** It had no connection at the last poll. */
+  readonly isAbsent?: true;
   readonly polledAtMs: number;
   /** For how long polls have shown unconfirmed WAL and no reply. */
   readonly waitedMs: number;

@@ -96,6 +96,21 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
     await primary.query(`select pg_drop_replication_slot('asked')`);
   });
 
+  test('between two looks, shows the walsenders and a standby that has WAL to confirm', async () => {
+    const server = connect(primary);
+    const senders = async () => (await server.glance(AbortSignal.timeout(5_000))).senders;
+    const steady = { all: 1, streaming: 1, synchronous: 0, behind: 0 };
+    await expect.poll(senders, { timeout: 30_000 }).toEqual(steady);
+    const [receiver] = await standby.query<{ pid: number }>('select pid from pg_stat_wal_receiver');
+    process.kill(receiver!.pid, 'SIGSTOP');
+    try {
+      await primary.query('checkpoint');
+      await expect.poll(senders, { timeout: 30_000 }).toEqual({ ...steady, behind: 1 });
+    } finally {
+      process.kill(receiver!.pid, 'SIGCONT');
+    }
+  });
+
   test('shows a primary with its slots, its clients and what the role may', async () => {
     await primary.query(`select pg_create_logical_replication_slot('seen', 'test_decoding')`);
     const look = await lookUntil(connect(primary), (seen) => seen.replication.length === 1 && seen);

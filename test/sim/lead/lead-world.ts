@@ -1,3 +1,4 @@
+import { senderCounts } from '../../../src/domain/senders.ts';
 import { NEVER, Subject } from 'rxjs';
 import type { AgentPorts } from '../../../src/agent.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
@@ -22,7 +23,7 @@ import { FreezableConsul } from './frozen-consul.ts';
 import { Host } from './host.ts';
 import { LeadCluster } from './lead-cluster.ts';
 import { configJson, type LeadScopeConfig, someConfig } from './lead-config.ts';
-import { withClients } from './lead-look.ts';
+import { clientsOf, withClients } from './lead-look.ts';
 import { LeadSlots, type SlotWitness } from './lead-slots.ts';
 import { type Pair, Pairs } from './pairs.ts';
 import { type LifelineMode, SimLifelines } from './sim-lifeline.ts';
@@ -394,6 +395,11 @@ export class LeadWorld {
         const look = await port.look(signal);
         requireOpen();
         return withClients(look, host, this.cluster);
+      },
+      glance: async (signal) => {
+        const glance = await port.glance(signal);
+        requireOpen();
+        return { ...glance, senders: senderCounts(clientsOf(host, this.cluster)) };
       },
       readLedger: () => Promise.resolve(ledgerOf(host)),
     };

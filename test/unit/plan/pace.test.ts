@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { lookAgain, standsForMs } from '../../../src/plan/pace.ts';
 import type { View } from '../../../src/view/view.ts';
 import { unknownSlot } from '../../../src/view/slots/slot-memory.ts';
@@ -54,7 +54,7 @@ test('a primary that writes is looked at as often as positions can be published,
   });
   const moving = { movedAtMs: primary.nowMs };
   expect(lookAgain(writing(3), 0)).toMatchObject({ afterMs: 2_000, glance: { everyMs: 250, followsConsumers: true } });
-  expect(lookAgain(writing(3, moving), 0)).toMatchObject({ afterMs: 2_000, glance: { everyMs: 50 } });
+  expect(lookAgain(writing(3, moving), 0)).toMatchObject({ afterMs: 2_000, glance: { everyMs: 250 } });
   // What cannot be published yet is no reason to look.
   const spent = writing(-0.4, moving);
   const local = { ...spent.local, lookedAtMs: spent.nowMs - 30 };
@@ -81,14 +81,49 @@ test('a standby that is where it should be is looked at seldom, also while it re
   expect(at(optime, { slots: new Map([['orders', { ...unknownSlot, lastAdvance: short }]]) })).toBe(1_000);
 });
 
-test('a primary whose commits wait for a standby is looked at often: one that is gone keeps them waiting', () => {
+describe('a primary whose commits wait for a standby', () => {
   const primary = withSettings('alpha', { synchronousStandbyNames: 'beta' });
   const writing = { ...primary, memory: { ...primary.memory, walMovedAtMs: primary.nowMs } };
-  expect(lookAgain(writing, 0)).toMatchObject({ afterMs: 250, glance: null });
-  // Until one of them is synchronous nobody could take over.
-  const config = leadConfig({ synchronousMode: true });
-  const alone = { ...aView('alpha', { config }), memory: writing.memory };
-  expect(lookAgain(alone, 0)).toMatchObject({ afterMs: 250, glance: null });
+  const withLead = (over: Partial<View['memory']['lead']>): View => ({
+    ...writing,
+    memory: { ...writing.memory, lead: { ...writing.memory.lead, ...over } },
+  });
+  const watched = { everyMs: 250, followsStandbys: true };
+
+  test('is asked for its walsenders, also while positions cannot be published', () => {
+    expect(lookAgain(writing, 0)).toMatchObject({ afterMs: 2_000, glance: watched });
+    const statusBudget = { tokens: 0, atMs: primary.nowMs };
+    expect(lookAgain({ ...writing, memory: { ...writing.memory, statusBudget } }, 0).glance).toMatchObject(watched);
+  });
+
+  test('is asked for them before one is synchronous, because nobody could take over until then', () => {
+    const alone = { ...aView('alpha', { config: leadConfig({ synchronousMode: true }) }), memory: writing.memory };
+    expect(lookAgain(alone, 0).glance).toMatchObject(watched);
+  });
+
+  test('is looked at often while a standby catches up', () => {
+    const synchronous = new Map([['beta', 0x5000n]]);
+    expect(lookAgain(withLead({ synchronous }), 0)).toMatchObject({ afterMs: 250, glance: null });
+  });
+
+  test('is looked at often while a standby has no walsender, until it counts as silent', () => {
+    const absent = {
+      ...{ replyAtWallMs: 1, flushed: 0x5000n, unconfirmedBytes: 0n, isAbsent: true as const },
+      ...{ polledAtMs: nowMs, waitedMs: 0, silentUntil: null, falseAlarmsAtMs: [] },
+    };
+    expect(lookAgain(withLead({ replies: new Map([['beta', absent]]) }), 0)).toMatchObject({
+      afterMs: 250,
+      glance: null,
+    });
+    const silent = new Map([['beta', { ...absent, silentUntil: 0x6000n }]]);
+    expect(lookAgain(withLead({ replies: silent }), 0).glance).toMatchObject(watched);
+  });
+});
+
+test('a standby that is synchronous is looked at as seldom as in asynchronous mode', () => {
+  const view = withLook('beta', { replayedLsn: 0x5000n }, { config: leadConfig({ synchronousMode: true }) });
+  const keys = { ...view.consul.keys!, sync: aKey({ leader: 'alpha', standbys: ['beta'] }) };
+  expect(lookAgain({ ...view, consul: { ...view.consul, keys } }, 0).afterMs).toBe(5_000);
 });
 
 test('a standby keeps its position current while a Patroni may ask for it', () => {

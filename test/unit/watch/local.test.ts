@@ -2,6 +2,7 @@ import { BehaviorSubject, NEVER, type Observable, Subject, Subscription, map } f
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { Ledger } from '../../../src/domain/local.ts';
+import { senderCounts } from '../../../src/domain/senders.ts';
 import type { Glance, ServerLook } from '../../../src/domain/server.ts';
 import { LedgerError, type LocalServer, ServerError, type WriteListener } from '../../../src/postgres/port.ts';
 import type { Observation } from '../../../src/view/observation.ts';
@@ -123,27 +124,32 @@ describe('watching the local server', () => {
     expect(looks()).toBe(3);
   });
 
+  const noSenders = senderCounts([]);
   test.each<[string, Partial<Glance>, boolean, number]>([
     ['nothing new', {}, true, 1],
     ['a consumer that has moved', { confirmed: 0x51n }, true, 2],
     ['a consumer that has moved, which can wait', { confirmed: 0x51n }, false, 1],
     ['a new slot', { readableSlots: 2 }, false, 2],
     ['much WAL', { currentLsn: 0x100n + 4n * 1024n * 1024n }, false, 2],
-  ])(
-    'between two looks a primary is asked, and with %s looked at in time',
-    async (_what, told, followsConsumers, looks) => {
-      const seen = aPrimaryLook({ currentLsn: 0x100n, slots: [aLogicalSlot({ confirmedFlushLsn: 0x50n })] });
-      const glance = () => Promise.resolve({ currentLsn: 0x100n, readableSlots: 1, confirmed: 0x50n, ...told });
-      const pace = { afterMs: 1_000, atLatestMs: 1_000, glance: { everyMs: 250, followsConsumers } };
-      const { kinds } = watch(serverThat({ look: () => Promise.resolve(seen), glance }), new BehaviorSubject(pace));
-      await pass(249);
-      expect(kinds().filter((kind) => kind === 'look')).toHaveLength(1);
-      await pass(1);
-      expect(kinds().filter((kind) => kind === 'look')).toHaveLength(looks);
-      await pass(750);
-      expect(kinds().filter((kind) => kind === 'look').length).toBeGreaterThan(1);
-    },
-  );
+    ['a new walsender', { senders: { ...noSenders, all: 1 } }, true, 2],
+    ['another number of synchronous standbys', { senders: { ...noSenders, synchronous: 1 } }, true, 2],
+    ['a standby that has WAL to confirm', { senders: { ...noSenders, behind: 1 } }, true, 2],
+    ['such a standby that nobody waits for', { senders: { ...noSenders, behind: 1 } }, false, 1],
+  ])('between two looks a primary is asked, and with %s looked at in time', async (_what, told, follows, looks) => {
+    const slots = [aLogicalSlot({ confirmedFlushLsn: 0x50n })];
+    const seen = aPrimaryLook({ currentLsn: 0x100n, slots, replication: [] });
+    const glance = () =>
+      Promise.resolve({ currentLsn: 0x100n, readableSlots: 1, confirmed: 0x50n, senders: noSenders, ...told });
+    const glancing = { everyMs: 250, followsConsumers: follows, followsStandbys: follows };
+    const pace = { afterMs: 1_000, atLatestMs: 1_000, glance: glancing };
+    const { kinds } = watch(serverThat({ look: () => Promise.resolve(seen), glance }), new BehaviorSubject(pace));
+    await pass(249);
+    expect(kinds().filter((kind) => kind === 'look')).toHaveLength(1);
+    await pass(1);
+    expect(kinds().filter((kind) => kind === 'look')).toHaveLength(looks);
+    await pass(750);
+    expect(kinds().filter((kind) => kind === 'look').length).toBeGreaterThan(1);
+  });
 
   test('looks at once when slots are made or dropped, but not all the time', async () => {
     let makeSlot = (): void => undefined;
