@@ -1,25 +1,22 @@
-# One member of the cluster: PostgreSQL with its tools, and the agent beside it. The agent stops and starts the server for
-# a file copy, so both live in one container.
+# One member of the cluster: PostgreSQL and its agent. The agent starts and stops the server, so both are in one container.
 ARG NODE_IMAGE=node:20-bookworm-slim
-ARG POSTGRES_IMAGE=postgres:15-bookworm
+ARG POSTGRES_IMAGE=postgres:18-bookworm
 
 FROM ${NODE_IMAGE} AS build
 WORKDIR /slotkeeper
-COPY package.json package-lock.json .npmrc ./
-RUN npm ci --ignore-scripts --no-audit --no-fund
-COPY tsconfig.json tsconfig.build.json ./
+COPY package.json package-lock.json .npmrc tsconfig.json tsconfig.build.json ./
 COPY src ./src
 COPY scripts ./scripts
-RUN node scripts/bootstrap.js build && npm prune --omit=dev
-
-FROM ${NODE_IMAGE} AS node
+# The build installs the development dependencies, which the second step replaces.
+RUN npm run build && npm ci --omit=dev --ignore-scripts
 
 FROM ${POSTGRES_IMAGE}
-COPY --from=node /usr/local/bin/node /usr/local/bin/node
+COPY --from=build /usr/local/bin/node /usr/local/bin/node
 COPY --from=build /slotkeeper/package.json /opt/slotkeeper/package.json
 COPY --from=build /slotkeeper/node_modules /opt/slotkeeper/node_modules
 COPY --from=build /slotkeeper/dist /opt/slotkeeper/dist
-COPY compose/slotkeeper compose/member /usr/local/bin/
-RUN chmod 755 /usr/local/bin/slotkeeper /usr/local/bin/member
+COPY compose/slotkeeper compose/member compose/client compose/consumer /usr/local/bin/
+RUN cd /usr/local/bin && chmod 755 slotkeeper member client consumer
+ENV PATRONICTL_CONFIG_FILE=/etc/slotkeeper.yml
 EXPOSE 5432 8008
 ENTRYPOINT ["member"]
