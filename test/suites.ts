@@ -132,6 +132,15 @@ export const suites: Readonly<Record<string, Suite>> = {
     ci: all,
     timeoutMinutes: 10,
   },
+  containers: {
+    about: 'the Compose cluster, and the image as a sidecar (Docker, or root)',
+    folder: 'suites/containers',
+    ci: all,
+    timeoutMinutes: 15,
+    needs: ['iproute2', 'iptables'],
+    alsoNeeds: ['debootstrap', 'python3-pip'],
+    packages: ['deb'],
+  },
   packages: {
     about: 'the .deb and the .rpm in fresh roots (root)',
     folder: 'suites/packages',

@@ -56,10 +56,23 @@ jobs:
           - differential drill events majors
           - firstday cases patroni adoption
           - consumers backups upgrade page install
-          - packages hosts docs
+          - packages hosts containers docs
     container: *debian
     steps:
       - *checkout
       - *trust
       - *micromamba
       - run: npm run release-check -- ${{ matrix.suites }}
+
+  # Outside a container, so that the suite uses the runner's engine and pulls the real base images.
+  containers:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - *checkout
+      - *micromamba
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - run: npm test -- containers

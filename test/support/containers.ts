@@ -46,7 +46,7 @@ export async function startContainer(
   }
 }
 
-function mayHaveDocker(): boolean {
+export function mayHaveDocker(): boolean {
   const { DOCKER_HOST: host, XDG_RUNTIME_DIR: runtime } = process.env;
   const sockets = ['/var/run/docker.sock', join(homedir(), '.docker', 'run', 'docker.sock')];
   if (runtime !== undefined) sockets.push(join(runtime, 'docker.sock'));

@@ -15,7 +15,7 @@ const healths = ['ok', 'warning', 'critical', 'unknown'];
 const looks: Readonly<Record<string, string>> = { good: 'ok', poor: 'warning', bad: 'critical' };
 
 /** The keys of the agents, which beside Patroni are not the scope's own. */
-export async function agentKeys({ client, keys: own }: SandboxCluster): Promise<ClusterKeys> {
+export async function agentKeys({ client, keys: own }: Pick<SandboxCluster, 'client' | 'keys'>): Promise<ClusterKeys> {
   const beside = scopeKeys('', own.prefix, 'beside_patroni');
   const read = await client.readPrefix(own.prefix, {
     index: 0,
