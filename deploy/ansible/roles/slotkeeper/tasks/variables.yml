@@ -24,7 +24,7 @@
   rescue:
     - name: Refuse an undefined variable
       vars:
-        missing: "{{ ansible_failed_result.msg | default('') | regex_findall('''(\\w+)'' is undefined') | unique }}"
+        missing: "{{ ansible_failed_result.msg | default('') | regex_findall('([A-Za-z0-9_]+). is undefined') | unique }}"
       ansible.builtin.fail:
         msg: >-
           slotkeeper_config, slotkeeper_cluster_config or slotkeeper_slots has an invalid template
