@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import process from 'node:process';
 import { gzipSync } from 'node:zlib';
+import { run } from '../../test/sandbox/run.ts';
 import { kibibytesBelow, put } from './tree.ts';
 
 export interface DebianPackage {
@@ -35,6 +36,8 @@ see /usr/lib/slotkeeper/LICENSE.node, and each library's directory in
 export async function addDebianFiles(tree: string, about: DebianPackage): Promise<void> {
   for (const [name, [path, mode]] of Object.entries(places))
     await put(tree, path, await readFile(new URL(`deb/${name}`, import.meta.url)), mode);
+  // Debian does not allow these leftovers of a library's repository.
+  await run('find', [tree, '(', '-name', '.npmignore', '-o', '-name', '.gitattributes', ')', '-delete']);
   const licence = await readFile(new URL('../../LICENSE', import.meta.url), 'utf8');
   await put(tree, 'usr/share/doc/slotkeeper/copyright', `${licence}\n${otherLicences}`);
   await put(tree, 'usr/share/doc/slotkeeper/changelog.gz', gzipSync(changelog(about.version), { level: 9 }));
