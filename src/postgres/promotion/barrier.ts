@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
+import type { SkipWarning } from '../../domain/wal-skip.ts';
 import { bounded } from '../../process/bounded.ts';
 import { childrenOf, commandLineOf, isAlive, type ProcessIdentity, usageOf } from '../../process/process-table.ts';
 import { signal as send, untilGone } from '../../process/signals.ts';
@@ -13,6 +14,7 @@ import { backendPid, sparedSessions } from '../sql/promotion.ts';
 import { isInRecovery } from '../sql/recovery-state.ts';
 import { watchedSession } from './blocked-session.ts';
 import { type Guard, resume, startGuard } from './suspension.ts';
+import { stoppedWrappers } from './wrappers.ts';
 import { isAuxiliary, WriterHold } from './writer-hold.ts';
 
 export interface Standby {
@@ -22,6 +24,7 @@ export interface Standby {
   readonly connection: Connection;
   /** Whether Patroni may be the one that promotes. */
   readonly hasPatroni?: boolean;
+  readonly warn?: SkipWarning | undefined;
 }
 
 /** While it is up, no client or background worker can run anything on the server once recovery has ended. */
@@ -83,11 +86,13 @@ export async function raiseBarrier(standby: Standby, signal: AbortSignal): Promi
   const hold = new WriterHold(guard, postmaster);
   let isLifted = false;
   const lift = async (): Promise<void> => {
+    const isFirst = !isLifted;
     isLifted = true;
     try {
       hold.releaseSessions();
     } finally {
-      await guard.end();
+      const stopped = await guard.end();
+      if (isFirst && stopped.length > 0) standby.warn?.(stoppedWrappers(stopped));
     }
   };
   try {

@@ -15,6 +15,7 @@ import {
 import { signal } from '../../process/signals.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { writeSynced } from '../files/durable-file.ts';
+import { resumeWrappers, wrappersOf } from './wrappers.ts';
 
 const guardName = 'slotkeeper-barrier';
 /** Names the postmaster whose processes may be suspended, for the case that the guard is killed together with its parent. */
@@ -27,7 +28,7 @@ const silenceSeconds = 10;
  * The guard sends every SIGSTOP itself, so nothing is ever suspended without a process that will resume it. It reads lines of
  * `pid:start` and answers each with the processes that it may not signal. It resumes all of them when its input ends or falls
  * silent, that is, when its parent has finished, died or hangs. Before each signal it compares the start time, which is the
- * 20th field after the program's name.
+ * 20th field after the program's name. Last it resumes the wrappers that have stopped with the postmaster.
  */
 const guardScript = `trap : HUP INT QUIT TERM PIPE
 same() { read -r stat < "/proc/\${1%:*}/stat" && set -- "\${1#*:}" \${stat##*) } && [ "\${21}" = "$1" ]; }
@@ -41,14 +42,18 @@ while line=$(exec timeout ${silenceSeconds} sh -c 'read -r line && echo "$line"'
   [ -z "$line" ] || echo $refused
 done
 for each in $held; do same "$each" && kill -CONT "\${each%:*}"; done
+[ "$held" = ' ' ] || for each in $wrappers; do
+  same "$each" || break
+  case \${stat##*) } in T*) kill -CONT "\${each%:*}" ;; *) break ;; esac
+done
 [ "$held" = ' ' ] || rm -f -- "$1"`;
 
 /** Suspends processes of one server. */
 export interface Guard {
   /** Resolves once each has been sent SIGSTOP. Throws if that is not permitted, or the guard has ended. One call at a time. */
   readonly suspend: (processes: readonly ProcessIdentity[]) => Promise<void>;
-  /** Resumes them all. May be called repeatedly. */
-  readonly end: () => Promise<void>;
+  /** Resumes them all. Resolves to the wrappers that this user may not resume. May be called repeatedly. */
+  readonly end: () => Promise<readonly ProcessIdentity[]>;
 }
 
 /** The kernel discards a SIGSTOP for the first process of the sender's own PID namespace, and reports success. */
@@ -65,10 +70,11 @@ export async function startGuard(directory: DataDirectory, postmaster: ProcessId
   // This guard will remove the mark, and resume only what it has suspended itself.
   await resumeAbandoned(directory.root, postmaster);
   const mark = join(directory.root, markName);
+  const wrappers = wrappersOf(postmaster);
   const guard = spawn('/bin/sh', ['-c', guardScript, guardName, mark, String(postmaster.pid)], {
     detached: true,
     cwd: '/',
-    env: { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? '/usr/local/bin'}` },
+    env: { PATH: `/usr/bin:/bin:${process.env['PATH'] ?? '/usr/local/bin'}`, wrappers: lineOf(wrappers) },
     stdio: ['pipe', 'pipe', 'ignore'],
   });
   const ended = new Promise<void>((resolve) => guard.once('exit', () => resolve()).once('error', () => resolve()));
@@ -76,15 +82,17 @@ export async function startGuard(directory: DataDirectory, postmaster: ProcessId
   guard.stdin.on('error', () => undefined);
   const answers = createInterface({ input: guard.stdout })[Symbol.asyncIterator]();
   const beats = setInterval(() => guard.stdin.write('\n'), beatMs);
-  const end = async (): Promise<void> => {
+  const end = async (): Promise<readonly ProcessIdentity[]> => {
     clearInterval(beats);
     guard.stdin.end();
     await ended;
     await resumeAbandoned(directory.root, postmaster);
+    // A wrapper would resume a postmaster that another guard holds.
+    return isSuspended(postmaster) ? [] : resumeWrappers(wrappers);
   };
   const suspend = async (processes: readonly ProcessIdentity[]): Promise<void> => {
     if (processes.length === 0) return;
-    guard.stdin.write(`${processes.map(({ pid, startedTicks }) => `${pid}:${startedTicks}`).join(' ')}\n`);
+    guard.stdin.write(`${lineOf(processes)}\n`);
     const answer = await Promise.race([answers.next(), ended.then(() => null)]);
     if (answer === null || answer.done === true) throw new Error('the guard process has ended');
     if (answer.value !== '') throw new Error(`no permission to suspend process ${answer.value}`);
@@ -99,6 +107,10 @@ export async function startGuard(directory: DataDirectory, postmaster: ProcessId
     await end();
     throw error;
   }
+}
+
+function lineOf(processes: readonly ProcessIdentity[]): string {
+  return processes.map(({ pid, startedTicks }) => `${pid}:${startedTicks}`).join(' ');
 }
 
 export function resume(processes: readonly ProcessIdentity[]): void {
@@ -128,6 +140,7 @@ export async function resumeAbandoned(root: string, postmaster: ProcessIdentity)
   if ((await readFile(mark, 'utf8').catch(() => null)) !== markOf(postmaster)) return;
   if (guardsOf(postmaster).length > 0) return;
   resume([postmaster, ...childrenOf(postmaster)]);
+  await resumeWrappers(wrappersOf(postmaster));
   await rm(mark, { force: true });
 }
 
