@@ -34,6 +34,8 @@ export interface CopiedSlot {
   readonly restartLsn: Lsn;
   /** `none` = the primary has no snapshot there either, so decoding there would start the same way (FACTS 2). */
   readonly snapshot: 'copied' | 'none';
+  /** The server was started before all rewrite mappings were in place. */
+  readonly mayLackMappings?: true;
 }
 
 export interface CopyResult {

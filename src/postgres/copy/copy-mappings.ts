@@ -12,34 +12,50 @@ import type { WalOnDisk } from '../wal/copy-wal.ts';
 const folderName = 'mappings.d';
 
 /** The files cannot go to their place yet: the standby would delete them when it stops. */
-export async function stageMappings(directory: DataDirectory, parts: readonly MappingPart[]): Promise<void> {
+export async function stageMappings(
+  directory: DataDirectory,
+  parts: readonly MappingPart[],
+  signal?: AbortSignal,
+): Promise<void> {
   const staged = join(stagingOf(directory), folderName);
   const owner = await ownershipOf(directory);
   await makeDirectory(staged, owner);
-  await writeMappings(staged, parts, owner);
+  await writeMappings(staged, parts, owner, signal);
 }
+
+/** `unfinished`: the time was up. `unreadable`: the WAL does not have them all. */
+export type PlacedMappings =
+  { readonly kind: 'complete' | 'unfinished' } | { readonly kind: 'unreadable'; readonly why: string };
 
 /**
  * While the server is down: places the staged parts, which cover the WAL up to `replayedLsn`, and adds those that were replayed
- * since. Returns why the mappings are incomplete; null = they are complete.
+ * since. Catalog rewrites can produce any number of files, so this ends after `withinMs`.
  */
 export async function placeMappings(
   directory: DataDirectory,
   parts: readonly MappingPart[],
   { replayedLsn, walSegmentBytes }: Omit<WalOnDisk, 'walFiles'>,
-): Promise<string | null> {
+  withinMs: number,
+): Promise<PlacedMappings> {
+  const limit = AbortSignal.timeout(withinMs);
   const staged = join(stagingOf(directory), folderName);
   const present = new Set(await readdir(directory.mappings));
-  for (const name of await readdir(staged))
-    if (!present.has(name)) await renameOwned(join(staged, name), join(directory.mappings, name));
-  await syncDirectory(directory.mappings);
-  // An existing file may have earlier parts that an older slot needs.
-  await writeMappings(
-    directory.mappings,
-    parts.filter(({ file }) => present.has(file)),
-    await ownershipOf(directory),
-  );
-  const from = replayedLsn ?? 0n;
-  const rest = { starts: [from], until: await redoPositionIn(directory), segmentBytes: walSegmentBytes };
-  return (await rebuildMappings(directory, rest))(from);
+  try {
+    for (const name of await readdir(staged)) {
+      limit.throwIfAborted();
+      if (!present.has(name)) await renameOwned(join(staged, name), join(directory.mappings, name));
+    }
+    // An existing file may have earlier parts that an older slot needs.
+    const shared = parts.filter(({ file }) => present.has(file));
+    await writeMappings(directory.mappings, shared, await ownershipOf(directory), limit);
+    const from = replayedLsn ?? 0n;
+    const rest = { starts: [from], until: await redoPositionIn(directory), segmentBytes: walSegmentBytes };
+    const why = (await rebuildMappings(directory, rest, limit))(from);
+    return why === null ? { kind: 'complete' } : { kind: 'unreadable', why };
+  } catch (error) {
+    if (error !== limit.reason) throw error;
+    return { kind: 'unfinished' };
+  } finally {
+    await syncDirectory(directory.mappings);
+  }
 }

@@ -128,14 +128,18 @@ export async function readIntent(directory: DataDirectory, member: string): Prom
   }
 }
 
-/** Which copies of the intent are in place. Those that were moved there are no longer in the staging folder. */
+/**
+ * Which copies of the intent are in place. Those that were moved there are no longer in the staging folder. Nothing records
+ * whether their mappings were finished.
+ */
 export async function placedSlots(directory: DataDirectory, intent: CopyIntent): Promise<readonly PlacedSlot[]> {
   const placed: PlacedSlot[] = [];
   for (const { name, restartLsn } of intent.copies) {
     const position = parseLsn(restartLsn);
     const isStaged = await exists(join(stagingOf(directory), name, stateName));
     const isThere = await exists(join(slotDirectory(directory, name), stateName));
-    if (position !== undefined && !isStaged && isThere) placed.push({ name, restartLsn: position });
+    if (position !== undefined && !isStaged && isThere)
+      placed.push({ name, restartLsn: position, mayLackMappings: true });
   }
   return placed;
 }

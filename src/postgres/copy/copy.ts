@@ -3,7 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import type { CopyResult } from '../../domain/local.ts';
 import type { ServerControl } from '../control/control.ts';
 import { keepWal, restoreKeptWal } from './copy-kept-wal.ts';
-import { placeMappings, stageMappings } from './copy-mappings.ts';
+import { type PlacedMappings, placeMappings, stageMappings } from './copy-mappings.ts';
 import { type FetchedWal, type WalOnDisk, hasWal } from '../wal/copy-wal.ts';
 import type { FetchedSlot, SkippedSlot } from './copy-source.ts';
 import {
@@ -38,6 +38,8 @@ export interface CopyPlace {
   readonly control: ServerControl;
   readonly clock: Clock;
   readonly isManaged: boolean;
+  /** How long the server stays down for rewrite mappings. The agent's check adds the rest once it runs again (S2.16.2). */
+  readonly mappingsWithinMs: number;
   /** Resolves when the server accepts connections, or when it runs but has not accepted them in time; throws when it is down. */
   readonly untilReady: () => Promise<void>;
 }
@@ -60,27 +62,27 @@ export interface CopyStep {
   readonly name: string;
   /** Whether the copy may be aborted before this step. False once the server is down. */
   readonly mayBeGivenUp: boolean;
-  readonly run: () => Promise<void>;
+  readonly run: (signal?: AbortSignal) => Promise<void>;
 }
 
 interface Progress {
   readonly placed: Set<string>;
   readonly skipped: SkippedSlot[];
   stoppedAtMs: number | null;
+  mappings: PlacedMappings;
 }
 
 /** The steps up to the point where the server can be started again, in order. */
 export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress = newProgress()): readonly CopyStep[] {
   const { directory } = place;
   const intent = copyIntent(place.member, work.slots, work.remove);
-  let mappingsLacking: string | null = null;
   return [
     {
       name: 'stage',
       mayBeGivenUp: true,
-      run: async () => {
+      run: async (signal) => {
         await stage(directory, work.slots, work.wal, await ownershipOf(directory));
-        await stageMappings(directory, work.mappings);
+        await stageMappings(directory, work.mappings, signal);
       },
     },
     {
@@ -125,7 +127,7 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
       mayBeGivenUp: false,
       run: whileDown(directory, async () => {
         await placeSnapshots(directory);
-        mappingsLacking = await placeMappings(directory, work.mappings, work.target);
+        progress.mappings = await placeMappings(directory, work.mappings, work.target, place.mappingsWithinMs);
       }),
     },
     ...work.slots.map((slot): CopyStep => ({
@@ -134,6 +136,8 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
       run: whileDown(directory, async () => {
         // A standby removes or recycles WAL once more when it stops, and may have written over the kept files.
         const walFiles = await walFileSuffixes(directory);
+        const { mappings } = progress;
+        const mappingsLacking = mappings.kind === 'unreadable' ? mappings.why : null;
         const why = hasWal(slot.state.restartLsn, { ...work.target, walFiles })
           ? mappingsLacking
           : 'the WAL at its restart position was removed when this server stopped';
@@ -141,6 +145,8 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
           progress.skipped.push({ name: slot.name, why });
           return;
         }
+        // In its predecessor's directory the slot would have that one's identity, and so its proof of complete mappings.
+        if (mappings.kind === 'unfinished') await removeSlot(directory, slot.name);
         await placeSlot(directory, slot.name);
         progress.placed.add(slot.name);
       }),
@@ -164,7 +170,7 @@ export async function runCopy(place: CopyPlace, work: CopyWork, signal: AbortSig
   try {
     for (const step of copySteps(place, work, progress)) {
       if (step.mayBeGivenUp) signal.throwIfAborted();
-      await step.run();
+      await step.run(signal);
     }
   } catch (error) {
     await giveUp(place, progress, error);
@@ -177,6 +183,7 @@ export async function runCopy(place: CopyPlace, work: CopyWork, signal: AbortSig
         name,
         restartLsn: state.restartLsn,
         snapshot: snapshotFile === null ? 'none' : 'copied',
+        ...(progress.mappings.kind === 'complete' ? {} : { mayLackMappings: true }),
       })),
     skipped: progress.skipped,
     downMs: Math.round(place.clock.monotonicMs() - (progress.stoppedAtMs ?? place.clock.monotonicMs())),
@@ -184,7 +191,7 @@ export async function runCopy(place: CopyPlace, work: CopyWork, signal: AbortSig
 }
 
 /**
- * Starts the server that an earlier agent stopped. The slots that agent put in place are complete, and stay if the
+ * Starts the server that an earlier agent stopped. The slots that agent put in place stay if the
  * server starts with them. The intent, which lists them, stays until they are in the ledger.
  */
 export async function finishInterrupted(place: CopyPlace): Promise<void> {
@@ -272,5 +279,5 @@ function whileDown(directory: DataDirectory, work: () => Promise<void>): () => P
 }
 
 function newProgress(): Progress {
-  return { placed: new Set(), skipped: [], stoppedAtMs: null };
+  return { placed: new Set(), skipped: [], stoppedAtMs: null, mappings: { kind: 'unfinished' } };
 }

@@ -127,6 +127,7 @@ export function copyPlace(
     directory,
     clock,
     isManaged: settings.isManaged === true,
+    mappingsWithinMs: 2_000,
     control: serverControl(control, directory, timeouts, clock),
     untilReady: () =>
       untilReady(directory, () => connect(new AbortController().signal), { clock, withinMs: timeouts.startMs }),

@@ -92,12 +92,12 @@ export function ledgerOf(file: Ledger, owner: LedgerOwner): Ledger {
  */
 export function withPlacedSlots(ledger: Ledger, placed: readonly PlacedSlot[]): Ledger {
   const slots = new Map(ledger.slots);
-  for (const { name, restartLsn, ...known } of placed) {
+  for (const { name, restartLsn, mayLackMappings, ...known } of placed) {
     const { made = false, incarnation = null } = { ...slots.get(name), ...known };
     slots.set(name, {
       made,
       decodable: true,
-      mappingsFrom: restartLsn,
+      ...(mayLackMappings === true ? {} : { mappingsFrom: restartLsn }),
       firstRestartLsn: restartLsn,
       incarnation,
       identity: null,
@@ -153,6 +153,7 @@ function textOf(position: Lsn | null): string | null {
 export interface PlacedSlot {
   readonly name: string;
   readonly restartLsn: Lsn;
+  readonly mayLackMappings?: true;
   /** As in the ledger; absent where they are not known. */
   readonly made?: boolean;
   readonly incarnation?: Lsn | null;

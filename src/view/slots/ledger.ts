@@ -152,7 +152,7 @@ export function ledgerAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
           made: reports?.get(slot.name)?.made ?? false,
           // Its snapshot was copied too, or the primary has none there, and decoding starts as it would on the primary.
           decodable: true,
-          mappingsFrom: slot.restartLsn,
+          ...(slot.mayLackMappings === true ? {} : { mappingsFrom: slot.restartLsn }),
           firstRestartLsn: slot.restartLsn,
           incarnation: planned.get(slot.name) ?? null,
           identity: null,

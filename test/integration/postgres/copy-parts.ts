@@ -22,7 +22,8 @@ export function copyParts(settings: LocalServerSettings): CopyParts {
   const place = copyPlace(settings, directory, open);
   if (place === null) throw new Error('the settings say nothing of how to stop and start the server');
   return {
-    place,
+    // A stalled machine must not change what a test's copy puts in place.
+    place: { ...place, mappingsWithinMs: 600_000 },
     prepare: async (request) => {
       const looker = createLooker(open);
       const connection = await open(never);

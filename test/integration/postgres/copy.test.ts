@@ -113,7 +113,7 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
     await standby.untilReplayed(primary);
     const { restartLsn } = logicalSlot((await source.look(never)).slots, 'c');
     const result = await server.copySlots(request('c'), never);
-    expect(result.copied).toEqual([{ name: 'c', restartLsn, snapshot: 'copied' }]);
+    expect(result.copied).toMatchObject([{ name: 'c', restartLsn, snapshot: 'copied' }]);
     const file = join('pg_logical', 'snapshots', snapshotFileName(restartLsn!));
     expect(await readFile(join(standby.dataDir, file))).toEqual(await readFile(join(primary.dataDir, file)));
     expect(logicalSlot((await server.look(never)).slots, 'c').snapshotOnDisk).toBe(true);

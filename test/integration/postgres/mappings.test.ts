@@ -1,17 +1,19 @@
 import { readFile, readdir, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Lsn, parseLsn } from '../../../src/domain/lsn.ts';
 import { defaultWalSegmentBytes as segmentBytes } from '../../../src/domain/server.ts';
 import { runCopy } from '../../../src/postgres/copy/copy.ts';
 import { dataDirectory, walFileName } from '../../../src/postgres/files/data-directory.ts';
+import { createLocalServer } from '../../../src/postgres/local-server.ts';
 import { rebuildMappings } from '../../../src/postgres/mappings/write-mappings.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { slotsOn } from '../../support/cluster-state.ts';
 import { restartpoint } from '../../support/differential/trial.ts';
+import { eventually } from '../../support/eventually.ts';
 import { copyParts } from './copy-parts.ts';
-import { never, postgresUnderTest, settingsFor } from './servers.ts';
+import { logicalSlot, lookUntil, never, postgresUnderTest, settingsFor } from './servers.ts';
 
 async function filesOn({ dataDir }: PostgresServer): Promise<Record<string, string>> {
   const { mappings } = dataDirectory(dataDir);
@@ -32,11 +34,11 @@ describe.each(await postgresUnderTest())('rewrite mappings on PostgreSQL $versio
     rebuildMappings(dataDirectory(primary.dataDir), { starts, until: await position(), segmentBytes });
   const segmentOf = (server: PostgresServer, lsn: Lsn): string =>
     join(server.dataDir, 'pg_wal', walFileName(1, lsn, segmentBytes));
-  const prepare = () =>
+  const prepare = (replace: readonly string[] = []) =>
     copyParts(settingsFor(standby)).prepare({
       primaryUrl: primary.connUrl(),
       slots: [{ name: 'orders', database: 'postgres', plugin: 'test_decoding' }],
-      replace: [],
+      replace,
     });
 
   beforeAll(async () => {
@@ -69,6 +71,24 @@ describe.each(await postgresUnderTest())('rewrite mappings on PostgreSQL $versio
     await restartpoint(standby, primary);
     expect(await filesOn(standby)).toEqual({});
     await runCopy(copyParts(settingsFor(standby)).place, work, never);
+    expect(await filesOn(standby)).toEqual(await filesOn(primary));
+  });
+
+  test('a standby does not stay down for them: the agent adds the rest while it runs', async () => {
+    const settings = { ...settingsFor(standby), slotNotes: () => undefined };
+    const agent = createLocalServer(settings);
+    onTestFinished(() => agent.close());
+    const untilComplete = (): Promise<unknown> =>
+      lookUntil(agent, ({ slots }) => logicalSlot(slots, 'orders').mappings?.kind === 'complete');
+    // This proof must not pass to the replacement.
+    await untilComplete();
+    const work = await prepare(['orders']);
+    const { mappings } = dataDirectory(standby.dataDir);
+    for (const name of await readdir(mappings)) await rm(join(mappings, name));
+    const { copied } = await runCopy({ ...copyParts(settings).place, mappingsWithinMs: 0 }, work, never);
+    expect(copied).toMatchObject([{ name: 'orders', mayLackMappings: true }]);
+    expect(await filesOn(standby)).not.toEqual(await filesOn(primary));
+    await eventually(untilComplete, { what: 'the check of the mappings' });
     expect(await filesOn(standby)).toEqual(await filesOn(primary));
   });
 

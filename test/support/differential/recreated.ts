@@ -1,9 +1,9 @@
 import type { Method } from '../../../src/domain/slot.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
-import { timeoutMs, untilReady } from '../cluster-state.ts';
+import { timeoutMs } from '../cluster-state.ts';
 import { slotkeeper } from '../cluster.ts';
 import { eventually } from '../eventually.ts';
-import { type TestSlot, createSlots, database, flushedEnd, namesOf, plainSlots } from './consumers.ts';
+import { type TestSlot, createSlots, database, flushedEnd, plainSlots } from './consumers.ts';
 import { type Pair, failOver, observedPair, untilTemplate } from './pair.ts';
 import type { Trial } from './trial.ts';
 
@@ -20,8 +20,6 @@ export async function recreated(trial: Trial, method: Method): Promise<void> {
   await agent.start();
   if (method === 'template') await untilTemplate(standby);
   await createSlots(primary, slots);
-  // A file copy needs no moving consumer, and each catalog rewrite during it adds mappings to write while the standby is down.
-  if (method === 'file_copy') await untilReady(cluster, namesOf(slots), ['beta'], 'alpha');
   await trial.workUntilReady(cluster, 'beta', primary, slots);
   await trial.workload.finishPrepared(primary);
 

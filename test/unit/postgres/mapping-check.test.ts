@@ -82,6 +82,12 @@ test('a proof survives a restart of the agent, but not the replacement of its sl
   expect(world.scans).toEqual([[300n], [50n]]);
 });
 
+test('a slot that was placed before all its mappings is checked', async () => {
+  const { world, see } = anAgent(withPlacedSlots(empty, [{ name: 'placed', restartLsn: 50n, mayLackMappings: true }]));
+  await see(slot('placed', 50n));
+  expect(world.scans).toEqual([[50n]]);
+});
+
 test('slots that the agent placed, and those of a former primary, need no check', async () => {
   const { world, check, see } = anAgent(withPlacedSlots(empty, [{ name: 'placed', restartLsn: 50n }]));
   await check.annotate(aPrimaryLook({ slots: [slot('own', 100n)] }));
