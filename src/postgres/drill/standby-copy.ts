@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { sizeText } from '../../base/size.ts';
 import type { WalRange } from '../../domain/drill.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
@@ -124,7 +124,7 @@ export async function copyStandby(order: CopyOrder, connection: Connection, sign
   await copier.write('pg_ident.conf', '');
   await copier.write('standby.signal', '');
   const release = async (): Promise<void> => {
-    await checkReplay(copier.target, segmentBytes, { from: redo, to: end }, signal);
+    await checkReplay(copier.target, segmentBytes, { from: redo, to: end }, databaseOidOf(catalogs), signal);
     await copier.handOver();
   };
   return { slots, end, timeline: await wal.timeline(), release };
@@ -153,6 +153,12 @@ async function copyControlFile(copier: FileCopier): Promise<void> {
 async function catalogsOf({ request, database }: CopyOrder, signal: AbortSignal): Promise<ReadonlySet<string>> {
   const list = (connection: Connection): Promise<readonly string[]> => connection.run(catalogFiles(), signal);
   return new Set(await asking('the standby', () => using(connectTo(request.standby, database, signal), list)));
+}
+
+/** A database's own catalogs are in a folder that is named after its OID. */
+function databaseOidOf(catalogs: ReadonlySet<string>): number | null {
+  const own = [...catalogs].find((path) => dirname(path) !== 'global');
+  return own === undefined ? null : Number(basename(dirname(own)));
 }
 
 async function requireSpace(folder: string, neededBytes: number): Promise<void> {

@@ -69,19 +69,36 @@ const createsTablespace: RecordKind = (resource, info) => resource === 5 && info
 /** Such a record with an OID and an empty path, for a tablespace inside the data directory. */
 const inPlaceBytes = recordHeaderBytes + 2 + 4 + 1;
 
+/** `XLOG_DBASE_CREATE_FILE_COPY`. It ends with the OIDs of the new database and its tablespace, and those of the source. */
+const copiesDatabase: RecordKind = (resource, info) => resource === 4 && info === 0;
+const databaseCopyBytes = 16;
+/** The offset of `xl_rmid` in a record. */
+const resourceAt = 17;
+
 /**
  * Throws unless the copy can replay this range without harm. The record of `CREATE TABLESPACE` names a folder, and its
- * replay would link the copy to the files of the real server.
+ * replay would link the copy to the files of the real server. The replay of a database's file copy would replace the
+ * catalogs of the drilled database with files that are hollow here, or gone.
  */
 export async function checkReplay(
   root: string,
   segmentBytes: number,
   { from, to }: WalRange,
+  databaseOid: number | null,
   signal: AbortSignal,
 ): Promise<void> {
   const wal = await walSource(dataDirectory(root), segmentBytes);
   try {
-    for await (const { lsn, bytes } of recordsBetween(wal, { from, until: to }, createsTablespace, signal)) {
+    const isEither: RecordKind = (resource, info) =>
+      createsTablespace(resource, info) || copiesDatabase(resource, info);
+    for await (const { lsn, bytes } of recordsBetween(wal, { from, until: to }, isEither, signal)) {
+      if (copiesDatabase(bytes.readUInt8(resourceAt), 0)) {
+        if (bytes.readUInt32LE(bytes.length - databaseCopyBytes) !== databaseOid) continue;
+        throw new DrillLimit(
+          `the slot's database was created or moved by a file copy at ${formatLsn(lsn)}, after the standby's last restartpoint, and the drill cannot replay that`,
+          afterCheckpoint,
+        );
+      }
       if (bytes.length === inPlaceBytes) continue;
       throw new DrillLimit(
         `a tablespace was created at ${formatLsn(lsn)}, after the standby's last restartpoint, and replaying that would touch its real folder`,
