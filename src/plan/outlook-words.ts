@@ -181,7 +181,12 @@ function promotionIn({ promotion, successor }: Outlook): readonly string[] {
   const names = promotion.stillStreaming;
   const streams = `${listed(names.map(inProse))} still ${names.length === 1 ? 'reports' : 'report'} streaming from it`;
   return [
-    ...(names.length === 0 ? [] : [`The primary may still be running: ${streams}`]),
+    ...(names.length === 0
+      ? []
+      : [
+          `The primary may still be running: ${streams}`,
+          'A slot that was created or recreated there without its agent is not covered',
+        ]),
     `Hint: ${promotionHint(promotion, successor)}`,
   ];
 }

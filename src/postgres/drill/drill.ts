@@ -1,6 +1,6 @@
 import { grouped } from '../../base/grouped.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
-import type { DrillResult } from '../../domain/drill.ts';
+import type { DrillResult, SlotDrill } from '../../domain/drill.ts';
 import { tableSyncSlotPattern } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
@@ -12,6 +12,7 @@ import { copySource } from '../sql/copy-source.ts';
 import { drilledServer, type DrilledSlot, slotPositions, type SlotPositions } from '../sql/drill-facts.ts';
 import { isInRecovery } from '../sql/recovery-state.ts';
 import { notChecked } from './findings.ts';
+import { notFollowing } from './following.ts';
 import { asking, asLimit, DrillLimit, runAgain } from './limit.ts';
 import { type Findings, rehearse, type Rehearsal } from './rehearsal.ts';
 import { connectTo, type DrillRequest, using } from './request.ts';
@@ -58,6 +59,11 @@ export async function runDrill(request: DrillRequest, stop: AbortSignal): Promis
     const limit = await withRetries({ request, standby, findings, database }, slots, signal).then(() => null, limitOf);
     for (const { name } of slots)
       if (limit !== null && !findings.slots.has(name)) findings.slots.set(name, notChecked(name, limit));
+    const passed = slots.flatMap(({ name }) => findings.slots.get(name) ?? []).filter(isIdentical);
+    const doubts = await notFollowing(request, passed, signal).catch((error: unknown) =>
+      passed.map(({ slot }) => notChecked(slot, limitOf(error))),
+    );
+    for (const doubt of doubts) findings.slots.set(doubt.slot, doubt);
   }
   const unknown = new DrillLimit('the primary has no such logical slot', 'run slotkeeper slots for the names');
   return {
@@ -66,6 +72,10 @@ export async function runDrill(request: DrillRequest, stop: AbortSignal): Promis
     diskBytes: findings.diskBytes,
     slots: names.map((name) => findings.slots.get(name) ?? notChecked(name, unknown)),
   };
+}
+
+function isIdentical({ outcome }: SlotDrill): boolean {
+  return outcome === 'identical';
 }
 
 function isConsumers({ name }: DrilledSlot): boolean {

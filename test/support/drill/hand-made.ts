@@ -332,6 +332,69 @@ export function handMadeSlots(
 
   if (extent === 'short') return cluster;
 
+  test('a copy that stays behind a recreated slot is not vouched for, until it has caught up', async () => {
+    await create();
+    await copyToStandby();
+    await primary.query(`select pg_drop_replication_slot('orders')`);
+    await write();
+    await create();
+    await write();
+    expect(await drilled()).toMatchObject({ code: 5, reason: text(/earlier slot of that name/) });
+    const running = startDrill(place, '--wait', '0');
+    await eventually(() => running.stderr().includes('Waiting for the copies'), {
+      what: 'the wait',
+      timeoutMs: 60_000,
+    });
+    await advance(standby, await ofSlot(primary, 'confirmed_flush_lsn'));
+    expect(await running.ended).toMatchObject({ code: 0 });
+  });
+
+  test('a database that was made by a file copy since the restartpoint', async () => {
+    await create();
+    await copyToStandby();
+    await primary.query(`create database copied ${major < 15 ? '' : 'strategy file_copy'}`);
+    await write();
+    expect(await drilled()).toMatchObject({ code: 0, transactions: 1 });
+
+    // No restartpoint may follow, so the standby cannot be stopped for a copy of the slot.
+    if (major < 16) return;
+    await primary.query(`select pg_drop_replication_slot('orders')`);
+    await standby.query(`select pg_drop_replication_slot('orders')`);
+    const createThere = `select pg_create_logical_replication_slot('orders', 'test_decoding')`;
+    let isCreated = false;
+    const creating = standby.query(createThere, [], 'copied').finally(() => (isCreated = true));
+    await eventually(() => primary.query('select pg_log_standby_snapshot()').then(() => isCreated), {
+      what: 'the slot',
+    });
+    await creating;
+    await primary.query(createThere, [], 'copied');
+    await standby.untilReplayed(primary);
+    const position = await ofSlot(primary, 'confirmed_flush_lsn');
+    await standby.query(`select pg_replication_slot_advance('orders', $1)`, [position], 'copied');
+    expect(await drilled()).toMatchObject({ code: 5, reason: text(/by a file copy/), remedy: text(/CHECKPOINT/) });
+    await restartpoint();
+    expect(await drilled()).toMatchObject({ code: 0 });
+  });
+
+  test('a step that crashes the throw-away server is not tried on the primary', async () => {
+    // Its output function takes the value for an address.
+    await primary.query(`
+      create type fatal;
+      create function fatal_in(cstring) returns fatal language internal strict as 'int4in';
+      create function fatal_out(fatal) returns cstring language internal strict as 'textout';
+      create type fatal (input = fatal_in, output = fatal_out, like = int);
+      create table hazard (value fatal)`);
+    // With a stand-in for the plugin, an ordinary error is tried there.
+    await create('pgoutput');
+    await copyToStandby();
+    await primary.query(`insert into hazard values ('1')`);
+    await primary.withClient(async (client) => {
+      expect(await drilled()).toMatchObject({ code: 1, reason: 'decoding the copy crashes the promoted server' });
+      // A crash would have ended every session.
+      await client.query('drop table hazard');
+    });
+  });
+
   test('the primary does not decode a long way from restart_lsn', async () => {
     await create();
     await primary.withClient(async (client) => {
