@@ -1,7 +1,7 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
-import { makeDirectory, renameOwned, syncDirectory } from '../files/durable-file.ts';
+import { linkOwned, makeDirectory, renameOwned, syncDirectory } from '../files/durable-file.ts';
 import { redoPositionIn } from '../files/control-data.ts';
 import type { MappingPart } from '../mappings/read-mappings.ts';
 import { rebuildMappings, writeMappings } from '../mappings/write-mappings.ts';
@@ -20,7 +20,26 @@ export async function stageMappings(
   const staged = join(stagingOf(directory), folderName);
   const owner = await ownershipOf(directory);
   await makeDirectory(staged, owner);
+  // A file that replay has written need not be written and synced again.
+  await linkMissing(directory.mappings, staged, signal);
   await writeMappings(staged, parts, owner, signal);
+  // Deleting a file with a second link frees no blocks, which on some disks takes most of the standby's shutdown.
+  await linkMissing(directory.mappings, staged, signal);
+}
+
+/** Once the server runs with the slots: adds the staged files for which there was no time, so that the check need not write them. */
+export async function placeRemainingMappings(directory: DataDirectory): Promise<void> {
+  await linkMissing(join(stagingOf(directory), folderName), directory.mappings);
+}
+
+/** Never replaces a file, because replay may be appending to it. The WAL has the contents of any that cannot be linked. */
+async function linkMissing(from: string, to: string, signal?: AbortSignal): Promise<void> {
+  const present = new Set(await readdir(to));
+  for (const name of await readdir(from)) {
+    signal?.throwIfAborted();
+    if (name.startsWith('map-') && !present.has(name))
+      await linkOwned(join(from, name), join(to, name)).catch(() => undefined);
+  }
 }
 
 /** `unfinished`: the time was up. `unreadable`: the WAL does not have them all. */

@@ -3,7 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import type { CopyResult } from '../../domain/local.ts';
 import type { ServerControl } from '../control/control.ts';
 import { keepWal, restoreKeptWal } from './copy-kept-wal.ts';
-import { type PlacedMappings, placeMappings, stageMappings } from './copy-mappings.ts';
+import { type PlacedMappings, placeMappings, placeRemainingMappings, stageMappings } from './copy-mappings.ts';
 import { type FetchedWal, type WalOnDisk, hasWal } from '../wal/copy-wal.ts';
 import type { FetchedSlot, SkippedSlot } from './copy-source.ts';
 import {
@@ -176,6 +176,9 @@ export async function runCopy(place: CopyPlace, work: CopyWork, signal: AbortSig
     await giveUp(place, progress, error);
   }
   await startWith(place, [...progress.placed]);
+  const downMs = Math.round(place.clock.monotonicMs() - (progress.stoppedAtMs ?? place.clock.monotonicMs()));
+  // The slots are in place whatever happens here, and the check repeats it.
+  if (progress.mappings.kind === 'unfinished') await placeRemainingMappings(place.directory).catch(() => undefined);
   return {
     copied: work.slots
       .filter(({ name }) => progress.placed.has(name))
@@ -186,7 +189,7 @@ export async function runCopy(place: CopyPlace, work: CopyWork, signal: AbortSig
         ...(progress.mappings.kind === 'complete' ? {} : { mayLackMappings: true }),
       })),
     skipped: progress.skipped,
-    downMs: Math.round(place.clock.monotonicMs() - (progress.stoppedAtMs ?? place.clock.monotonicMs())),
+    downMs,
   };
 }
 

@@ -104,6 +104,12 @@ export async function renameOwned(from: string, to: string): Promise<void> {
   await inFolderOf(to, uid, (entry) => rename(from, entry));
 }
 
+/** Adds a hard link in a folder of the file's owner. The new entry is not synced yet: see `syncDirectory`. */
+export async function linkOwned(from: string, to: string): Promise<void> {
+  const { uid } = await lstat(from);
+  await inFolderOf(to, uid, (entry) => link(from, entry));
+}
+
 /** Renames within a file system. After a crash there is either the old entry or the new one; the new one is synced when this resolves. */
 export async function renameDurably(from: string, to: string): Promise<void> {
   await renameOwned(from, to);

@@ -83,11 +83,12 @@ describe.each(await postgresUnderTest())('rewrite mappings on PostgreSQL $versio
     // This proof must not pass to the replacement.
     await untilComplete();
     const work = await prepare(['orders']);
+    await primary.query('vacuum full pg_class');
+    await standby.untilReplayed(primary);
     const { mappings } = dataDirectory(standby.dataDir);
     for (const name of await readdir(mappings)) await rm(join(mappings, name));
     const { copied } = await runCopy({ ...copyParts(settings).place, mappingsWithinMs: 0 }, work, never);
     expect(copied).toMatchObject([{ name: 'orders', mayLackMappings: true }]);
-    expect(await filesOn(standby)).not.toEqual(await filesOn(primary));
     await eventually(untilComplete, { what: 'the check of the mappings' });
     expect(await filesOn(standby)).toEqual(await filesOn(primary));
   });
