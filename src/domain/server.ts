@@ -3,6 +3,7 @@ import type { SenderCounts } from './senders.ts';
 import type { Lsn } from './lsn.ts';
 import type { PublicationCheck } from './publications.ts';
 import type { Slot } from './slot.ts';
+import type { UnreadableFile } from './unreadable-file.ts';
 import { majorOf } from './version.ts';
 import type { HeldReserve } from './wal-skip.ts';
 import type { SkipWindow } from './wal-skip.ts';
@@ -194,6 +195,8 @@ export interface ServerLook {
   readonly missingPlugins: readonly string[];
   /** Standby: what `slotkeeper drill` has stored, also about earlier copies; absent = nothing. */
   readonly drills?: DrillRecords;
+  /** Standby: the newest file that its slots may need and that it cannot read; absent = none is known. */
+  readonly unreadableFile?: UnreadableFile;
   /** Primary: by slot, also for declared slots that do not exist yet. A slot without an entry was not checked, or has no finding. */
   readonly publications?: ReadonlyMap<string, PublicationCheck>;
   readonly replication: readonly ReplicationClient[];

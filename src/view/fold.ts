@@ -44,6 +44,7 @@ import { rememberClusterSlots } from './slots/cluster-slots.ts';
 import { ledgerAfterLook, ledgerAfterOutcome, withKeyedSlots } from './slots/ledger.ts';
 import { nativeAfterOutcome, rememberNative } from './slots/native-memory.ts';
 import { withLaterMoves } from './slots/moved-slots.ts';
+import { rememberForeignGate } from './slots/foreign-gate.ts';
 import { rememberGate } from './slots/standby-gate.ts';
 import { verdictsOf } from './slots/verdict.ts';
 import type { Contact, Failure, RequestMemory, Self, Unconfirmed, View, Running } from './view.ts';
@@ -99,9 +100,9 @@ export function fold(view: View, observation: Observation, decodeConfig: ConfigD
   const led = rememberLead(view, rememberLease(view, learn(timed, observation, decodeConfig)));
   // The start of an advance says nothing new about any slot.
   if (partsOf(observation).every((part) => part.kind === 'started' && isAdvance(part.action))) return led;
-  // None of these five needs another's new result. `remember` reads `native.cascadeUntilMs` as of the previous observation.
+  // None of these six needs another's new result. `remember` reads `native.cascadeUntilMs` as of the previous observation.
   const known = rememberClusterSlots(view, led);
-  const learnt = rememberRequests(rememberGate(rememberNative(remember(known))));
+  const learnt = rememberRequests(rememberForeignGate(rememberGate(rememberNative(remember(known)))));
   // Verdicts read `clusterSlots`, the slots' memory and the native memory: from older ones, a slot could be ready after it has lost
   // its protection. `withStanding` stores the verdicts.
   return withStanding({ ...learnt, verdicts: verdictsOf(learnt) });

@@ -87,7 +87,7 @@ export function noMemory(nowMs: number): Memory {
     feedbackHurriedAtMs: null,
     feedbackRenewedAtMs: null,
     olderCopy: null,
-    gate: { slots: null, lastChange: null },
+    gate: { slots: null, blockedSinceMs: null, lastChange: null },
     positions: noPositions,
     arrivals: null,
     consumerWatch: null,

@@ -197,6 +197,8 @@ export interface GateSlotMemory {
 export interface GateMemory {
   /** The physical slots that `standby_slot_names` asks for; null = this server is not a primary, or it keeps no gate. */
   readonly slots: ReadonlyMap<string, GateSlotMemory> | null;
+  /** Since when a list that slotkeeper does not keep has stalled the consumers of this primary; null = it does not. */
+  readonly blockedSinceMs: number | null;
   /** The last change of the gate's settings: the agent does not repeat a change that has no effect. */
   readonly lastChange: {
     readonly changes: readonly SettingChange[];

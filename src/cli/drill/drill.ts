@@ -7,6 +7,7 @@ import { agentConfig, type AgentFileOptions } from '../agent.ts';
 import { type ExitCode, exitCodes } from '../exit-code.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { programVersion } from '../version.ts';
+import { withGateBlocks } from './drill-gate.ts';
 import { drillJson, drillLines, verdictOf } from './drill-output.ts';
 import { drillProgress } from './drill-progress.ts';
 import { drillRecorder } from './drill-record.ts';
@@ -32,8 +33,9 @@ export async function drill(options: AgentFileOptions & DrillOptions, terminal: 
   } finally {
     progress.end();
   }
-  if (options.json) terminal.out(drillJson(config.name, result));
-  else for (const line of drillLines(config.name, result, terminal)) terminal.out(line);
-  if (!(result instanceof Error)) await record(result);
-  return exitCodeOf[verdictOf(result)];
+  const { shown, stored } = result instanceof Error ? { shown: result, stored: null } : withGateBlocks(result, view);
+  if (options.json) terminal.out(drillJson(config.name, shown));
+  else for (const line of drillLines(config.name, shown, terminal)) terminal.out(line);
+  if (stored !== null) await record(stored);
+  return exitCodeOf[verdictOf(shown)];
 }

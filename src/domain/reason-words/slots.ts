@@ -4,6 +4,8 @@ import { heartbeat } from '../heartbeat.ts';
 import { formatLsn, type Lsn } from '../lsn.ts';
 import type { Cause, Say } from './cause.ts';
 
+type GateList = 'synchronized_standby_slots' | 'pg_failover_slots.standby_slot_names';
+
 const drillFindings = {
   different: "in the last drill, its output differed from the primary's",
   not_usable: 'in the last drill, it was not usable after the promotion',
@@ -93,6 +95,11 @@ export const slotReasons = {
     readonly outcome: 'different' | 'not_usable' | 'unknown';
     readonly message: string;
   }) => `${drillFindings[outcome]}: ${message}`,
+
+  file_unreadable: ({ path }: { readonly path: string }) => `it needs ${path}, which the server's user cannot read`,
+  /** `slots`: the names in `setting` that would never confirm a change. */
+  gate_blocks: ({ setting, slots }: { readonly setting: GateList; readonly slots: readonly string[] }) =>
+    `its consumer would stall after a promotion: ${setting} on this standby lists ${listed(slots, 'and', 5)}, which no other standby would stream through`,
 
   not_here: ({ cause }: { readonly cause: Cause | null }, say: Say) =>
     `not on this standby yet${cause === null ? '' : `: ${say(cause)}`}`,

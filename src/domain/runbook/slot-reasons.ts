@@ -147,6 +147,19 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     inShort: 'run `slotkeeper drill` there, fix the cause that it names, and run it again',
     over: '`slotkeeper slots` shows the slot as ready on that standby.',
   },
+  file_unreadable: {
+    means:
+      'The copy needs a WAL file, snapshot or rewrite mapping that the server cannot read, such as one that root has put back. Decoding would fail there after a promotion.',
+    toDo: "Give the file to the server's user with `chown`, and let that user read and write it. The agent notices that within a minute.",
+    inShort: "give that file to the server's user",
+  },
+  gate_blocks: {
+    means:
+      "The list of standbys that consumers wait for names a slot that this server lacks and that no other standby uses. A base backup copies the primary's list, with this standby's own slot in it. No change would be lost, but consumers would get none after a promotion.",
+    byItself: 'slotkeeper does not change a list that it has not set. Elections prefer another standby.',
+    toDo: 'Remove the name from the setting in the message, on this standby, and reload the server. Or set `failover_slots.standby_slot_names`, so that slotkeeper keeps the list on every member.',
+    inShort: 'remove the name from that setting there',
+  },
   not_here: {
     means: 'The slot is not on this standby yet. The rest of the message says what it waits for.',
     toDo: 'If this persists, run `slotkeeper plan` on that host to see what the agent is doing about it.',

@@ -3,7 +3,7 @@ import { unknownConfigReason } from '../../cluster/config.ts';
 import { slotsToKeep } from '../../cluster/slot-risk.ts';
 import { mayLackCommits, synchronyIn } from '../../cluster/sync.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import { codeOf, type Reason } from '../../domain/reason.ts';
+import { codeOf, type Reason, type ReasonCode } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, isUnready, type SlotVerdict } from '../../domain/slot.ts';
 import { isLockedOut, confirmedFault } from '../../view/health.ts';
@@ -70,7 +70,18 @@ export function furthest(look: ServerLook): Lsn {
  * declared ones.
  */
 export function unreadySlots(view: View): number {
-  return new Set([...missingSlots(view), ...slotsThatFailedDrill(view)]).size;
+  const blocked = unreadyVerdicts(view)
+    .filter((found) => hasReason(found, 'gate_blocks'))
+    .map(({ slot }) => slot);
+  return new Set([...missingSlots(view), ...slotsThatFailedDrill(view), ...blocked]).size;
+}
+
+function unreadyVerdicts({ memory, verdicts }: View): readonly SlotVerdict[] {
+  return (memory.asStandby?.verdicts ?? verdicts).filter(isUnready);
+}
+
+function hasReason({ verdict }: SlotVerdict, code: ReasonCode): boolean {
+  return verdict.kind !== 'ready' && codeOf(verdict.reason) === code;
 }
 
 function slotsThatFailedDrill({ local: { look }, memory: { lastStatus } }: View): readonly string[] {
@@ -82,15 +93,13 @@ function slotsThatFailedDrill({ local: { look }, memory: { lastStatus } }: View)
 }
 
 /**
- * The slots for which `promotion_guard: require` excludes this standby. A failed drill is not among them: it stays until an
- * operator acts, and one cause can fail it on every standby, which would leave the cluster without a primary.
+ * The slots for which `promotion_guard: require` excludes this standby. A failed drill and a blocking standby list are not
+ * among them: each stays until an operator acts, and can affect every standby, which would leave the cluster without a primary.
  */
 export function missingSlots(view: View): ReadonlySet<string> {
-  const { asStandby, lastStatus } = view.memory;
-  const isDrill = ({ verdict }: SlotVerdict): boolean =>
-    verdict.kind !== 'ready' && codeOf(verdict.reason) === 'drill_failed';
-  const unready = (asStandby?.verdicts ?? view.verdicts)
-    .filter((found) => isUnready(found) && !isDrill(found))
+  const { lastStatus } = view.memory;
+  const unready = unreadyVerdicts(view)
+    .filter((found) => !hasReason(found, 'drill_failed') && !hasReason(found, 'gate_blocks'))
     .map(({ slot }) => slot);
   const here = view.local.look === null ? [] : logicalSlots(view.local.look);
   const usable = new Set(

@@ -62,7 +62,10 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
   return [...recorded, entry];
 }
 
-/** The gaps of a promotion: each slot that was not proved usable loses everything after its last known position. */
+/**
+ * The gaps of a promotion: each slot that was not proved usable loses everything after its last known position. A consumer that
+ * only waits for the standby list loses nothing.
+ */
 function gapsOfPromotion({ memory, local: server }: View, look: ServerLook, promotion: Promotion): Gap[] {
   const gaps: Gap[] = [];
   const verdicts = new Map(promotion.before.verdicts.map(({ slot, verdict }) => [slot, verdict]));
@@ -82,7 +85,7 @@ function gapsOfPromotion({ memory, local: server }: View, look: ServerLook, prom
     } else if (judged?.kind === 'ahead') {
       const to = local.type === 'logical' ? local.confirmedFlushLsn : null;
       gaps.push({ slot, from, to, why: `it was ahead of the consumer: ${sentenceOf(judged.reason)}` });
-    } else if (judged !== undefined && judged.kind !== 'ready') {
+    } else if (judged !== undefined && judged.kind !== 'ready' && judged.reason.code !== 'gate_blocks') {
       gaps.push({
         slot,
         from,

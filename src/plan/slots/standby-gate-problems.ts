@@ -3,6 +3,7 @@ import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf, versionText } from '../../domain/version.ts';
 import { answeredFailure, configOf, findSlot, freshLook } from '../../view/select.ts';
+import { blockOnPrimary, type GateBlock } from '../../view/slots/foreign-gate.ts';
 import { gateSettings, listedAsSynchronous, listedSlots } from '../../view/slots/standby-gate.ts';
 import type { GateSlotMemory, View } from '../../view/view.ts';
 import { modeOf, resetParameter, setParameter } from '../advice.ts';
@@ -21,7 +22,7 @@ export function gateProblems(view: View): readonly Problem[] {
   const look = freshLook(view.local);
   if (look === null) return [];
   const { slots } = view.memory.gate;
-  if (slots === null) return settingProblems(view, look);
+  if (slots === null) return [...settingProblems(view, look), ...foreignWaits(view, look)];
   const problems = [...settingProblems(view, look), ...waits(view, look, slots)];
   if (!mayPublish(view)) return problems;
   if (enforcerOf(look) === null) problems.push(notEnforced(look));
@@ -129,6 +130,34 @@ function waits(view: View, look: ServerLook, slots: ReadonlyMap<string, GateSlot
       fix: `start them again, or ${wayOn(view, look, asked, inService)}`,
     },
   ];
+}
+
+/** The same for a list that slotkeeper does not keep. */
+function foreignWaits(view: View, look: ServerLook): Problem[] {
+  const { blockedSinceMs } = view.memory.gate;
+  const block = blockedSinceMs === null || view.nowMs - blockedSinceMs < timeoutMs ? null : blockOnPrimary(view, look);
+  if (block === null) return [];
+  return [
+    {
+      code: 'gate_waits',
+      severity: 'error',
+      what: `consumers are stalled, because ${block.setting} lists slots that no standby streams through: ${block.slots.join(', ')}`,
+      fix: `start those standbys, or ${foreignGateFix(look, block)}`,
+    },
+  ];
+}
+
+/** `ALTER SYSTEM` overrides the list wherever it was set. */
+export function foreignGateFix({ settings }: ServerLook, { setting, slots }: GateBlock): string {
+  const names =
+    setting === 'synchronized_standby_slots'
+      ? settings.synchronizedStandbySlots
+      : settings.failoverSlotsExtension?.standbySlotNames;
+  const rest = (names ?? []).filter((name) => !slots.includes(name));
+  const change = sql`ALTER SYSTEM SET ${settingNames([setting])} = ${rest.join(',')}; SELECT pg_reload_conf();`;
+  return settings.forbidsAlterSystem === true
+    ? `remove those names from ${setting} in the server's configuration, then reload the server`
+    : `remove those names from the list: ${typed(change)}`;
 }
 
 function wayOn(view: View, look: ServerLook, asked: number, inService: number): string {

@@ -1,9 +1,10 @@
 import { constants } from 'node:fs';
-import { chown, type FileHandle, mkdir, open } from 'node:fs/promises';
+import { chown, type FileHandle, mkdir, open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hasCode } from '../../base/errors.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import type { ServerUser } from '../files/server-user.ts';
-import { DrillLimit } from './limit.ts';
+import { DrillLimit, giveToServer } from './limit.ts';
 
 /**
  * Builds a data directory from the files of another. Paths are relative to both. It creates no link of any kind, so nothing
@@ -33,6 +34,7 @@ export async function fileCopier(
   signal: AbortSignal,
 ): Promise<FileCopier> {
   await mkdir(target, { mode: 0o700 });
+  const isServersUser = (await stat(source)).uid === process.geteuid?.();
   const chunk = Buffer.allocUnsafe(chunkBytes);
   const own = async (path: string): Promise<void> => (user === null ? undefined : chown(path, user.uid, user.gid));
   const create = async (path: string, fill: (file: FileHandle) => Promise<void>): Promise<void> => {
@@ -42,15 +44,16 @@ export async function fileCopier(
     await own(join(target, path));
   };
   const reading = async <T>(path: string, use: (file: FileHandle) => Promise<T>): Promise<T | null> => {
-    const file = await open(join(source, path), constants.O_RDONLY | constants.O_NONBLOCK).catch(nullWhenMissing);
+    const original = join(source, path);
+    const file = await open(original, constants.O_RDONLY | constants.O_NONBLOCK).catch((error: unknown) => {
+      if (!isServersUser || !hasCode(error, 'EACCES')) return nullWhenMissing(error);
+      throw new DrillLimit(`the server's user cannot read ${original}`, giveToServer(original));
+    });
     if (file === null) return null;
     try {
       // Otherwise a link would make root copy its own files for the server's user.
       if (user !== null && (await file.stat()).uid !== user.uid)
-        throw new DrillLimit(
-          `${join(source, path)} does not belong to the server's user`,
-          "correct its owner, or run the drill as the server's user",
-        );
+        throw new DrillLimit(`${original} does not belong to the server's user`, giveToServer(original));
       return await use(file);
     } finally {
       await file.close();

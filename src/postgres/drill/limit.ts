@@ -15,6 +15,10 @@ export class DrillLimit extends Error {
 export const runAgain = 'run the drill again';
 export const otherFolder = 'free some space, or choose another file system with --work-dir';
 
+export function giveToServer(path: string): string {
+  return `give ${path} to the server's user with chown, let that user read and write it, and ${runAgain}`;
+}
+
 /** Anything that was thrown, as a limit. `where`: the server that was being asked, such as "the primary". */
 export function asLimit(error: unknown, where?: string): DrillLimit {
   if (error instanceof DrillLimit) return error;

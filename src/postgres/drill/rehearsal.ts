@@ -1,9 +1,13 @@
+import { join } from 'node:path';
 import { isFailed, type SlotDrill } from '../../domain/drill.ts';
+import { isNeededFrom } from '../../domain/unreadable-file.ts';
+import { dataDirectory } from '../files/data-directory.ts';
+import { newestUnreadable } from '../files/unreadable-files.ts';
 import { type DrilledSlot, slotPositions } from '../sql/drill-facts.ts';
 import { allocatedBytes } from './data-files.ts';
 import { withDiskGuard } from './disk-guard.ts';
 import { flawOf, notChecked, notUsable, replaceCopy } from './findings.ts';
-import { asking, asLimit, DrillLimit, runAgain } from './limit.ts';
+import { asking, asLimit, DrillLimit, giveToServer, runAgain } from './limit.ts';
 import { openOriginal, type Original } from './original.ts';
 import { type Candidate, testSlots } from './promoted-slots.ts';
 import { connectTo, type DrillRequest, using } from './request.ts';
@@ -27,8 +31,10 @@ export interface Rehearsal {
 }
 
 /** One promotion of one throw-away copy, for these slots of the primary. Adds to the findings until it throws. */
-export async function rehearse(rehearsal: Rehearsal, slots: readonly DrilledSlot[], stop: AbortSignal): Promise<void> {
+export async function rehearse(rehearsal: Rehearsal, all: readonly DrilledSlot[], stop: AbortSignal): Promise<void> {
   const { request, standby, database } = rehearsal;
+  const slots = await withReadableFiles(rehearsal, all, stop);
+  if (slots.length === 0) return;
   const workspace = await openWorkspace(request, standby.user);
   const originals: Original[] = [];
   const work = async (signal: AbortSignal): Promise<void> => {
@@ -52,6 +58,28 @@ export async function rehearse(rehearsal: Rehearsal, slots: readonly DrilledSlot
     for (const { reference } of originals) if (!(reference instanceof DrillLimit)) await reference.connection.close();
     await workspace.remove();
   }
+}
+
+/** The slots whose files the real server can read. The others get their findings, which a copy made by root would hide. */
+async function withReadableFiles(
+  { request, standby, findings }: Rehearsal,
+  slots: readonly DrilledSlot[],
+  signal: AbortSignal,
+): Promise<readonly DrilledSlot[]> {
+  const { dataDir, standby: endpoint } = request;
+  const file = await newestUnreadable(dataDirectory(dataDir), 0n, Number(standby.server.settings['wal_segment_size']));
+  if (file === null) return slots;
+  const here = await asking('the standby', () =>
+    using(connectTo(endpoint, endpoint.address.database, signal), (connection) =>
+      connection.run(slotPositions(), signal),
+    ),
+  );
+  const reason = `the server's user cannot read ${file.path}`;
+  return slots.filter(({ name }) => {
+    if (!isNeededFrom(file, here.slots.find((copy) => copy.name === name)?.restartLsn ?? null)) return true;
+    findings.slots.set(name, notUsable(name, reason, giveToServer(join(dataDir, file.path))));
+    return false;
+  });
 }
 
 /** The slots that are worth a promotion. The others get their findings. */

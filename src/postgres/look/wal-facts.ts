@@ -5,6 +5,7 @@ import { watchDrillRecords } from '../files/drill-records.ts';
 import { checkSkipWindow } from '../promotion/skip-window.ts';
 import { paddingCounter } from '../wal/padding.ts';
 import { watchData } from './data-facts.ts';
+import { watchUnreadable } from './unreadable-watch.ts';
 import { watchFreeSpace } from './wal-space.ts';
 
 /** Returns a function that adds to a look what only the server's files show. */
@@ -13,6 +14,7 @@ export function watchWalFiles(directory: DataDirectory): (look: ServerLook) => P
   const freeBytes = watchFreeSpace(directory.wal);
   const dataFacts = watchData(directory);
   const drillRecords = watchDrillRecords(directory);
+  const unreadable = watchUnreadable(directory);
   let known: { readonly timeline: number; readonly window: SkipWindow | null } | null = null;
   return async (queried) => {
     const walFreeBytes = await freeBytes();
@@ -21,7 +23,12 @@ export function watchWalFiles(directory: DataDirectory): (look: ServerLook) => P
     if (!look.slots.some(({ type }) => type === 'logical')) return look;
     if (end === null) {
       const drills = await drillRecords();
-      return drills === null ? look : { ...look, drills };
+      const unreadableFile = await unreadable(look);
+      return {
+        ...look,
+        ...(drills === null ? {} : { drills }),
+        ...(unreadableFile === null ? {} : { unreadableFile }),
+      };
     }
     const segmentBytes = look.settings.walSegmentBytes ?? defaultWalSegmentBytes;
     const files = { folder: directory.wal, timeline, segmentBytes };

@@ -22,6 +22,7 @@ import {
 } from '../select.ts';
 import type { View } from '../view.ts';
 import { isConsumersOwn } from './cluster-slots.ts';
+import { withForeignGate, withUnreadableFile } from './copy-obstacles.ts';
 import { undecodableBecause } from './decodable.ts';
 import { excludedBecause } from './exclusion.ts';
 import { otherSlotBecause, overLimitBecause, predatesBecause, twoPhaseBecause } from './incarnation.ts';
@@ -119,7 +120,9 @@ function onStandby(view: View, look: ServerLook): SlotVerdict[] {
         position: local?.type === 'logical' ? local.confirmedFlushLsn : null,
         method: methodOf(view, look, slot),
       };
-      verdicts.push(showsDrills ? withLastDrill(found, look, currentStatus(view.consul.keys)) : found);
+      const read = withUnreadableFile(found, look);
+      const drilled = showsDrills ? withLastDrill(read, look, currentStatus(view.consul.keys)) : read;
+      verdicts.push(withForeignGate(drilled, view, look));
     }
   }
   for (const slot of logicalSlots(look)) {

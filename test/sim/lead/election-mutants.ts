@@ -3,6 +3,7 @@ import { missingSlots } from '../../../src/plan/lead/fitness.ts';
 import { mayHaveMoreData } from '../../../src/plan/lead/more-data.ts';
 import { hasReplayed, replayDelayOf } from '../../../src/plan/lead/successors.ts';
 import { replayReport } from '../../../src/view/lead/replay.ts';
+import { blockAfterPromotion } from '../../../src/view/slots/foreign-gate.ts';
 import { drillFailureOf } from '../../../src/view/slots/last-drill.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
@@ -32,6 +33,14 @@ export const electionMutants: readonly LeadMutant[] = [
     finds: ['outcome'],
     breaks: () => {
       replace(drillFailureOf, () => () => null);
+    },
+  },
+  {
+    name: 'L4: a standby list that would stall consumers does not count in an election',
+    scene: 'gateBlocksOnOthers',
+    finds: ['outcome'],
+    breaks: () => {
+      replace(blockAfterPromotion, () => () => null);
     },
   },
   {

@@ -24,6 +24,8 @@ export interface HostFaults {
   refusesLogins: boolean;
   /** The last drill of every copy here has failed. */
   hasFailedDrill: boolean;
+  /** As a standby, it has a hand-made standby list with its own slot. */
+  hasForeignGate: boolean;
   startFails: boolean;
   startMs: number;
   promoteMs: number;
@@ -37,6 +39,7 @@ export const defects = ['storage_failed', 'storage_stalled', 'hung', 'deadlocked
 export const usualFaults: Readonly<HostFaults> = {
   refusesLogins: false,
   hasFailedDrill: false,
+  hasForeignGate: false,
   startFails: false,
   startMs: 600,
   promoteMs: 400,

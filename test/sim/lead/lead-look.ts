@@ -10,6 +10,9 @@ export function withClients(look: ServerLook, host: Host, cluster: LeadCluster):
     ...look.settings,
     closedToWriters: host.isClosed,
     synchronousStandbyNames: host.synchronousStandbyNames ?? '',
+    ...(host.faults.hasForeignGate && look.role === 'standby'
+      ? { failoverSlotsExtension: { standbySlotNames: [look.settings.primarySlotName], standbySlotsMinConfirmed: -1 } }
+      : {}),
   };
   // Every position of the simulator is durable.
   const data = { dataId: host.server.dataId, ...(look.currentLsn === null ? {} : { flushedLsn: look.currentLsn }) };

@@ -1,4 +1,4 @@
-import { readdir, rm, truncate } from 'node:fs/promises';
+import { chmod, readdir, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { freeBytesAt } from '../../../src/postgres/files/free-space.ts';
@@ -116,7 +116,7 @@ export function handMadeSlots(
     expect(await drilled('--slot', 'other')).toMatchObject({ code: 5, outcome: 'not_checked' });
   });
 
-  test('a removed WAL file', async () => {
+  test('an unreadable WAL file, and a removed one', async () => {
     await create();
     await copyToStandby();
     await fillSegments(1);
@@ -124,6 +124,12 @@ export function handMadeSlots(
     const file = await valueOf(primary, 'pg_walfile_name(pg_current_wal_lsn())');
     await fillSegments(1);
     await restartpoint();
+    await chmod(join(standby.dataDir, 'pg_wal', file), 0o200);
+    expect(await drilled()).toMatchObject({
+      code: 1,
+      reason: `the server's user cannot read pg_wal/${file}`,
+      remedy: text(/chown/),
+    });
     await rm(join(standby.dataDir, 'pg_wal', file));
     expect(await drilled()).toMatchObject({
       code: 1,
@@ -375,6 +381,26 @@ export function handMadeSlots(
     await restartpoint();
     expect(await drilled()).toMatchObject({ code: 0 });
   });
+
+  if (major >= 17)
+    test("a standby list with the standby's own slot, but not one with the slot of another", async () => {
+      await primary.query(`select pg_create_logical_replication_slot('orders', 'test_decoding', false, false, true)`);
+      await copyToStandby();
+      const list = async (names: string): Promise<void> => {
+        await standby.alterSystem({ synchronized_standby_slots: names });
+        const shown = (): Promise<string> => valueOf(standby, `current_setting('synchronized_standby_slots')`);
+        await eventually(async () => (await shown()) === names, { what: 'the reload' });
+      };
+      await list(await valueOf(standby, `current_setting('primary_slot_name')`));
+      expect(await drilled()).toMatchObject({
+        code: 1,
+        reason: text(/would stall/),
+        remedy: text(/SET synchronized_standby_slots = ''/),
+      });
+      await list('alpha');
+      expect(await drilled()).toMatchObject({ code: 0 });
+      await list('');
+    });
 
   test('a step that crashes the throw-away server is not tried on the primary', async () => {
     // Its output function takes the value for an address.

@@ -66,6 +66,11 @@ describe('the record of a promotion', () => {
     expect(entry?.slots.map((slot) => slot.slot)).toEqual(['orders']);
   });
 
+  test('nor does one whose consumer only waits for the standby list', () => {
+    const reason = { code: 'gate_blocks', setting: 'synchronized_standby_slots', slots: ['beta'] } as const;
+    expect(lastOf(wantedSlotHistory(promoted({ kind: 'not_ready', reason })))?.gaps).toEqual([]);
+  });
+
   test('a look into the promotion, the old role on the new timeline, is no verdict', () => {
     const ready = { slot: 'orders', type: 'logical', verdict: { kind: 'ready' }, position: 0x3000n } as const;
     const asStandby = { timeline: 1, verdicts: [ready], published: new Map([['orders', 0x3000n]]), reached: 0x5000n };

@@ -1,0 +1,49 @@
+import type { Stats } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { join, relative } from 'node:path';
+import { type Lsn, parseLsn } from '../../domain/lsn.ts';
+import type { UnreadableFile } from '../../domain/unreadable-file.ts';
+import { type DataDirectory, isWalFile, namesIn, walFileStart } from './data-directory.ts';
+import { nullWhenMissing } from './durable-file.ts';
+
+const lastLsn = 2n ** 64n - 1n;
+
+/**
+ * Of the files that decoding from `from` may open, the newest that the server's user cannot read; null = there is none. Such a
+ * file is usually one that root has put back by hand.
+ */
+export async function newestUnreadable(
+  directory: DataDirectory,
+  from: Lsn,
+  segmentBytes: number,
+): Promise<UnreadableFile | null> {
+  const server = await stat(directory.root);
+  const files: UnreadableFile[] = [];
+  const add = (folder: string, name: string, neededUpTo: Lsn | undefined): void => {
+    if (neededUpTo !== undefined && neededUpTo >= from) files.push({ path: join(folder, name), neededUpTo });
+  };
+  const inWal = await namesIn(directory.wal);
+  for (const name of inWal.filter(isWalFile))
+    add(directory.wal, name, walFileStart(name, segmentBytes) + BigInt(segmentBytes - 1));
+  // The history of the next timeline is made from the newest one.
+  for (const name of inWal.filter((each) => each.endsWith('.history')).slice(-1)) add(directory.wal, name, lastLsn);
+  for (const name of await namesIn(directory.snapshots))
+    add(directory.snapshots, name, positionIn(name, /^(\w+)-(\w+)\.snap$/));
+  for (const name of await namesIn(directory.mappings))
+    add(directory.mappings, name, positionIn(name, /^map-\w+-\w+-(\w+)_(\w+)-/));
+  for (const { path, neededUpTo } of files.sort((a, b) => Number(b.neededUpTo - a.neededUpTo))) {
+    const found = await stat(path).catch(nullWhenMissing);
+    if (found !== null && !mayRead(server, found)) return { path: relative(directory.root, path), neededUpTo };
+  }
+  return null;
+}
+
+function positionIn(name: string, pattern: RegExp): Lsn | undefined {
+  const [, high, low] = pattern.exec(name) ?? [];
+  return high === undefined || low === undefined ? undefined : parseLsn(`${high}/${low}`);
+}
+
+/** By the file's mode, because this process may be root. The server runs as the owner of its data directory. */
+function mayRead(server: Stats, { uid, gid, mode }: Stats): boolean {
+  return (mode & (uid === server.uid ? 0o400 : gid === server.gid ? 0o040 : 0o004)) !== 0;
+}
