@@ -2,7 +2,7 @@ import { heartbeat } from '../../domain/heartbeat.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
-import { findSlot, type FollowedSlot } from '../../view/select.ts';
+import { configOf, findSlot, type FollowedSlot } from '../../view/select.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { mayRestartFor, methodOf, templatesSince, whyNoRestart } from '../../view/slots/method.ts';
 import { isStalled } from '../../view/slots/stalled.ts';
@@ -26,11 +26,14 @@ export function restartProblems(view: View, look: ServerLook, followed: readonly
   if (isAllowed && impossible === null) return [];
   const mayHaveCopies = excludedBecause(view) === null;
   const native = new Set(mayHaveCopies ? stuckNativeSlots(view, look) : []);
+  // Patroni copies these itself. With the permission, both programs would restart the standby.
+  const byPatroni = new Set(configOf(view)?.patroni?.copies);
   const needsCopy = (slot: FollowedSlot): boolean => {
     if (native.has(slot)) return true;
     if (!mayHaveCopies || slot.report.invalidation !== null) return false;
     if (isStalled(view, look, slot)) return true;
-    if (findSlot(look, slot.name) !== undefined && !needsReplacement(view, look, slot)) return false;
+    const isHere = findSlot(look, slot.name) !== undefined;
+    if (isHere ? !needsReplacement(view, look, slot) : !isAllowed && byPatroni.has(slot.name)) return false;
     const method = methodOf(view, look, slot);
     return method === 'file_copy' || (method === 'template' && templateFor(look, slot).kind === 'newer');
   };
@@ -41,20 +44,24 @@ export function restartProblems(view: View, look: ServerLook, followed: readonly
   );
   return [
     ...(impossible === null || uncopied.size === 0 ? [] : [impossibleProblem(look, [...uncopied], impossible)]),
-    ...(forbidden.length === 0 ? [] : [forbiddenProblem(forbidden)]),
+    ...(forbidden.length === 0 ? [] : [forbiddenProblem(look, forbidden)]),
   ];
 }
 
 const advanceConsumers = `advance their consumers with a heartbeat in their database (\`${heartbeat}\`)`;
 
-function forbiddenProblem(slots: readonly FollowedSlot[]): Problem {
+function forbiddenProblem(look: ServerLook, slots: readonly FollowedSlot[]): Problem {
   const names = namesOf(slots);
+  const allow = 'run `slotkeeper edit-config --set failover_slots.restart=allow`';
+  // Without templates, a consumer that advances can mend a copy, but not bring one here.
+  const isOnlyWay =
+    majorOf(look.versionNum) < templatesSince && slots.every(({ name }) => findSlot(look, name) === undefined);
   return {
     code: 'restart_never',
     subject: names,
     severity: 'warning',
-    what: `slots cannot become ready here until their consumers advance or you allow a restart: ${names}`,
-    fix: `${advanceConsumers}, or run \`slotkeeper edit-config --set failover_slots.restart=allow\``,
+    what: `slots cannot become ready here until ${isOnlyWay ? '' : 'their consumers advance or '}you allow a restart: ${names}`,
+    fix: isOnlyWay ? allow : `${advanceConsumers}, or ${allow}`,
   };
 }
 

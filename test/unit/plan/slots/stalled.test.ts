@@ -105,6 +105,18 @@ test('a synchronized copy that has passed the published position is not stuck wh
   expect(asksForRestart(later({ ...view, consul }, 60_000))).toBe(false);
 });
 
+test('a missing copy before PostgreSQL 16 needs the permission to restart, unless Patroni makes it', () => {
+  const view = started({ look: { slots: [], versionNum: 150_013 }, restart: 'never' });
+  expect(problemsOf(view).find(({ code }) => code === 'restart_never')?.fix).toBe(
+    'run `slotkeeper edit-config --set failover_slots.restart=allow`',
+  );
+  const beside = (copies: string[]): View => ({
+    ...view,
+    config: { ...view.config!, patroni: { dropsCopies: true, copies } },
+  });
+  expect([beside([]), beside(['orders'])].map(asksForRestart)).toEqual([true, false]);
+});
+
 describe('an unusable copy whose consumer is idle', () => {
   const synced = (slot: Partial<LogicalSlot>): Start => ({
     slot: { ...slot, synced: true },
