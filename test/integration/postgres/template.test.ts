@@ -176,6 +176,38 @@ describe.each(await eachPostgres())('template slots on PostgreSQL $version', (po
     await expect(below.logStandbySnapshot(never)).rejects.toMatchObject({ sqlstate: '55000' });
   });
 
+  testWhere(since16)(
+    'keep a connection to each database, unless a limit is set or other clients need room',
+    async () => {
+      const databases = Array.from({ length: 9 }, (_, at) => `many_${at}`);
+      for (const database of databases) await primary.query(`create database ${database}`);
+      await standby.untilReplayed(primary);
+      const visit = async (agent: LocalServer): Promise<void> => {
+        await agent.look(never);
+        for (const database of databases)
+          await expect(agent.advanceLogicalSlot({ name: 'none', database, target: 1n }, never)).rejects.toThrow(/none/);
+      };
+      const open = async () => (await standby.query(`select from pg_stat_activity where datname like 'many%'`)).length;
+      const waiting = { timeout: 10_000 };
+
+      const limited = localServer(standby, { connectionLimit: 10 });
+      await visit(limited);
+      await expect.poll(open, waiting).toBeLessThanOrEqual(7);
+      await limited.close();
+      await expect.poll(open, waiting).toBe(0);
+
+      await visit(below);
+      expect(await open()).toBe(9);
+      const crowded = (clients: number): Promise<void> =>
+        standby.withClient(async () => {
+          if (clients > 1) return crowded(clients - 1);
+          await below.look(never);
+          await expect.poll(open, { timeout: 5_000 }).toBeLessThanOrEqual(7);
+        });
+      await crowded(31);
+    },
+  );
+
   // The last one: it promotes.
   testWhere(since16)('are left alone by a copy that comes after a promotion', async () => {
     await standby.promote();

@@ -61,14 +61,16 @@ function fileWith(name: string, value: unknown): string {
 const inFile = settingsOfFile();
 const isValue = (fallback: Setting['fallback']): boolean => fallback !== null && !/[ `[]|^found/.test(String(fallback));
 
-test.for(inFile.filter(({ name, fallback }) => isValue(fallback) && !Object.hasOwn(file, name)))(
-  'the file: $name holds what its default says where it is absent',
-  ({ name, fallback }) => {
-    const read = decodeAgentConfig(fileWith(name, fallback), {});
-    expect(read).toMatchObject({ config: expect.anything() as unknown });
-    expect(read).toEqual(decodeAgentConfig(JSON.stringify(file), {}));
-  },
-);
+/** Only a limit that is written down applies to a standby's idle connections too. */
+const meansMoreIfSet = 'postgresql.connection_limit';
+
+test.for(
+  inFile.filter(({ name, fallback }) => isValue(fallback) && !Object.hasOwn(file, name) && name !== meansMoreIfSet),
+)('the file: $name holds what its default says where it is absent', ({ name, fallback }) => {
+  const read = decodeAgentConfig(fileWith(name, fallback), {});
+  expect(read).toMatchObject({ config: expect.anything() as unknown });
+  expect(read).toEqual(decodeAgentConfig(JSON.stringify(file), {}));
+});
 
 test('a setting says whether it is secret, counts from the start only, and has a variable', () => {
   const find = (name: string) => inFile.find((setting) => setting.name === name);
