@@ -104,6 +104,10 @@ async function layOut(tree: string, arch: Arch): Promise<void> {
   await put(tree, 'usr/lib/slotkeeper/node', await readFile(join(unpacked, 'bin/node')), 0o755);
   await put(tree, 'usr/lib/slotkeeper/LICENSE.node', await readFile(join(unpacked, 'LICENSE')));
   await rm(runtime, { recursive: true });
+  // A code cache serves only the Node.js that wrote it. Without one, the program compiles its bundle at each start.
+  await rm(join(program, 'dist/program.cache'), { force: true });
+  if (arch === process.arch && process.platform === 'linux')
+    await run(join(program, 'node'), [join(root, 'scripts/code-cache.js'), join(program, 'dist')]);
 
   const part = (name: string): Promise<Buffer> => readFile(join(parts, name));
   await put(tree, 'usr/bin/slotkeeper', await part('launcher'), 0o755);

@@ -14,7 +14,9 @@ export interface Bundle {
   readonly isCached: boolean;
   /** Runs the command of `process.argv`. */
   readonly run: () => Promise<void>;
-  /** Loads the most common commands without running one, and saves what was compiled for them. */
+  /** Loads the agent and the most common commands without running one. */
+  readonly warmUp: () => Promise<void>;
+  /** Does the same, and saves what was compiled for them. */
   readonly saveCache: () => Promise<void>;
 }
 
@@ -38,6 +40,7 @@ export function loadBundle(): Bundle {
   return {
     isCached: script.cachedDataRejected === false,
     run: main,
+    warmUp,
     saveCache: async () => {
       await warmUp();
       const unfinished = `${fileURLToPath(cacheUrl)}.${process.pid}`;

@@ -19,7 +19,8 @@ async function upgradeTo(program: string): Promise<string> {
   await copyFile(join(import.meta.dirname, '../../scripts/package/service-hook'), hook);
   await symlink(process.execPath, join(home, 'node'));
   await mkdir(join(home, 'dist'));
-  await writeFile(join(home, 'dist', 'run.js'), program);
+  await writeFile(join(home, 'package.json'), '{"type": "module"}');
+  await writeFile(join(home, 'dist', 'bundle.js'), `export const loadBundle = () => ({ warmUp: () => ${program} });`);
   await writeFile(join(home, 'systemctl'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
   const script = 'mount -t tmpfs run /run && mkdir -p /run/systemd/system && sh "$0" upgraded 2>&1; true';
   const env = { PATH: `${home}:${process.env['PATH'] ?? ''}` };
@@ -28,7 +29,7 @@ async function upgradeTo(program: string): Promise<string> {
 
 test.runIf(mountIsAllowed)('an upgrade replaces the running agent only once the new program has loaded', async () => {
   expect(await upgradeTo('console.log("loaded")')).toMatch(/loaded\n.*SIGUSR2/);
-  const broken = await upgradeTo('require("./missing.js")');
+  const broken = await upgradeTo('import("./missing.js")');
   expect(broken).toContain('the running agent was not replaced');
   expect(broken).not.toContain('SIGUSR2');
 });
