@@ -14,14 +14,15 @@ export interface Bundle {
   readonly isCached: boolean;
   /** Runs the command of `process.argv`. */
   readonly run: () => Promise<void>;
-  /** Loads the agent and the most common commands without running one. */
-  readonly warmUp: () => Promise<void>;
-  /** Does the same, and saves what was compiled for them. */
+  /** Loads the agent's code without running it. */
+  readonly loadAgent: () => Promise<void>;
+  /** Loads the most common commands without running one, and saves what was compiled for them. */
   readonly saveCache: () => Promise<void>;
 }
 
 interface Exports {
   readonly main: () => Promise<void>;
+  readonly loadAgent: () => Promise<void>;
   readonly warmUp: () => Promise<void>;
 }
 
@@ -36,11 +37,11 @@ export function loadBundle(): Bundle {
     filename: fileURLToPath(bundleUrl),
     ...(cachedData === null ? {} : { cachedData }),
   });
-  const { main, warmUp } = (script.runInThisContext() as Wrapper)(createRequire(bundleUrl), bundleUrl.href);
+  const { main, loadAgent, warmUp } = (script.runInThisContext() as Wrapper)(createRequire(bundleUrl), bundleUrl.href);
   return {
     isCached: script.cachedDataRejected === false,
     run: main,
-    warmUp,
+    loadAgent,
     saveCache: async () => {
       await warmUp();
       const unfinished = `${fileURLToPath(cacheUrl)}.${process.pid}`;

@@ -35,6 +35,10 @@ export async function warmUp(): Promise<void> {
   await import('./cli/status/status.ts');
 }
 
+export async function loadAgent(): Promise<void> {
+  await import('./run.ts');
+}
+
 function handleSignals(stop: AbortController, terminal: Terminal): void {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.on(signal, () => {

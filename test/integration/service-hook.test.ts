@@ -20,7 +20,10 @@ async function upgradeTo(program: string): Promise<string> {
   await symlink(process.execPath, join(home, 'node'));
   await mkdir(join(home, 'dist'));
   await writeFile(join(home, 'package.json'), '{"type": "module"}');
-  await writeFile(join(home, 'dist', 'bundle.js'), `export const loadBundle = () => ({ warmUp: () => ${program} });`);
+  await writeFile(
+    join(home, 'dist', 'bundle.js'),
+    `export const loadBundle = () => ({ loadAgent: () => ${program} });`,
+  );
   await writeFile(join(home, 'systemctl'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
   const script = 'mount -t tmpfs run /run && mkdir -p /run/systemd/system && sh "$0" upgraded 2>&1; true';
   const env = { PATH: `${home}:${process.env['PATH'] ?? ''}` };
