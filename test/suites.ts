@@ -150,7 +150,7 @@ export const suites: Readonly<Record<string, Suite>> = {
     packages: ['deb', 'rpm'],
   },
   hosts: {
-    about: 'the .deb and the Ansible role on booted hosts with systemd (root)',
+    about: 'the .deb, the Ansible role and the Nomad job on booted hosts with systemd (root)',
     folder: 'suites/hosts',
     ci: all,
     timeoutMinutes: 20,
