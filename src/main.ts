@@ -36,7 +36,7 @@ export async function warmUp(): Promise<void> {
 }
 
 export async function loadAgent(): Promise<void> {
-  await import('./run.ts');
+  await (await import('./cli/agent.ts')).loadRunner();
 }
 
 function handleSignals(stop: AbortController, terminal: Terminal): void {

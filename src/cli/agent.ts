@@ -4,6 +4,7 @@ import { equal } from '../base/equal.ts';
 import { loadAgentConfig, type AgentConfig, type LoadedConfig } from '../config/agent.ts';
 import { besidePatroni, bootstrapNote } from '../config/patroni-file.ts';
 import { adopt } from '../config/reload.ts';
+import type * as Runner from '../run.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { ConfigurationError, mistakes, UsageError } from './failure.ts';
 import { gatherEvidence } from './mode/evidence.ts';
@@ -32,7 +33,7 @@ export async function agent(
   if (replaces && given.ha !== 'manage')
     throw new UsageError('--replace needs ha: manage; in the other modes, stop the agent and start the new one');
   // Loaded late, so that a wrong configuration is reported at once.
-  const { runAgent } = await import('../run.ts');
+  const { runAgent } = await loadRunner();
   const { env, stop, onHangup } = terminal;
   for (;;) {
     const beside = await besideNow(given, stop);
@@ -111,4 +112,9 @@ async function configAsGiven(options: AgentFileOptions, terminal: Pick<Terminal,
 
 function load({ configFile, ha }: AgentFileOptions, { env }: Pick<Terminal, 'env'>): Promise<LoadedConfig> {
   return loadAgentConfig(configFile, env, ha === null ? [] : [['--ha', ['ha'], ha]]);
+}
+
+/** Other commands use this module too, and need none of the agent's code. */
+export function loadRunner(): Promise<typeof Runner> {
+  return import('../run.ts');
 }
