@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
 import { type DataDirectory, slotDirectory, snapshotPath } from '../files/data-directory.ts';
-import { isMissing } from '../files/durable-file.ts';
+import { nullWhenMissing } from '../files/durable-file.ts';
 import { checkSnapshotFile, parseSlotFile, withConfirmed, withoutSyncedMark } from '../files/slot-file.ts';
 import type { SlotRow } from '../sql/look.ts';
 import { positionOf } from './note-pace.ts';
@@ -19,18 +19,21 @@ export interface SlotReader {
 /** Reads a slot's files again only if more than its confirmed position has changed. */
 export function createSlotReader(directory: DataDirectory): SlotReader {
   let known = new Map<string, { readonly description: string; readonly files: SavedSlot }>();
+  // Slots with the same restart position share a snapshot, which is read once for a note.
+  const snapshots = new Map<Lsn, Buffer>();
   return {
     read: async (row, major) => {
       const [description, confirmed] = [descriptionOf(row), positionOf(row.confirmedFlushLsn)];
       const before = known.get(row.name);
       const isKnown = before?.description === description && areFilesOf(before.files, row, confirmed);
-      const files = isKnown ? before.files : await filesOf(directory, row.name, major);
+      const files = isKnown ? before.files : await filesOf(directory, row.name, major, snapshots);
       known.set(row.name, { description, files });
       const stateFile = withConfirmed(files.stateFile, major, confirmed);
       if (stateFile === files.stateFile) return files;
       return { ...files, stateFile, state: { ...files.state, confirmedFlushLsn: confirmed } };
     },
     forgetAllBut: (rows) => {
+      snapshots.clear();
       const names = new Set(rows.map(({ name }) => name));
       known = new Map([...known].filter(([name]) => names.has(name)));
     },
@@ -47,19 +50,27 @@ function areFilesOf({ state, snapshotFile }: SavedSlot, row: SlotRow, confirmed:
   return isSameStart && state.confirmedFlushLsn <= confirmed && snapshotFile !== null;
 }
 
-async function filesOf(directory: DataDirectory, name: string, major: number): Promise<SavedSlot> {
+async function filesOf(
+  directory: DataDirectory,
+  name: string,
+  major: number,
+  snapshots: Map<Lsn, Buffer>,
+): Promise<SavedSlot> {
   const path = join(slotDirectory(directory, name), 'state');
   for (let attempt = 0; attempt < attempts; attempt += 1) {
-    const before = parseSlotFile(await readFile(path), major);
-    const snapshotFile = await readFile(snapshotPath(directory, before.restartLsn)).catch((error: unknown) => {
-      if (isMissing(error)) return null;
-      throw error;
-    });
     const stateFile = await readFile(path);
     const state = parseSlotFile(stateFile, major);
-    if (state.restartLsn !== before.restartLsn) continue;
-    if (snapshotFile !== null) checkSnapshotFile(snapshotFile);
+    const snapshotFile = snapshots.get(state.restartLsn) ?? (await snapshotAt(directory, state.restartLsn));
+    if (snapshotFile !== null) snapshots.set(state.restartLsn, snapshotFile);
+    // A checkpoint removes the snapshot of a slot that has advanced meanwhile.
+    if (snapshotFile === null && parseSlotFile(await readFile(path), major).restartLsn !== state.restartLsn) continue;
     return { name, state, stateFile: withoutSyncedMark(stateFile, major), snapshotFile };
   }
   throw new Error('it advanced during every attempt to read it');
+}
+
+async function snapshotAt(directory: DataDirectory, restartLsn: Lsn): Promise<Buffer | null> {
+  const file = await readFile(snapshotPath(directory, restartLsn)).catch(nullWhenMissing);
+  if (file !== null) checkSnapshotFile(file);
+  return file;
 }
