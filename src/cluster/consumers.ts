@@ -31,12 +31,13 @@ export function consumersIn(keys: ClusterKeys): readonly Consumer[] {
       status?.slots.has(slot) === true
         ? [status.slots.get(slot), status.optime]
         : [leader.slots.get(slot)?.position, leader.xlogLocation];
+    // V8 is slow to add fields after a spread, so it comes last.
     return {
-      ...report,
       slot,
       lagBytes: position == null || endThen === null ? null : Math.max(0, Number(endThen - position)),
       safeBytes: safeWalBytes(report, end),
       secondsLeft: secondsToInvalidation(report, end),
+      ...report,
     };
   });
   return consumers.sort((a, b) => (a.slot < b.slot ? -1 : 1));

@@ -307,7 +307,7 @@ function slotsOn(keys: ClusterKeys, name: string): readonly SlotOutlook[] {
   const tableSyncs = runningTableSyncs(status).map(([slot, sync]) => tableSyncOutlook(slot, name, sync, member));
   const problems = member.extras?.problems ?? [];
   return [...unprotected, ...followed, ...tableSyncs]
-    .map((found) => ({ ...found, fix: isHarmless(found) ? null : slotFix(found.reason, problems) }))
+    .map((found) => (isHarmless(found) ? found : { ...found, fix: slotFix(found.reason, problems) }))
     .sort((a, b) => (a.slot < b.slot ? -1 : 1));
 }
 

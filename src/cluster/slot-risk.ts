@@ -1,11 +1,16 @@
+import { onceForEach } from '../base/once.ts';
 import type { ClusterKeys, Member, Status } from '../domain/cluster.ts';
 import { isUnready } from '../domain/slot.ts';
 import { configIn } from './config.ts';
 
 /** The logical slots that the next leader should have. One that is invalidated on the primary is lost whoever leads. */
 export function slotsToKeep(status: Status | null | undefined): readonly string[] {
-  return [...(status?.extras?.logical ?? [])].filter(([, slot]) => slot.invalidation === null).map(([name]) => name);
+  return validIn(status ?? null);
 }
+
+const validIn = onceForEach((status: Status | null): readonly string[] =>
+  [...(status?.extras?.logical ?? [])].filter(([, slot]) => slot.invalidation === null).map(([name]) => name),
+);
 
 /**
  * The slots that are not ready on the member, sorted. A slot that it does not report is not ready. A Patroni reports none, and
@@ -13,9 +18,11 @@ export function slotsToKeep(status: Status | null | undefined): readonly string[
  */
 export function unreadySlotsOf(keys: ClusterKeys, member: Member): readonly string[] {
   const status = keys.status?.value;
-  const declared = new Set(status?.extras?.declared ?? configIn(keys)?.slots.keys());
+  const copiedByPatroni = new Set(
+    member.extras === null ? (status?.extras?.declared ?? configIn(keys)?.slots.keys()) : [],
+  );
   const lacking = slotsToKeep(status).filter(
-    (name) => member.slots.get(name)?.verdict.kind !== 'ready' && !(member.extras === null && declared.has(name)),
+    (name) => member.slots.get(name)?.verdict.kind !== 'ready' && !copiedByPatroni.has(name),
   );
   const reported = [...member.slots.values()].filter(isUnready).map(({ slot }) => slot);
   return [...new Set([...lacking, ...reported])].sort();

@@ -105,7 +105,9 @@ export function fold(view: View, observation: Observation, decodeConfig: ConfigD
   const learnt = rememberRequests(rememberForeignGate(rememberGate(rememberNative(remember(known)))));
   // Verdicts read `clusterSlots`, the slots' memory and the native memory: from older ones, a slot could be ready after it has lost
   // its protection. `withStanding` stores the verdicts.
-  return withStanding({ ...learnt, verdicts: verdictsOf(learnt) });
+  const verdicts = verdictsOf(learnt);
+  // Unchanged verdicts keep their object, and so does what is derived from them.
+  return withStanding(equal(verdicts, view.verdicts) ? learnt : { ...learnt, verdicts });
 }
 
 function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder | null): View {

@@ -58,7 +58,7 @@ export function consumerWatchAfterLook(view: View, look: ServerLook): ConsumerWa
         imminentGrowth(stall, samples, end, invalidAt, view.nowMs),
       );
     }
-    const report = { ...connection, invalidAt, growth };
+    const report = { invalidAt, growth, ...connection };
     // Unchanged reports keep their objects, which makes later comparisons cheap.
     reports.set(slot.name, known !== undefined && equal(known, report) ? known : report);
   }
