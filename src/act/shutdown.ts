@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import { memberKey, type ScopeKeys } from '../consul/keys.ts';
 import { leaseReleased } from '../consul/lease-writes.ts';
 import type { ConsulPort } from '../consul/port.ts';
+import { leaveStatusInFirstFormat } from '../consul/status-fallback.ts';
 import { lifelineGraceMs, type Leaving, type ServerLeft } from '../domain/lead.ts';
 import type { Lifeline, ManagedServer } from '../postgres/managed-port.ts';
 import type { LocalServer } from '../postgres/port.ts';
@@ -23,6 +24,9 @@ interface ShutdownPorts {
 
 /** How long each step may take: the agent must also stop while Consul does not answer. */
 const stepMs = 3_000;
+
+/** The same for the rewrite of `status`, during which the lease is not renewed. */
+const rewriteMs = 1_000;
 
 /** How long a standby may take to stop. */
 const standbyStopMs = 60_000;
@@ -51,13 +55,19 @@ export async function shutDown(
   },
   { consul, server, managed, lifeline, clock }: ShutdownPorts,
 ): Promise<ServerLeft> {
+  const session = sessionId(view.session);
+  const never = new AbortController().signal;
+  const isCompact = view.consul.contact.kind === 'good' && view.consul.keys?.status?.value?.extras?.isCompact === true;
+  if (session !== null && holdsLeader(view) && isCompact) {
+    const rewrite = (signal: AbortSignal): Promise<void> => leaveStatusInFirstFormat(consul, keys, session, signal);
+    await answerWithin(clock, rewriteMs, never, rewrite).catch(() => undefined);
+  }
   if (leaving === 'for_successor') {
     // As after a crash, but without unfinished actions: the next run takes over the session's keys and the guard.
     await server.close();
     await lifeline?.close('for_successor').catch(() => undefined);
     return 'running';
   }
-  const session = sessionId(view.session);
   // During a pause the server runs on without a lease, as operators expect.
   const left =
     managed === null || isLeftUnfenced(view)
@@ -90,7 +100,6 @@ export async function shutDown(
       await withdrawMonitoring(consul, service, who, signal);
     });
   }
-  const never = new AbortController().signal;
   for (const step of steps) await answerWithin(clock, stepMs, never, step).catch(() => undefined);
   await server.close();
   await lifeline?.close('in_order').catch(() => undefined);

@@ -92,6 +92,8 @@ export interface StatusExtras {
    */
   readonly membersIndex: number;
   readonly logical: ReadonlyMap<string, LogicalSlotReport>;
+  /** The key has format version 2, which stores `logical` in less space. */
+  readonly isCompact?: boolean;
   readonly physical: ReadonlyMap<string, PhysicalSlotReport>;
   readonly lost: ReadonlyMap<string, LostSlot>;
   /** Slots that no standby has, with their consumers' positions. After a failover, the next leader records them as lost. */
@@ -206,6 +208,8 @@ export interface MemberExtras {
   readonly knowsQuorum?: true;
   /** The agent reads the keys below `config/slots/`. */
   readonly readsSlotKeys?: true;
+  /** The newest format version of `status` that the agent reads; absent = 1. */
+  readonly readsStatusFormat?: number;
   /** See `ServerLook`. The leader lists it in the key `sync`. */
   readonly dataId?: string;
   /** Present while the holder of the leader key needs votes. */

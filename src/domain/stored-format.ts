@@ -6,7 +6,8 @@ import type { Problem } from './problem.ts';
  */
 export const formatVersions = {
   member: 1,
-  status: 1,
+  /** Version 1 is written too, see `isCompactStatusWanted`. */
+  status: 2,
   slotHistory: 1,
   roster: 1,
   leaderHistory: 1,
@@ -63,8 +64,8 @@ export function newerFormatOf(format: StoredFormat, document: unknown, place: st
 
 /** The same for text. Invalid JSON is damage, not a newer version, and is left to the format's own reader. */
 export function newerFormatIn(format: StoredFormat, text: string, place: string): NewerFormat | null {
-  // Large keys change every second, so they are parsed a second time only if a marker is not 1.
-  if (!/"format_version"\s*:(?!\s*1\s*[,}])/.test(text)) return null;
+  // Large keys change every second, so they are parsed a second time only if a marker is not a known version.
+  if (!new RegExp(`"format_version"\\s*:(?!\\s*[1-${formatVersions[format]}]\\s*[,}])`).test(text)) return null;
   try {
     return newerFormatOf(format, JSON.parse(text), place);
   } catch {

@@ -1,10 +1,12 @@
 import { equal } from '../base/equal.ts';
+import { onceForEach, onceForLastTwo } from '../base/once.ts';
 import type { HistoryEntry, Member, Status } from '../domain/cluster.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { asTold } from '../domain/reason.ts';
 import { furthestOf, receivesSince, replicationStateOf } from '../domain/server.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
+import { formatVersions } from '../domain/stored-format.ts';
 import { patroniFormatVersion } from '../domain/version.ts';
 import { detailsEveryMs } from '../domain/status-pace.ts';
 import { reportedCommitRoles } from '../view/commit-role.ts';
@@ -108,6 +110,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
         : { observes: true }),
       ...(witness === null ? {} : { witness }),
       readsSlotKeys: true,
+      readsStatusFormat: formatVersions.status,
       ...(formerPrimary === null ? {} : { formerPrimary }),
       ...(dataId === undefined ? {} : { dataId }),
       ...(vote === null ? {} : { vote }),
@@ -121,9 +124,10 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   };
 }
 
-function toldVerdicts(verdicts: readonly SlotVerdict[]): Member['slots'] {
-  return new Map(verdicts.map((verdict) => [verdict.slot, toldVerdict(verdict)]));
-}
+const toldVerdicts = onceForEach(
+  (verdicts: readonly SlotVerdict[]): Member['slots'] =>
+    new Map(verdicts.map((verdict) => [verdict.slot, toldVerdict(verdict)])),
+);
 
 /** The verdict with its reason in the form in which Consul returns it. Otherwise an unchanged key would be written again. */
 function toldVerdict(found: SlotVerdict): SlotVerdict {
@@ -164,7 +168,6 @@ export function planMember(view: View, member: Member): readonly Intent[] {
   if (former !== null && (view.self.ha === 'observe' || !isFormerRunOver(view, session, former))) return [];
   const before = own?.session === session ? own.value : null;
   if (before !== null) {
-    if (equal(before, withoutDrift(before, member))) return [];
     // Every write costs all agents a turn, while clients are waiting for them.
     if (isJustInterrupted(view) && !isAwaited(view, before, member)) return [];
     const { memberWrittenAtMs, movedAtMs } = view.memory;
@@ -173,6 +176,7 @@ export function planMember(view: View, member: Member): readonly Intent[] {
     const isAtRest = movedAtMs !== null && view.nowMs - movedAtMs >= restMs;
     const isOldPosition = isAtRest && !equal(logicalPositions(before), logicalPositions(member));
     if (!isTime && !isOldPosition && equal(withoutDetails(before), withoutDetails(member))) return [];
+    if (equal(before, withoutDrift(before, member))) return [];
   }
   return [act({ kind: 'publish_member', session, former, member })];
 }
@@ -217,16 +221,20 @@ function logicalPositions(member: Member): unknown {
   return new Map(logical.map((verdict) => [verdict.slot, verdict.position]));
 }
 
+const gistsOf = onceForLastTwo(
+  (slots: Member['slots']): ReadonlyMap<string, string> =>
+    new Map([...slots].map(([name, { verdict, drill }]) => [name, `${verdict.kind} ${drill?.atWallMs ?? ''}`])),
+);
+
 /** The member without values that change all the time. Such changes wait for the next regular write. */
 function withoutDetails(member: Member): unknown {
-  const gistOf = ({ verdict, drill }: SlotVerdict): unknown => [verdict.kind, drill?.atWallMs ?? null];
   return {
     ...member,
     xlogLocation: null,
     receiveLsn: null,
     replayLsn: null,
     replicationState: null,
-    slots: new Map([...member.slots].map(([name, verdict]) => [name, gistOf(verdict)])),
+    slots: gistsOf(member.slots),
     extras:
       member.extras === null
         ? null

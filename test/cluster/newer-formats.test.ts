@@ -6,7 +6,7 @@ import { startedAt, untilAgent, untilNoProblem, untilReady } from '../support/cl
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
 
-const newer = '{"format_version":2}';
+const newer = '{"format_version":3}';
 
 describe('a synchronous cluster', () => {
   const cluster = useCluster({
@@ -75,9 +75,9 @@ describe('a synchronous cluster', () => {
     );
     expect(await untilWhole(cluster())).toBe('alpha');
     await alpha.server.query('create table written (id int)');
-    expect(await doctor('alpha')).toContain('slotkeeper.state.json has format version 2');
-    await expect(slotkeeper(alpha, 'reinit', 'test', 'beta', '--force')).rejects.toThrow('format version 2');
-    await expect(slotkeeper(alpha, 'switchover', '--candidate', 'beta', '--force')).rejects.toThrow('format version 2');
+    expect(await doctor('alpha')).toContain('slotkeeper.state.json has format version 3');
+    await expect(slotkeeper(alpha, 'reinit', 'test', 'beta', '--force')).rejects.toThrow('format version 3');
+    await expect(slotkeeper(alpha, 'switchover', '--candidate', 'beta', '--force')).rejects.toThrow('format version 3');
     expect(await stored()).toEqual(places.map(() => newer));
 
     for (const [index, { write }] of places.entries()) await write(originals[index] ?? '');

@@ -164,7 +164,7 @@ describe('slot notes', () => {
 });
 
 describe('a newer format', () => {
-  const newer = '{"format_version":2}';
+  const newer = '{"format_version":3}';
 
   test.each([
     ['{}', undefined],
@@ -172,7 +172,8 @@ describe('a newer format', () => {
     ['{"slots":{"format_version":5000}}', undefined],
     ['{"format_version":2', undefined],
     ['{"format_version" : 10}', 10],
-    ['{"slotkeeper":{"format_version":2}}', 2],
+    ['{"slotkeeper":{"format_version":2}}', undefined],
+    ['{"slotkeeper":{"format_version":3}}', 3],
     ['[{"format_version":1},{},{"format_version":3}]', 3],
     ['{"format_version":"1.1"}', null],
   ])('in %s has the version %s', (text, version) => {
@@ -182,7 +183,7 @@ describe('a newer format', () => {
   test.each(['status', 'slotHistory', 'terms', 'removals'] as const)('of the key %s has no value', (name) => {
     expect(decoded({ [names[name]]: newer }).keys[name]).toMatchObject({
       value: null,
-      newer: { format: name, version: 2 },
+      newer: { format: name, version: 3 },
     });
   });
 
@@ -205,7 +206,7 @@ describe('a newer format', () => {
     'of %s is not read as absent',
     async (name) => {
       const [work, place] = await holding(name, newer);
-      await expect(readers[name]?.(work, '1')).rejects.toThrow(`${place} has format version 2`);
+      await expect(readers[name]?.(work, '1')).rejects.toThrow(`${place} has format version 3`);
       expect(await newerFilesOf(work.place.directory)).toMatchObject([{ place }]);
     },
   );

@@ -191,6 +191,7 @@ function tagsToJson(tags: Tags): JsonObject {
 function readExtras(object: JsonObject, complain: Complain): MemberExtras {
   const place = 'slotkeeper';
   const formerPrimary = readFormerPrimary(objectField(object, 'former_primary', complain, place), complain);
+  const readsStatusFormat = countField(object, 'reads_status_format', [1, Number.MAX_SAFE_INTEGER], complain, place);
   const leaseConsent = countField(object, 'lease_consent', [0, Number.MAX_SAFE_INTEGER], complain, place);
   const witness = readWitness(objectField(object, 'witness', complain, place), complain, `${place}.witness`);
   const rollCall = countField(object, 'roll_call', [0, Number.MAX_SAFE_INTEGER], complain, place);
@@ -222,6 +223,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
     ...(witness === null ? {} : { witness }),
     ...(flagField(object, 'observes', complain, place) === true ? { observes: true } : {}),
     ...(flagField(object, 'reads_slot_keys', complain, place) === true ? { readsSlotKeys: true } : {}),
+    ...(readsStatusFormat === null ? {} : { readsStatusFormat }),
     ...(formerPrimary === null ? {} : { formerPrimary }),
     ...readReplicationExtras(object, complain),
     ...(consumers.size === 0 ? {} : { consumers }),
@@ -260,6 +262,7 @@ function extrasToJson(extras: MemberExtras): JsonObject {
     witness: extras.witness === undefined ? null : { session: extras.witness.session, term: extras.witness.term },
     observes: extras.observes ?? null,
     reads_slot_keys: extras.readsSlotKeys ?? null,
+    reads_status_format: extras.readsStatusFormat ?? null,
     former_primary: extras.formerPrimary === undefined ? null : formerPrimaryToJson(extras.formerPrimary),
     ...replicationExtrasToJson(extras),
     consumers: extras.consumers === undefined ? null : consumersToJson(extras.consumers),

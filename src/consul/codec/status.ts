@@ -1,7 +1,7 @@
-import type { LogicalSlotReport, LostSlot, Status, StatusExtras } from '../../domain/cluster.ts';
+import type { LostSlot, Status, StatusExtras } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { RemoteReport } from '../../domain/remote-slots.ts';
-import { stamped } from '../../domain/stored-format.ts';
+import { compactReportsToJson, readCompactReports, readReports, reportsToJson } from './logical-reports.ts';
 import { packedText, unpacked } from './packed.ts';
 import {
   arrayField,
@@ -26,7 +26,7 @@ import { gateReportToJson, readGateReport } from './gate-report.ts';
 import { readRetiring, retiringToJson } from './slot-drops.ts';
 import { isSlotName, physicalReportToJson, readPhysicalReport } from './slot-reports.ts';
 import { readTableSync, tableSyncToJson } from './table-syncs.ts';
-import { lsnToJson, mapToJson, optionalLsnToJson, withoutNulls } from './writing.ts';
+import { lsnToJson, mapToJson, withoutNulls } from './writing.ts';
 
 const allowed = 'an object with optime and slots, or a position in bytes';
 
@@ -64,7 +64,7 @@ export function encodeStatus(status: Status): string {
     slots: mapToJson(status.slots, lsnToJson),
     retain_slots: status.retainSlots,
     ...(status.currentSite === undefined ? {} : { current_site: status.currentSite }),
-    ...(status.extras === null ? {} : { slotkeeper: stamped('status', extrasToJson(status.extras)) }),
+    ...(status.extras === null ? {} : { slotkeeper: extrasToJson(status.extras) }),
   };
   // All of our part or nothing: an older agent would drop the copies of slots that it does not find there.
   return packedText(document, ['slotkeeper']);
@@ -110,12 +110,16 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
   const place = 'slotkeeper';
   const timeline = timelineField(object, 'timeline', complain, place);
   const term = indexField(object, 'term', complain);
-  const membersIndex = indexField(object, 'members_index', complain);
+  const isCompact = fieldOf(object, 'format_version') === 2;
+  const membersIndex = indexField(object, isCompact ? 'proven_index' : 'members_index', complain);
   // These three tell whether the rest is newer than other keys. Without them it is of no use.
   if (timeline === null || term === null || membersIndex === null) {
     complain(place, 'incomplete', 'an object with timeline, term and members_index');
     return null;
   }
+  const reports = isCompact ? readCompactReports(object, complain) : readReports(object, complain);
+  if (reports === null) return null;
+  const { logical, madeForKeys = [] } = reports;
   const section = (name: string): JsonObject | null => objectField(object, name, complain, place);
   const gate = section('gate');
   const remote = section('remote');
@@ -125,9 +129,6 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
   const bytes = lsnField(object, 'reserve_bytes', complain, place);
   const successors = readSuccessors(object, complain);
   const declared = readNames(object, 'declared', complain);
-  const madeForKeys = Object.entries(section('logical') ?? {})
-    .flatMap(([name, slot]) => (isObject(slot) && slot['made_for_key'] === true ? [name] : []))
-    .sort();
   const retiring = readMap(section('retiring'), `${place}.retiring`, (value, name, at) =>
     readRetiring(value, name, complain, at),
   );
@@ -138,9 +139,8 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
     term,
     timeline,
     membersIndex,
-    logical: readMap(section('logical'), `${place}.logical`, (value, name, at) =>
-      readLogicalReport(value, name, complain, at),
-    ),
+    logical,
+    ...(isCompact ? { isCompact } : {}),
     physical: readMap(section('physical'), `${place}.physical`, (value, name, at) =>
       readPhysicalReport(value, name, complain, at),
     ),
@@ -177,35 +177,6 @@ function readSuccessors(object: JsonObject, complain: Complain): NonNullable<Sta
 
 function indexField(object: JsonObject, name: string, complain: Complain): number | null {
   return countField(object, name, [0, Number.MAX_SAFE_INTEGER], complain, 'slotkeeper');
-}
-
-function readLogicalReport(value: Json, name: string, complain: Complain, place: string): LogicalSlotReport | null {
-  if (!isSlotName(name, complain, place)) return null;
-  if (!isObject(value)) {
-    complain(place, describe(value), 'an object');
-    return null;
-  }
-  const database = textField(value, 'database', complain, place);
-  const plugin = textField(value, 'plugin', complain, place);
-  const incarnation = lsnField(value, 'incarnation', complain, place);
-  // Without these three nobody can tell which slot this is: better no report than half of one.
-  if (database === null || plugin === null || incarnation === null) {
-    complain(place, 'incomplete', 'an object with database, plugin and incarnation');
-    return null;
-  }
-  const twoPhaseAt = lsnField(value, 'two_phase_at', complain, place);
-  return {
-    database,
-    plugin,
-    incarnation,
-    twoPhase: flagField(value, 'two_phase', complain, place) ?? false,
-    ...(twoPhaseAt === null ? {} : { twoPhaseAt }),
-    failover: flagField(value, 'failover', complain, place) ?? false,
-    restartLsn: lsnField(value, 'restart_lsn', complain, place),
-    catalogXmin: xidField(value, 'catalog_xmin', complain, place),
-    made: flagField(value, 'made_for_key', complain, place) ?? flagField(value, 'made', complain, place) ?? false,
-    invalidation: textField(value, 'invalidation', complain, place),
-  };
 }
 
 function readLost(value: Json, name: string, complain: Complain, place: string): LostSlot | null {
@@ -248,27 +219,14 @@ function remoteToJson({ end, atWallMs, timeline, catalogXmin, isDemoted }: Remot
 }
 
 function extrasToJson(extras: StatusExtras): JsonObject {
-  // An older agent does not read slot keys. As the leader, it would drop such a slot if it knew that slotkeeper made it.
-  const forKeys = new Set(extras.madeForKeys?.map((name) => extras.logical.get(name)));
   return {
+    format_version: extras.isCompact === true ? 2 : 1,
     term: extras.term,
     timeline: extras.timeline,
-    members_index: extras.membersIndex,
-    logical: mapToJson(extras.logical, (slot) =>
-      withoutNulls({
-        database: slot.database,
-        plugin: slot.plugin,
-        two_phase: slot.twoPhase,
-        two_phase_at: optionalLsnToJson(slot.twoPhaseAt ?? null),
-        failover: slot.failover,
-        restart_lsn: optionalLsnToJson(slot.restartLsn),
-        catalog_xmin: slot.catalogXmin,
-        incarnation: lsnToJson(slot.incarnation),
-        made: slot.made && !forKeys.has(slot),
-        made_for_key: slot.made && forKeys.has(slot) ? true : null,
-        invalidation: slot.invalidation,
-      }),
-    ),
+    // Release 0.1.0 checks no version. Without `members_index` it ignores this whole object, instead of finding no slots in it.
+    ...(extras.isCompact === true
+      ? { proven_index: extras.membersIndex, ...compactReportsToJson(extras) }
+      : { members_index: extras.membersIndex, ...reportsToJson(extras) }),
     physical: mapToJson(extras.physical, physicalReportToJson),
     lost: mapToJson(extras.lost, (slot) => ({
       from: lsnToJson(slot.from),

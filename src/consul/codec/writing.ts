@@ -19,12 +19,19 @@ export function optionalLsnToJson(lsn: Lsn | null): number | null {
 
 /** A map as an object, sorted by name, so that equal content is equal text. */
 export function mapToJson<T>(map: ReadonlyMap<string, T>, write: (value: T) => Json): JsonObject {
-  const sorted = [...map].sort(([a], [b]) => (a < b ? -1 : 1));
-  // fromEntries defines fields, where an assignment to `__proto__` would set the prototype.
-  return Object.fromEntries(sorted.map(([name, value]) => [name, write(value)]));
+  // Without a prototype, `__proto__` is a name like any other.
+  const object = Object.create(null) as Record<string, Json>;
+  for (const name of sortedNames(map)) object[name] = write(map.get(name) as T);
+  return object;
+}
+
+export function sortedNames(map: ReadonlyMap<string, unknown>): readonly string[] {
+  return [...map.keys()].sort();
 }
 
 /** Leaves out fields that are null: in Patroni's keys an unknown field is absent. */
 export function withoutNulls(fields: Readonly<Record<string, Json>>): JsonObject {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null));
+  const known: Record<string, Json> = {};
+  for (const [name, value] of Object.entries(fields)) if (value !== null) known[name] = value;
+  return known;
 }

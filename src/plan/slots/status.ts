@@ -1,6 +1,7 @@
 import { equal } from '../../base/equal.ts';
 import { onceForEachPair } from '../../base/once.ts';
 import { memberSlotIn, serviceNamesReport } from '../../cluster/names.ts';
+import { isCompactStatusWanted } from '../../cluster/status-format.ts';
 import type { LogicalSlotReport, LostSlot, PhysicalSlotReport, Status, StatusExtras } from '../../domain/cluster.ts';
 import { lackedOfSite, otherSiteOf } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -78,11 +79,13 @@ export function wantedStatus(view: View): Status | null {
   const ownReserve = look.role === 'primary' ? look.settings.walReserve : undefined;
   const reserve = remote === null ? ownReserve : remoteReserve(view, look);
   const tableSyncs = wantedTableSyncs(view, look);
+  const logical = remote?.logical ?? new Map(followed.map((slot) => [slot.name, reportOf(view, look, slot)]));
   const extras: StatusExtras = {
     term: leader.modifyIndex,
     timeline: look.timeline,
     membersIndex: view.memory.membersIndex.proven,
-    logical: remote?.logical ?? new Map(followed.map((slot) => [slot.name, reportOf(view, look, slot)])),
+    logical,
+    ...(isCompactStatusWanted(view.consul.keys, logical.size) ? { isCompact: true } : {}),
     physical: remote === null ? physicalReports(look) : withRemoteLink(physicalReports(look), remote),
     lost: wantedLost(view, look),
     unprotected: new Map(unprotectedSlots(view, look).map((slot) => [slot.name, slot.confirmedFlushLsn ?? 0n])),
@@ -289,7 +292,7 @@ export function statusChange(before: Status | null, wanted: Status): StatusChang
   const from = before?.extras ?? null;
   const to = wanted.extras;
   if (before === null || from === null || to === null) return 'slots';
-  if (from.term !== to.term || from.timeline !== to.timeline) return 'slots';
+  if (from.term !== to.term || from.timeline !== to.timeline || from.isCompact !== to.isCompact) return 'slots';
   if (!sameKeys(from.lost, to.lost) || !sameKeys(from.logical, to.logical) || !sameKeys(from.physical, to.physical))
     return 'slots';
   if (!equal(from.declared, to.declared) || !equal(from.retiring, to.retiring)) return 'slots';

@@ -250,6 +250,17 @@ describe('what is written is read back the same, without a complaint', () => {
     );
   });
 
+  test('status in format version 2', () => {
+    assertProperty(
+      fc.property(status, (first) => {
+        const wanted = { ...first, extras: first.extras && { ...first.extras, isCompact: true } };
+        expect(decoded(entry('status', encodeStatus(wanted))).status).toMatchObject({ problem: null });
+        expect(decoded(entry('status', encodeStatus(wanted))).status?.value).toEqual(wanted);
+      }),
+      'always',
+    );
+  });
+
   test('member', () => {
     assertProperty(
       fc.property(member, (wanted) => {
