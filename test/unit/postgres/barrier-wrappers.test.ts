@@ -25,7 +25,9 @@ async function suspended() {
   const inner = await childOf(outer);
   const postmaster = await childOf(inner);
   const guard = await startGuard(dataDirectory(root), postmaster);
-  onTestFinished(async () => void (await guard.end()));
+  onTestFinished(async () => {
+    await guard.end();
+  });
   await guard.suspend([postmaster]);
   await eventually(() => isSuspended(outer), { what: 'the wrappers to stop' });
   const guardProcess = childrenOf({ pid: process.pid }).find(({ pid }) => commandLineOf(pid).includes(root))!;

@@ -8,7 +8,10 @@ function changesAfter(failedAtSeconds: readonly number[]): readonly (readonly [n
   const scheduler = new VirtualTimeScheduler();
   const events$ = new Subject<AgentEvent>();
   const changes: [number, boolean][] = [];
-  watchRestFailures(events$, { scheduler }).subscribe(({ present }) => changes.push([scheduler.now() / 1000, present]));
+  watchRestFailures(events$, { scheduler }).subscribe({
+    next: ({ present }) => changes.push([scheduler.now() / 1000, present]),
+    error: (error: unknown) => expect.unreachable(String(error)),
+  });
   for (const at of failedAtSeconds)
     scheduler.schedule(() => events$.next({ kind: 'rest_interrupted', why: 'out of memory' }), at * 1000);
   scheduler.flush();
