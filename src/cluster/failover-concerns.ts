@@ -8,7 +8,7 @@ import { type Concern, mostNames, ofCluster } from './concern.ts';
 import { promotionHint } from './manual-promotion.ts';
 import { currentStatus } from './members.ts';
 import { fixInRunbook } from './outlook-fixes.ts';
-import { isHarmless, type Outlook, type SlotOutlook } from './outlook.ts';
+import { isHarmless, onlyStalls, type Outlook, type SlotOutlook } from './outlook.ts';
 import { missingMembersIn } from './roster.ts';
 
 /** What is wrong with the leader, and what the next failover would cost. */
@@ -95,7 +95,11 @@ function slotsAtRisk({ slots }: Outlook): readonly Concern[] {
     if (first === undefined) return [];
     const { outcome, on, reason, fix } = first;
     const names = group.map(({ slot }) => slot);
-    const fate = outcome === 'gap' ? 'might miss changes' : 'would be lost';
+    const fate = onlyStalls(first)
+      ? 'would deliver nothing'
+      : outcome === 'gap'
+        ? 'might miss changes'
+        : 'would be lost';
     const why = reason === null ? '' : `: ${sentenceOf(reason)}`;
     const found = `${listed(names, 'and', mostNames)} ${fate} in a failover to ${on}${why}`;
     return [{ ...ofCluster('slots at risk', 'warning', found, fix), ...coded(reason), names }];

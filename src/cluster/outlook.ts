@@ -2,7 +2,7 @@ import { onceForEach } from '../base/once.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
 import type { Bid, ReplayDelay } from '../domain/lead.ts';
 import type { Lsn } from '../domain/lsn.ts';
-import { type Reason } from '../domain/reason.ts';
+import { codeOf, type Reason } from '../domain/reason.ts';
 import { isExcluded, type SlotVerdict } from '../domain/slot.ts';
 import type { TableSync } from '../domain/table-sync.ts';
 import { whyNot } from './candidates.ts';
@@ -39,6 +39,11 @@ export interface SlotOutlook {
   readonly fix: string | null;
   /** The slot usually ends within seconds, so its outcome does not affect the health yet. */
   readonly isBrief?: true;
+}
+
+/** Whether the consumer would only wait for a standby list. Its outcome is `gap`, the nearest of the published ones. */
+export function onlyStalls({ reason }: Pick<SlotOutlook, 'reason'>): boolean {
+  return reason !== null && codeOf(reason) === 'gate_blocks';
 }
 
 export interface StandbyOutlook {

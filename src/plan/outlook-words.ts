@@ -4,7 +4,14 @@ import { onceForEach } from '../base/once.ts';
 import { printable } from '../base/printable.ts';
 import { sizeText } from '../base/size.ts';
 import { promotionHint } from '../cluster/manual-promotion.ts';
-import { isHarmless, type Outlook, type SlotOutlook, type StandbyOutlook, type Writing } from '../cluster/outlook.ts';
+import {
+  isHarmless,
+  onlyStalls,
+  type Outlook,
+  type SlotOutlook,
+  type StandbyOutlook,
+  type Writing,
+} from '../cluster/outlook.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 
 /**
@@ -160,7 +167,8 @@ function groupInWords(group: readonly SlotOutlook[], namesMember: boolean): read
   const names = group.map(({ slot }) => slot);
   const where = namesMember ? ` on ${first.on}` : '';
   const why = first.reason === null ? '' : `, because ${inShort(first.reason, first.on, names.length === 1)}`;
-  const detail = `${names.length === 1 ? 'Slot' : 'Slots'} ${shortList(names)} ${fates[first.outcome]}${where}${why}`;
+  const fate = onlyStalls(first) ? 'would deliver nothing' : fates[first.outcome];
+  const detail = `${names.length === 1 ? 'Slot' : 'Slots'} ${shortList(names)} ${fate}${where}${why}`;
   return first.fix === null ? [detail] : [detail, `Hint: ${first.fix}`];
 }
 

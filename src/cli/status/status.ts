@@ -1,6 +1,6 @@
 import { printable } from '../../base/printable.ts';
 import { assess, concernsBesideOutlook } from '../../cluster/assessment.ts';
-import { isHarmless, withoutConsul, type SlotOutcome, type Outlook } from '../../cluster/outlook.ts';
+import { isHarmless, onlyStalls, withoutConsul, type SlotOutcome, type Outlook } from '../../cluster/outlook.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import { ConsulError } from '../../consul/port.ts';
@@ -168,7 +168,7 @@ function slotTable(outlook: Outlook, fitting: Fitting): readonly string[] {
   const shown = sorted.filter((slot, index) => index < mostSlots || !isHarmless(slot));
   const rows = shown.map(({ slot, outcome, on, reason }): readonly Cell[] => [
     slot,
-    outcomeWords[outcome],
+    onlyStalls({ reason }) ? { text: 'stalls', colour: 'red' } : outcomeWords[outcome],
     reason === null ? '' : `${on}: ${sentenceOf(reason)}`,
   ]);
   const names = ['Slot', failoverHeading(outlook), 'Why'];
