@@ -1,6 +1,6 @@
 import type { Lsn } from './lsn.ts';
 
-/** A WAL file, snapshot or rewrite mapping that exists, but that the server's user may not read. */
+/** A WAL file that the server's user may not read, or a file or folder in `pg_logical` that it may not read and write. */
 export interface UnreadableFile {
   /** Relative to the data directory. */
   readonly path: string;

@@ -4,6 +4,7 @@ import type { Action, ActionKind } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
 import type { Reason } from '../domain/reason.ts';
 import { isUnconfirmed } from '../view/select.ts';
+import { deniedFileOf } from '../view/slots/copy-obstacles.ts';
 import type { Failure, View } from '../view/view.ts';
 import { heldByFormat } from './newer-formats.ts';
 
@@ -104,6 +105,8 @@ export type StartAnswer =
 export function mayStart(view: View, action: Action): StartAnswer {
   const newer = heldByFormat(view, action.kind);
   if (newer !== null) return { kind: 'wait', why: newer };
+  const denied = deniedFileOf(view, action);
+  if (denied !== null) return { kind: 'wait', why: denied };
   const lane = laneOf(action);
   if (view.running.has(lane) || isUnconfirmed(view, lane)) return { kind: 'silent' };
   const failure = view.failures.get(keyOf(action));

@@ -108,7 +108,11 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   const missingAmong = watchPlugins(ask, clock);
   const publications = watchPublications({ clock, ...publicationAccess(patient) });
   const filesOnDisk = directory === null ? null : watchFilesOnDisk(directory);
-  const withWalFacts = directory === null ? null : watchWalFiles(directory);
+  let lostConnections = 0;
+  lostHeard.add(() => {
+    lostConnections += 1;
+  });
+  const withWalFacts = directory === null ? null : watchWalFiles(directory, () => lostConnections);
   const withTwoPhase = directory === null ? null : watchTwoPhase(directory);
   const withRestartability =
     directory === null || settings.control === null

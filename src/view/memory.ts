@@ -137,7 +137,7 @@ export function memoryAfterLook(view: View, look: ServerLook, startedAtMs: numbe
   if (before !== null && before.systemIdentifier !== look.systemIdentifier) return memory;
   if (look.role === 'standby') {
     const movedAtMs = before !== null && movedSlots(before, look) ? view.nowMs : memory.movedAtMs;
-    const asStandby = verdictsAfterLook(memory.asStandby, before, look, memory.lastStatus);
+    const asStandby = verdictsAfterLook(view, look);
     const olderCopy = olderCopyAfterLook(view, look);
     return { ...memory, movedAtMs, firstPositions: new Map(), promotion: null, asStandby, olderCopy };
   }

@@ -96,7 +96,8 @@ export const slotReasons = {
     readonly message: string;
   }) => `${drillFindings[outcome]}: ${message}`,
 
-  file_unreadable: ({ path }: { readonly path: string }) => `it needs ${path}, which the server's user cannot read`,
+  file_unreadable: ({ path }: { readonly path: string }) =>
+    `it needs ${path}, for which the server's user lacks a permission`,
   /** `slots`: the names in `setting` that would never confirm a change. */
   gate_blocks: ({ setting, slots }: { readonly setting: GateList; readonly slots: readonly string[] }) =>
     `its consumer would stall after a promotion: ${setting} on this standby lists ${listed(slots, 'and', 5)}, which no other standby would stream through`,

@@ -149,7 +149,8 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   file_unreadable: {
     means:
-      'The copy needs a WAL file, snapshot or rewrite mapping that the server cannot read, such as one that root has put back. Decoding would fail there after a promotion.',
+      'The server cannot read a WAL file that the copy needs, or cannot read and write a file or folder in `pg_logical`. Usually root has put it back. Decoding would fail there, and can crash the server.',
+    byItself: 'The agent does not advance the copies that need it.',
     toDo: "Give the file to the server's user with `chown`, and let that user read and write it. The agent notices that within a minute.",
     inShort: "give that file to the server's user",
   },

@@ -3,7 +3,7 @@ import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf, versionText } from '../../domain/version.ts';
 import { answeredFailure, configOf, findSlot, freshLook } from '../../view/select.ts';
-import { blockOnPrimary, type GateBlock } from '../../view/slots/foreign-gate.ts';
+import { blockOnPrimary, type GateBlock, namesInList } from '../../view/slots/foreign-gate.ts';
 import { gateSettings, listedAsSynchronous, listedSlots } from '../../view/slots/standby-gate.ts';
 import type { GateSlotMemory, View } from '../../view/view.ts';
 import { modeOf, resetParameter, setParameter } from '../advice.ts';
@@ -148,14 +148,10 @@ function foreignWaits(view: View, look: ServerLook): Problem[] {
 }
 
 /** `ALTER SYSTEM` overrides the list wherever it was set. */
-export function foreignGateFix({ settings }: ServerLook, { setting, slots }: GateBlock): string {
-  const names =
-    setting === 'synchronized_standby_slots'
-      ? settings.synchronizedStandbySlots
-      : settings.failoverSlotsExtension?.standbySlotNames;
-  const rest = (names ?? []).filter((name) => !slots.includes(name));
+export function foreignGateFix(look: ServerLook, { setting, slots }: GateBlock): string {
+  const rest = namesInList(look, setting).filter((name) => !slots.includes(name));
   const change = sql`ALTER SYSTEM SET ${settingNames([setting])} = ${rest.join(',')}; SELECT pg_reload_conf();`;
-  return settings.forbidsAlterSystem === true
+  return look.settings.forbidsAlterSystem === true
     ? `remove those names from ${setting} in the server's configuration, then reload the server`
     : `remove those names from the list: ${typed(change)}`;
 }

@@ -74,7 +74,7 @@ async function withReadableFiles(
       connection.run(slotPositions(), signal),
     ),
   );
-  const reason = `the server's user cannot read ${file.path}`;
+  const reason = `the server's user lacks a permission for ${file.path}`;
   return slots.filter(({ name }) => {
     if (!isNeededFrom(file, here.slots.find((copy) => copy.name === name)?.restartLsn ?? null)) return true;
     findings.slots.set(name, notUsable(name, reason, giveToServer(join(dataDir, file.path))));

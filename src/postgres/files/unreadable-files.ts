@@ -1,16 +1,17 @@
-import type { Stats } from 'node:fs';
+import { constants, type Stats } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import type { UnreadableFile } from '../../domain/unreadable-file.ts';
 import { type DataDirectory, isWalFile, namesIn, walFileStart } from './data-directory.ts';
 import { nullWhenMissing } from './durable-file.ts';
 
+const { R_OK, W_OK, X_OK } = constants;
 const lastLsn = 2n ** 64n - 1n;
 
 /**
- * Of the files that decoding from `from` may open, the newest that the server's user cannot read; null = there is none. Such a
- * file is usually one that root has put back by hand.
+ * Of the files that decoding from `from` may open, the newest that the server's user lacks a permission for; null = there is
+ * none. Such a file is usually one that root has put back by hand.
  */
 export async function newestUnreadable(
   directory: DataDirectory,
@@ -18,9 +19,18 @@ export async function newestUnreadable(
   segmentBytes: number,
 ): Promise<UnreadableFile | null> {
   const server = await stat(directory.root);
-  const files: UnreadableFile[] = [];
+  const isDenied = async (path: string, needs: number): Promise<boolean> => {
+    const found = await stat(path).catch(nullWhenMissing);
+    return found !== null && (permissionsOf(server, found) & needs) !== needs;
+  };
+  for (const folder of [dirname(directory.snapshots), directory.snapshots, directory.mappings])
+    if (await isDenied(folder, R_OK | W_OK | X_OK))
+      return { path: relative(directory.root, folder), neededUpTo: lastLsn };
+  const files: (UnreadableFile & { readonly needs: number })[] = [];
   const add = (folder: string, name: string, neededUpTo: Lsn | undefined): void => {
-    if (neededUpTo !== undefined && neededUpTo >= from) files.push({ path: join(folder, name), neededUpTo });
+    // PostgreSQL opens a snapshot or mapping for writing in order to sync it, and panics if it cannot.
+    const needs = folder === directory.wal ? R_OK : R_OK | W_OK;
+    if (neededUpTo !== undefined && neededUpTo >= from) files.push({ path: join(folder, name), neededUpTo, needs });
   };
   const inWal = await namesIn(directory.wal);
   for (const name of inWal.filter(isWalFile))
@@ -31,10 +41,8 @@ export async function newestUnreadable(
     add(directory.snapshots, name, positionIn(name, /^(\w+)-(\w+)\.snap$/));
   for (const name of await namesIn(directory.mappings))
     add(directory.mappings, name, positionIn(name, /^map-\w+-\w+-(\w+)_(\w+)-/));
-  for (const { path, neededUpTo } of files.sort((a, b) => Number(b.neededUpTo - a.neededUpTo))) {
-    const found = await stat(path).catch(nullWhenMissing);
-    if (found !== null && !mayRead(server, found)) return { path: relative(directory.root, path), neededUpTo };
-  }
+  for (const { path, neededUpTo, needs } of files.sort((a, b) => Number(b.neededUpTo - a.neededUpTo)))
+    if (await isDenied(path, needs)) return { path: relative(directory.root, path), neededUpTo };
   return null;
 }
 
@@ -44,6 +52,6 @@ function positionIn(name: string, pattern: RegExp): Lsn | undefined {
 }
 
 /** By the file's mode, because this process may be root. The server runs as the owner of its data directory. */
-function mayRead(server: Stats, { uid, gid, mode }: Stats): boolean {
-  return (mode & (uid === server.uid ? 0o400 : gid === server.gid ? 0o040 : 0o004)) !== 0;
+function permissionsOf(server: Stats, { uid, gid, mode }: Stats): number {
+  return (mode >> (uid === server.uid ? 6 : gid === server.gid ? 3 : 0)) & 0o7;
 }

@@ -10,13 +10,21 @@ const againMs = 10_000;
 const longestMs = 60_000;
 const awaitedMs = 200;
 
-/** Returns a reader of what a standby's slots need and its server cannot read. Most looks get the last result, without any I/O. */
-export function watchUnreadable(directory: DataDirectory): (look: ServerLook) => Promise<UnreadableFile | null> {
+/**
+ * Returns a reader of what a standby's slots need and its server has no access to. Most looks get the last result, without any I/O.
+ * `troubles` counts lost connections: a file that crashes the server must be found before the next advance.
+ */
+export function watchUnreadable(
+  directory: DataDirectory,
+  troubles: () => number,
+): (look: ServerLook) => Promise<UnreadableFile | null> {
   let last: UnreadableFile | null = null;
   let dueAtMs = -Infinity;
+  let troublesSeen = 0;
   return async ({ slots, settings }) => {
     const startedAtMs = performance.now();
-    if (startedAtMs < dueAtMs) return last;
+    if (dueAtMs === Infinity || (startedAtMs < dueAtMs && troubles() === troublesSeen)) return last;
+    troublesSeen = troubles();
     const starts = slots.flatMap((slot) => (slot.type === 'logical' ? (slot.restartLsn ?? []) : []));
     if (starts.length === 0) return null;
     dueAtMs = Infinity;

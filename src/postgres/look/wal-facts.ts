@@ -9,12 +9,15 @@ import { watchUnreadable } from './unreadable-watch.ts';
 import { watchFreeSpace } from './wal-space.ts';
 
 /** Returns a function that adds to a look what only the server's files show. */
-export function watchWalFiles(directory: DataDirectory): (look: ServerLook) => Promise<ServerLook> {
+export function watchWalFiles(
+  directory: DataDirectory,
+  troubles: () => number,
+): (look: ServerLook) => Promise<ServerLook> {
   const paddingUpTo = paddingCounter();
   const freeBytes = watchFreeSpace(directory.wal);
   const dataFacts = watchData(directory);
   const drillRecords = watchDrillRecords(directory);
-  const unreadable = watchUnreadable(directory);
+  const unreadable = watchUnreadable(directory, troubles);
   let known: { readonly timeline: number; readonly window: SkipWindow | null } | null = null;
   return async (queried) => {
     const walFreeBytes = await freeBytes();

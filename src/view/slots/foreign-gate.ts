@@ -20,7 +20,15 @@ export type GateBlock = ReasonOf<'gate_blocks'>;
 export function blockAfterPromotion(view: View, look: ServerLook, copy: LogicalSlot): GateBlock | null {
   const isMarked = (): boolean =>
     copy.failover || followedSlots(view)?.find(({ name }) => name === copy.name)?.report.failover === true;
-  return blockOf(view, look, isMarked, (name) => isValid(findSlot(look, name)) || isOfOtherServer(view, look, name));
+  return blockOf(view, look, isMarked, (name) => wouldBeUsed(view, look, name));
+}
+
+export function namesInList({ settings }: ServerLook, setting: GateBlock['setting']): readonly string[] {
+  const names =
+    setting === 'synchronized_standby_slots'
+      ? settings.synchronizedStandbySlots
+      : settings.failoverSlotsExtension?.standbySlotNames;
+  return names ?? [];
 }
 
 /** What the consumers of this primary wait for now; null = nothing. */
@@ -67,13 +75,17 @@ function isValid(slot: Slot | undefined): slot is Slot {
   return slot !== undefined && slot.walStatus !== 'lost';
 }
 
-function isOfOtherServer(view: View, look: ServerLook, name: string): boolean {
+/** Whether another server would stream through this slot after a promotion here. */
+function wouldBeUsed(view: View, look: ServerLook, name: string): boolean {
   const { keys } = view.consul;
   const isOfMember = [...(keys?.members ?? [])].some(
     ([member, { value }]) =>
       member !== view.self.name && (memberSlotIn(keys, member) === name || value?.extras?.primarySlotName === name),
   );
-  if (isOfMember || wantedPhysicalSlots(view).has(name)) return true;
+  if (isOfMember) return true;
+  // Where every slot was made on every server, this member's own exists here too. Other names can serve whoever is the standby.
+  if (name === look.settings.primarySlotName && name === memberSlotIn(keys, view.self.name)) return false;
+  if (isValid(findSlot(look, name)) || wantedPhysicalSlots(view).has(name)) return true;
   // A standby without an agent shows only as a slot on the primary. Without a leader, those are unknown.
   return name !== look.settings.primarySlotName && (currentStatus(keys)?.extras?.physical.has(name) ?? true);
 }

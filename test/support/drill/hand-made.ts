@@ -127,10 +127,14 @@ export function handMadeSlots(
     await chmod(join(standby.dataDir, 'pg_wal', file), 0o200);
     expect(await drilled()).toMatchObject({
       code: 1,
-      reason: `the server's user cannot read pg_wal/${file}`,
+      reason: `the server's user lacks a permission for pg_wal/${file}`,
       remedy: text(/chown/),
     });
     await rm(join(standby.dataDir, 'pg_wal', file));
+    const snapshots = join(standby.dataDir, 'pg_logical', 'snapshots');
+    await chmod(snapshots, 0o500);
+    expect(await drilled()).toMatchObject({ code: 1, reason: text(/permission for pg_logical.snapshots$/) });
+    await chmod(snapshots, 0o700);
     expect(await drilled()).toMatchObject({
       code: 1,
       outcome: 'not_usable',

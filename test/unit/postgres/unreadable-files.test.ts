@@ -20,3 +20,19 @@ test.each([
   await chmod(join(root, path), 0o244);
   expect([await from(neededUpTo), await from(neededUpTo + 1n)]).toEqual([{ path, neededUpTo }, null]);
 });
+
+test.each([
+  ['pg_wal/000000010000000100000002', 0o400, false],
+  ['pg_logical/snapshots/1-2A0.snap', 0o400, true],
+  ['pg_logical/mappings/map-5-4eb-1_2B0-2e4-2e6', 0o400, true],
+  ['pg_logical/snapshots/', 0o500, true],
+  ['pg_logical/', 0o500, true],
+])('%s without the permission to write (mode %d) is an obstacle: %s', async (path, mode, isObstacle) => {
+  const root = await mkdtemp(join(tmpdir(), 'unreadable-'));
+  onTestFinished(() => rm(root, { recursive: true }));
+  await mkdir(dirname(join(root, `${path}x`)), { recursive: true });
+  if (!path.endsWith('/')) await writeFile(join(root, path), '');
+  await chmod(join(root, path), mode);
+  const found = await newestUnreadable(dataDirectory(root), 0n, 2 ** 24);
+  expect(found?.path).toBe(isObstacle ? path.replace(/\/$/, '') : undefined);
+});
