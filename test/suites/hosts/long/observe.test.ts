@@ -60,9 +60,9 @@ describe('the .deb with ha: observe', () => {
 
   test('the unit of a server that is not managed stays failed after a crash', async () => {
     await standby().set(`kill -9 ${await postmasterPid(standby())}`);
-    await expect
-      .poll(() => standby().set('journalctl --unit=slotkeeper-reset-failed@15-main'), { timeout: patiently.timeoutMs })
-      .toMatch(/skipped/i);
+    await expect.poll(() => unitState(standby()), { timeout: patiently.timeoutMs }).toBe('failed');
+    // The failure has started this unit too. Here it is awaited.
+    await standby().set('systemctl start slotkeeper-reset-failed@15-main');
     expect(await unitState(standby())).toBe('failed');
   });
 });
