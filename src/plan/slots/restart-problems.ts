@@ -44,15 +44,17 @@ export function restartProblems(view: View, look: ServerLook, followed: readonly
   );
   return [
     ...(impossible === null || uncopied.size === 0 ? [] : [impossibleProblem(look, [...uncopied], impossible)]),
-    ...(forbidden.length === 0 ? [] : [forbiddenProblem(look, forbidden)]),
+    ...(forbidden.length === 0 ? [] : [forbiddenProblem(view, look, forbidden)]),
   ];
 }
 
 const advanceConsumers = `advance their consumers with a heartbeat in their database (\`${heartbeat}\`)`;
 
-function forbiddenProblem(look: ServerLook, slots: readonly FollowedSlot[]): Problem {
+function forbiddenProblem(view: View, look: ServerLook, slots: readonly FollowedSlot[]): Problem {
   const names = namesOf(slots);
-  const allow = 'run `slotkeeper edit-config --set failover_slots.restart=allow`';
+  // Patroni would drop the copy, which would then cost another restart.
+  const keep = configOf(view)?.patroni?.dropsCopies === true ? " --set 'ignore_slots+={type: logical}'" : '';
+  const allow = `run \`slotkeeper edit-config --set failover_slots.restart=allow${keep}\``;
   // Without templates, a consumer that advances can mend a copy, but not bring one here.
   const isOnlyWay =
     majorOf(look.versionNum) < templatesSince && slots.every(({ name }) => findSlot(look, name) === undefined);

@@ -115,6 +115,7 @@ test('a missing copy before PostgreSQL 16 needs the permission to restart, unles
     config: { ...view.config!, patroni: { dropsCopies: true, copies } },
   });
   expect([beside([]), beside(['orders'])].map(asksForRestart)).toEqual([true, false]);
+  expect(problemsOf(beside([])).find(({ code }) => code === 'restart_never')?.fix).toContain('ignore_slots+=');
 });
 
 describe('an unusable copy whose consumer is idle', () => {
