@@ -102,6 +102,7 @@ describe.each(isCiSelection ? [15] : [15, 18])('the first day beside Patroni on 
 
   test('Patroni fails over, and the consumer misses nothing', async () => {
     await traffic?.untilMore(80);
+    await refereeOf(cluster()).takePromise();
     await Promise.all([
       agents.get('alpha')?.kill(),
       patronis.get('alpha')?.kill(),

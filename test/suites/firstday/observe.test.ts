@@ -86,6 +86,7 @@ describe.each([15, 18])('the first day with ha: observe on PostgreSQL %i', (majo
   test('the checks name the standby to promote, and the consumer misses nothing', async () => {
     const [alpha, beta] = [cluster().member('alpha'), cluster().member('beta')];
     await traffic?.untilMore(80);
+    await refereeOf(cluster()).takePromise();
     await Promise.all([agents.get('alpha')?.kill(), alpha.server.kill(), alpha.consul.kill()]);
     const ownText = async () => (await checks()).find(({ CheckID }) => CheckID.includes('beta'));
     await expect.poll(ownText, waiting).toMatchObject({

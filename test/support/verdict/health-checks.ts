@@ -2,7 +2,7 @@ import type { Evidence, PrimarySample, Reports } from './evidence.ts';
 import { failed, notChecked, passed, worstOf, type Finding } from './finding.ts';
 
 /** The agents need a moment to notice a new slot, so only an OK that has lasted for this many samples is a promise. */
-const promisingSamples = 3;
+export const promisingSamples = 3;
 
 /** If the health was OK when a primary was last seen, its successor has every logical slot that it had. */
 export function checkSlotsSurvive({ primaries = [] }: Evidence): Finding {

@@ -10,7 +10,7 @@ import { eventually } from '../eventually.ts';
 import { slowdown } from '../slowdown.ts';
 import type { Allowance, Evidence, Failover, Prediction, PrimarySample, Reports, WritableRun } from './evidence.ts';
 import { notChecked } from './finding.ts';
-import { checkReportsAgree, commandDifferences } from './health-checks.ts';
+import { checkReportsAgree, commandDifferences, promisingSamples } from './health-checks.ts';
 import { agentKeys, reportsOf, type Printed } from './reports.ts';
 import { consumerEvidence, rowsOnPrimary, writePeriods } from './traffic.ts';
 import { failuresOf, judge, type Check, type Verdict } from './verdict.ts';
@@ -80,9 +80,12 @@ export class Referee {
   #kills: Kill[] = [];
   #sinceMs = performance.now();
   #primaries: PrimarySample[] = [];
+  #promisedBy: string | null = null;
   readonly #printed: Printed = new Map();
 
   readonly #sample: SlotListener = (server, slots) => {
+    if (server === this.#promisedBy) return;
+    this.#promisedBy = null;
     const sample: PrimarySample = { server, slots, health: null };
     this.#primaries.push(sample);
     // Without an answer the health stays unknown.
@@ -114,6 +117,23 @@ export class Referee {
   /** Sets terms for the current test. */
   expect(terms: Terms): void {
     this.#terms = { ...this.#terms, ...terms };
+  }
+
+  /**
+   * Waits until the health promises that the slots survive, and takes no further sample of this primary. The health of a sample
+   * is read after its slots, so a sample during the fault would show the fault instead of the promise.
+   */
+  async takePromise(): Promise<void> {
+    const promised = await eventually(
+      () => {
+        const answered = this.#primaries.slice(0, this.#primaries.findLastIndex(({ health }) => health !== null) + 1);
+        const last = answered.slice(-promisingSamples);
+        return last.length === promisingSamples && last.every(({ health }) => health === 'ok') && answered;
+      },
+      { what: 'the health to stay OK', timeoutMs },
+    );
+    this.#primaries = promised;
+    this.#promisedBy = promised.at(-1)?.server ?? null;
   }
 
   /** Changes how writable servers are detected. Call it before the fault: the runs seen so far are discarded. */
