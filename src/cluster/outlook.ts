@@ -149,7 +149,9 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   const request = requestIn(keys);
   const asked = rivals.find(({ name }) => request?.scheduledAt === null && name === request.candidate);
   const first = asked ?? rivals[0];
-  const returning = isManaged ? standbys.filter(({ key }) => isRestarting(key)).map(({ name }) => name) : [];
+  const returning = standbys
+    .filter(({ name, key }) => isManaged && isRestarting(key) && mayLackCommits(keys, configIn(keys), name) === null)
+    .map(({ name }) => name);
   // If nobody leads, the time has already begun.
   const afterHostLossMs = leader === null ? null : afterHostLossMsIn(keys);
   const times = isManaged ? { takesOverMs: bidsMs, afterHostLossMs } : {};

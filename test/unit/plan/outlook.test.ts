@@ -100,6 +100,21 @@ describe('slotkeeper leads', () => {
     );
   });
 
+  test('one that is starting takes over in synchronous mode only if it is listed', () => {
+    const beta = standby('beta', { slots: {}, unfit: 'its server is not running', over: { state: 'starting' } });
+    const successorWith = (...standbys: string[]): string | null =>
+      outlookOf(
+        cluster(
+          { beta },
+          {
+            ...configured({ lead: { ...defaultConfig.lead, synchronousMode: true } }),
+            sync: aKey({ leader: 'alpha', standbys }),
+          },
+        ),
+      ).successor;
+    expect([successorWith('beta'), successorWith()]).toEqual(['beta', null]);
+  });
+
   test('one whose starts keep failing does not take over', () => {
     const problems = ['server_start_failed'];
     const beta = standby('beta', { slots: {}, unfit: 'it is down', over: { state: 'starting' }, problems });
