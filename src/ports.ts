@@ -232,7 +232,7 @@ export function managedServerSettings(
 ): ManagedServerSettings | null {
   if (config.managed === null) return null;
   const { scope, name, postgresql, managed } = config;
-  const { dataDir, control, credentials, replicationCredentials } = postgresql;
+  const { dataDir, credentials, replicationCredentials } = postgresql;
   const { configDir, binNames, user, pgpass, rewind, customConf, recoveryConf } = managed.postgresql;
   const { replicaMethods, remoteMethods, prePromote, beforeStop } =
     cluster === null ? managed.postgresql : effectiveCommands(managed.postgresql.commands, cluster);
@@ -243,7 +243,7 @@ export function managedServerSettings(
     connectAddress: postgresql.connectAddress,
     dataDir,
     configDir,
-    binDir: control.kind === 'pg_ctl' ? control.binDir : null,
+    binDir: postgresql.binDir,
     binNames,
     user,
     credentials,

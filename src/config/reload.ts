@@ -53,7 +53,7 @@ const fixed: Readonly<Record<string, Part>> = {
   'postgresql.connect_address': ({ postgresql }) => postgresql.connectAddress,
   'postgresql.database': ({ postgresql }) => postgresql.address.database,
   'postgresql.data_dir': ({ postgresql }) => postgresql.dataDir,
-  'postgresql.bin_dir': ({ postgresql: { control } }) => (control.kind === 'pg_ctl' ? control.binDir : null),
+  'postgresql.bin_dir': ({ postgresql }) => postgresql.binDir,
   'postgresql.commands': ({ postgresql: { control } }) => (control.kind === 'commands' ? control : null),
   'postgresql.pg_ctl_timeout': ({ postgresql }) => postgresql.pgCtlTimeoutSeconds,
   'postgresql.connection_limit': ({ postgresql }) => postgresql.connectionLimit,

@@ -48,6 +48,8 @@ export interface PostgresConfig {
   readonly proxyUrl?: string | undefined;
   readonly dataDir: string;
   readonly control: ControlSettings;
+  /** Null = PostgreSQL's programs are on the PATH. */
+  readonly binDir: string | null;
   /** How long the server may take to stop or to start. */
   readonly pgCtlTimeoutSeconds: number;
   /** Null = it is not set. */
@@ -199,6 +201,7 @@ function postgresConfig(section: unknown, read: ReadSection, place: Place): Post
     port: read.listen.port,
     database,
   });
+  const binDir = read.bin_dir === '' ? null : read.bin_dir;
   const urlOf = (at: HostPort): string => `postgres://${formatAddress(at)}/${encodeURIComponent(database)}`;
   return {
     address: local(read.use_unix_socket),
@@ -208,7 +211,8 @@ function postgresConfig(section: unknown, read: ReadSection, place: Place): Post
     connUrl: urlOf(connectAddress),
     ...(read.proxy_address === null ? {} : { proxyUrl: urlOf(read.proxy_address) }),
     dataDir: read.data_dir,
-    control: read.commands ?? { kind: 'pg_ctl', binDir: read.bin_dir === '' ? null : read.bin_dir, logFile: null },
+    control: read.commands ?? { kind: 'pg_ctl', binDir, logFile: null },
+    binDir,
     pgCtlTimeoutSeconds: read.pg_ctl_timeout,
     connectionLimit: read.connection_limit,
     credentials: { ...(superuser ?? nobody), passfile },

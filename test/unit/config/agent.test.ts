@@ -105,6 +105,7 @@ describe("an agent's configuration", () => {
         connUrl: 'postgres://localhost:5432/postgres',
         dataDir: '/data',
         control: { kind: 'pg_ctl', binDir: null, logFile: null },
+        binDir: null,
         pgCtlTimeoutSeconds: 60,
         connectionLimit: null,
         credentials: {

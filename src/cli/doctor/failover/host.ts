@@ -10,9 +10,8 @@ import { warning } from './members.ts';
 
 /** What `slotkeeper promote` and a rejoin need on this host. The agent itself reports missing privileges in the database. */
 export async function hostFindings({ name, postgresql }: AgentConfig): Promise<readonly Finding[]> {
-  const { control, dataDir } = postgresql;
+  const { binDir, dataDir } = postgresql;
   const path = (process.env['PATH'] ?? '').split(delimiter);
-  const binDir = control.kind === 'pg_ctl' ? control.binDir : null;
   const tools = ['psql', 'pg_rewind', 'pg_basebackup'].filter(
     (tool) => !isInstalled(tool, binDir === null ? path : [binDir, ...path]),
   );
