@@ -53,8 +53,10 @@ const advanceConsumers = `advance their consumers with a heartbeat in their data
 function forbiddenProblem(view: View, look: ServerLook, slots: readonly FollowedSlot[]): Problem {
   const names = namesOf(slots);
   // Patroni would drop the copy, which would then cost another restart.
-  const keep = configOf(view)?.patroni?.dropsCopies === true ? " --set 'ignore_slots+={type: logical}'" : '';
-  const allow = `run \`slotkeeper edit-config --set failover_slots.restart=allow${keep}\``;
+  const allow =
+    configOf(view)?.patroni?.dropsCopies === true
+      ? "run `slotkeeper edit-config --set failover_slots.restart=allow --set 'ignore_slots+={type: logical}'`"
+      : 'run `slotkeeper edit-config --set failover_slots.restart=allow`';
   // Without templates, a consumer that advances can mend a copy, but not bring one here.
   const isOnlyWay =
     majorOf(look.versionNum) < templatesSince && slots.every(({ name }) => findSlot(look, name) === undefined);
