@@ -5,6 +5,7 @@ import { dataDirectory } from '../../postgres/files/data-directory.ts';
 import { majorOnDisk } from '../../postgres/files/recovery-signal.ts';
 import { findServer, hiddenServerFix, hiddenServerText } from '../../postgres/files/server-processes.ts';
 import { templatesSince } from '../../view/slots/method.ts';
+import { byUnit, unitOf } from '../init/server-commands.ts';
 import type { Finding } from './checkup.ts';
 
 /** Whether the agent can stop and start its server, before a slot or a failover needs that. */
@@ -18,11 +19,29 @@ export async function restartFindings({ name, managed, postgresql }: AgentConfig
   }
   // Without a server, this command's PATH would be judged in place of the agent's.
   const why = isHidden || postmaster !== null ? await whyUnrestartable(dataDir, control, 'unknown') : null;
-  if (why === null) return [];
+  if (why === null) return managed === null && control.kind === 'pg_ctl' ? unitFindings(name, dataDir) : [];
   const found = `this agent cannot restart its server: ${why}`;
   if (managed !== null) return [{ ...finding, state: 'warning', found, fix: withoutRestarts.layout }];
   const major = await majorOnDisk(dataDirectory(dataDir)).catch(() => null);
   return major !== null && major >= templatesSince
     ? [{ ...finding, state: 'ok', found: `${found}; most slots are copied without a restart`, fix: null }]
     : [{ ...finding, state: 'warning', found: `${found}; ${withoutRestarts.effect}`, fix: withoutRestarts.layout }];
+}
+
+/** After a restart with pg_ctl the server runs outside its unit, which then cannot stop it. */
+async function unitFindings(member: string, dataDir: string): Promise<readonly Finding[]> {
+  const unit = await unitOf(dataDir);
+  if (unit === null) return [];
+  const major = await majorOnDisk(dataDirectory(dataDir)).catch(() => null);
+  const { start, stop } = byUnit(unit);
+  return [
+    {
+      member,
+      subject: 'unit',
+      // Later versions are restarted only with the operator's permission.
+      state: major !== null && major >= templatesSince ? 'ok' : 'warning',
+      found: `a file copy of slots would restart the server with pg_ctl, after which ${unit} could not stop it`,
+      fix: `install polkitd, set postgresql.commands.start to "${start}" and postgresql.commands.stop to "${stop}" in the agent's file, and restart the agent`,
+    },
+  ];
 }

@@ -58,6 +58,14 @@ describe('the .deb with ha: observe', () => {
     await expect(asPostgres('stop consul')).rejects.toThrow(/authentication required|denied/i);
   });
 
+  test('doctor accepts the file of init, and warns without its commands', async () => {
+    const doctor = (): Promise<string> => standby().set('slotkeeper doctor || true');
+    const file = '/etc/slotkeeper/slotkeeper.yml';
+    expect(await doctor()).not.toMatch(/a rejoin needs|would restart the server with pg_ctl/);
+    await standby().set(`sed -i -E '/^ +(commands|start|stop):/d' ${file}`);
+    expect(await doctor()).toContain(`systemctl stop ${debianUnit}`);
+  });
+
   test('the unit of a server that is not managed stays failed after a crash', async () => {
     await standby().set(`kill -9 ${await postmasterPid(standby())}`);
     await expect.poll(() => unitState(standby()), { timeout: patiently.timeoutMs }).toBe('failed');
