@@ -184,7 +184,7 @@ describe('a server is found by its processes', () => {
     });
 
     test('a postmaster that is process 1 is reported as beyond the write barrier, without an attempt', async () => {
-      expect(await tryFrom([], ['suspend', 'doctor'])).toEqual({ suspend: null, doctor: [] });
+      expect(await tryFrom([], ['suspend', 'doctor'])).toEqual({ suspend: [], doctor: [] });
       await member.server.stop('fast', never);
       const { command, args } = asServerUser(join(postgres!.binDir, 'postgres'), ['-D', member.dataDir]);
       const box = spawn('unshare', [...ownProcesses.slice(1), command, ...args], { cwd: '/', stdio: 'ignore' });
