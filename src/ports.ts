@@ -7,7 +7,6 @@ import { decodeDynamicConfig, decodeEstablishedConfig } from './config/dynamic.t
 import { roleOf, settingsPrefix, type RoleName } from './config/roles.ts';
 import { plainBootstrap } from './config/sections/bootstrap.ts';
 import { createConsulClient, type ConsulClient } from './consul/client.ts';
-import { withJointWrites } from './consul/joint-writes.ts';
 import { memberKey, scopeKeys } from './consul/keys.ts';
 import { releasedRecord } from './consul/lease-writes.ts';
 import { sessionNodePrefix } from './consul/policy.ts';
@@ -89,14 +88,13 @@ export function openPorts(
   });
   const { managed } = config;
   const peers = managed === null ? null : createPeers(() => (latest().managed ?? managed).peers);
-  const consul = createConsulClient(
-    { ...config.consul, requestTimeoutMs: consulTimeoutMs, serviceFallbacks: serviceFallbacks(config.scope) },
-    () => latest().consul,
-  );
   return {
     credential: combined([...Object.values(logins), ...(peers === null ? [] : [peers])]),
     superuser,
-    consul: { ...consul, transact: withJointWrites(consul, scopeKeys(config.namespace, config.scope)) },
+    consul: createConsulClient(
+      { ...config.consul, requestTimeoutMs: consulTimeoutMs, serviceFallbacks: serviceFallbacks(config.scope) },
+      () => latest().consul,
+    ),
     server: createLocalServer({
       member: config.name,
       address: localAddress(postgresql),
