@@ -8,7 +8,7 @@ import { type Concern, mostNames, ofCluster } from './concern.ts';
 import { promotionHint } from './manual-promotion.ts';
 import { currentStatus } from './members.ts';
 import { fixInRunbook } from './outlook-fixes.ts';
-import { isHarmless, onlyStalls, type Outlook, type SlotOutlook } from './outlook.ts';
+import { fateOf, isHarmless, type Outlook, type SlotOutlook } from './outlook.ts';
 import { missingMembersIn } from './roster.ts';
 
 /** What is wrong with the leader, and what the next failover would cost. */
@@ -93,15 +93,10 @@ function slotsAtRisk({ slots }: Outlook): readonly Concern[] {
   return [...grouped(atRisk, causeOf).values()].flatMap((group): readonly Concern[] => {
     const [first] = group;
     if (first === undefined) return [];
-    const { outcome, on, reason, fix } = first;
+    const { on, reason, fix } = first;
     const names = group.map(({ slot }) => slot);
-    const fate = onlyStalls(first)
-      ? 'would deliver nothing'
-      : outcome === 'gap'
-        ? 'might miss changes'
-        : 'would be lost';
     const why = reason === null ? '' : `: ${sentenceOf(reason)}`;
-    const found = `${listed(names, 'and', mostNames)} ${fate} in a failover to ${on}${why}`;
+    const found = `${listed(names, 'and', mostNames)} ${fateOf(first)} in a failover to ${on}${why}`;
     return [{ ...ofCluster('slots at risk', 'warning', found, fix), ...coded(reason), names }];
   });
 }

@@ -46,6 +46,18 @@ export function onlyStalls({ reason }: Pick<SlotOutlook, 'reason'>): boolean {
   return reason !== null && codeOf(reason) === 'gate_blocks';
 }
 
+const fates = {
+  goes_on: 'would survive',
+  repeats: 'would resend many changes',
+  gap: 'might miss changes',
+  lost: 'would be lost',
+} as const;
+
+/** What would happen to the slot, as the predicate of a sentence. */
+export function fateOf(found: SlotOutlook): string {
+  return onlyStalls(found) ? 'would deliver nothing' : fates[found.outcome];
+}
+
 export interface StandbyOutlook {
   readonly member: string;
   /** Why it could not take over; null = it could. */

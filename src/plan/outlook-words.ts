@@ -5,8 +5,8 @@ import { printable } from '../base/printable.ts';
 import { sizeText } from '../base/size.ts';
 import { promotionHint } from '../cluster/manual-promotion.ts';
 import {
+  fateOf,
   isHarmless,
-  onlyStalls,
   type Outlook,
   type SlotOutlook,
   type StandbyOutlook,
@@ -154,21 +154,13 @@ function grouped(slots: readonly SlotOutlook[]): readonly (readonly SlotOutlook[
   );
 }
 
-const fates = {
-  goes_on: 'would survive',
-  repeats: 'would resend many changes',
-  gap: 'might miss changes',
-  lost: 'would be lost',
-} as const;
-
 function groupInWords(group: readonly SlotOutlook[], namesMember: boolean): readonly string[] {
   const [first] = group;
   if (first === undefined) return [];
   const names = group.map(({ slot }) => slot);
   const where = namesMember ? ` on ${first.on}` : '';
   const why = first.reason === null ? '' : `, because ${inShort(first.reason, first.on, names.length === 1)}`;
-  const fate = onlyStalls(first) ? 'would deliver nothing' : fates[first.outcome];
-  const detail = `${names.length === 1 ? 'Slot' : 'Slots'} ${shortList(names)} ${fate}${where}${why}`;
+  const detail = `${names.length === 1 ? 'Slot' : 'Slots'} ${shortList(names)} ${fateOf(first)}${where}${why}`;
   return first.fix === null ? [detail] : [detail, `Hint: ${first.fix}`];
 }
 

@@ -22,8 +22,7 @@ export async function restartFindings({ name, managed, postgresql }: AgentConfig
   if (why === null) return managed === null && control.kind === 'pg_ctl' ? unitFindings(name, dataDir) : [];
   const found = `this agent cannot restart its server: ${why}`;
   if (managed !== null) return [{ ...finding, state: 'warning', found, fix: withoutRestarts.layout }];
-  const major = await majorOnDisk(dataDirectory(dataDir)).catch(() => null);
-  return major !== null && major >= templatesSince
+  return (await hasTemplates(dataDir))
     ? [{ ...finding, state: 'ok', found: `${found}; most slots are copied without a restart`, fix: null }]
     : [{ ...finding, state: 'warning', found: `${found}; ${withoutRestarts.effect}`, fix: withoutRestarts.layout }];
 }
@@ -32,16 +31,21 @@ export async function restartFindings({ name, managed, postgresql }: AgentConfig
 async function unitFindings(member: string, dataDir: string): Promise<readonly Finding[]> {
   const unit = await unitOf(dataDir);
   if (unit === null) return [];
-  const major = await majorOnDisk(dataDirectory(dataDir)).catch(() => null);
   const { start, stop } = byUnit(unit);
   return [
     {
       member,
       subject: 'unit',
       // Later versions are restarted only with the operator's permission.
-      state: major !== null && major >= templatesSince ? 'ok' : 'warning',
+      state: (await hasTemplates(dataDir)) ? 'ok' : 'warning',
       found: `a file copy of slots would restart the server with pg_ctl, after which ${unit} could not stop it`,
       fix: `install polkitd, set postgresql.commands.start to "${start}" and postgresql.commands.stop to "${stop}" in the agent's file, and restart the agent`,
     },
   ];
+}
+
+/** False if the version is not known. */
+async function hasTemplates(dataDir: string): Promise<boolean> {
+  const major = await majorOnDisk(dataDirectory(dataDir)).catch(() => null);
+  return major !== null && major >= templatesSince;
 }

@@ -65,7 +65,7 @@ export function planStandbySlots(view: View): readonly Intent[] {
     return local !== null && isConsumersOwn(view.ledger, look, local);
   };
   const left = followed.filter(isOwn);
-  const ours = followed.filter((slot) => !left.includes(slot) && methodOf(view, look, slot) !== 'native');
+  const ours = followed.filter((slot) => !isOwn(slot) && methodOf(view, look, slot) !== 'native');
   const by = (method: Method): readonly FollowedSlot[] => ours.filter((slot) => methodOf(view, look, slot) === method);
   const damaged = new Set(ours.filter((slot) => needsReplacement(view, look, slot)));
   // A copy of the template could start as early as the slot that it replaces.
