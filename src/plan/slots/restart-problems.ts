@@ -57,7 +57,7 @@ function forbiddenProblem(view: View, look: ServerLook, slots: readonly Followed
     configOf(view)?.patroni?.dropsCopies === true
       ? "run `slotkeeper edit-config --set failover_slots.restart=allow --set 'ignore_slots+={type: logical}'`"
       : 'run `slotkeeper edit-config --set failover_slots.restart=allow`';
-  // Without templates, a consumer that advances can mend a copy, but not bring one here.
+  // Before PostgreSQL 16, a missing copy always needs a restart. A consumer's progress helps only a copy that exists.
   const isOnlyWay =
     majorOf(look.versionNum) < templatesSince && slots.every(({ name }) => findSlot(look, name) === undefined);
   return {

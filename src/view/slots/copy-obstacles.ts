@@ -34,7 +34,7 @@ export function deniedFileOf({ local: { look } }: View, action: Action): Reason 
 export function withoutPastObstacle(found: SlotVerdict, look: ServerLook): SlotVerdict {
   if (found.verdict.kind !== 'not_ready') return found;
   const { reason } = found.verdict;
-  // Without a leader too little is known to judge a list anew, so only the removal of the names ends that obstacle.
+  // The primary's slots may be unknown now, so the list blocks until the reported names are removed from it.
   const isOver =
     reason.code === 'file_unreadable' ||
     (reason.code === 'gate_blocks' && !namesInList(look, reason.setting).some((name) => reason.slots.includes(name)));

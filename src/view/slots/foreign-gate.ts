@@ -83,7 +83,7 @@ function wouldBeUsed(view: View, look: ServerLook, name: string): boolean {
       member !== view.self.name && (memberSlotIn(keys, member) === name || value?.extras?.primarySlotName === name),
   );
   if (isOfMember) return true;
-  // Where every slot was made on every server, this member's own exists here too. Other names can serve whoever is the standby.
+  // Only this member streams through the slot that has its name, even if that slot also exists on this server.
   if (name === look.settings.primarySlotName && name === memberSlotIn(keys, view.self.name)) return false;
   if (isValid(findSlot(look, name)) || wantedPhysicalSlots(view).has(name)) return true;
   // A standby without an agent shows only as a slot on the primary. Without a leader, those are unknown.
