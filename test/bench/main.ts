@@ -1,4 +1,4 @@
-// npm run bench [-- --parts slots,failovers,cost,scale,drill]. docs/benchmarks.md describes the parts and their options.
+// npm run bench [-- --parts slots,failovers,cost,scale,drill,commands,soak]. docs/benchmarks.md describes the parts and their options.
 // Each measurement has the machine to itself.
 
 import { writeFile } from 'node:fs/promises';
@@ -10,7 +10,9 @@ import { slotkeeperScript } from '../sandbox/cluster.ts';
 import { agentOf } from '../suites/upgrade/agent-of.ts';
 import { inSandbox } from '../support/figures/jobs.ts';
 import { round } from '../support/figures/statistics.ts';
+import { markdown } from '../support/figures/table.ts';
 import { measureAgents } from './agents.ts';
+import { commandRuns, measureCommands } from './commands.ts';
 import { measureManagedCost } from './cost.ts';
 import { drillReport, type DrillRun, measureDrill } from './drill.ts';
 import { measureFailovers } from './failovers.ts';
@@ -18,6 +20,8 @@ import { measureNative } from './native.ts';
 import { costReport, failoversReport, scaleReport, slotsReport, type ScaleRun } from './report.ts';
 import type { Keeper } from './scale-pair.ts';
 import { measureScale } from './scale.ts';
+import { soakReport } from './soak/report.ts';
+import { measureSoak } from './soak/run.ts';
 
 const { values } = parseArgs({
   options: {
@@ -28,17 +32,19 @@ const { values } = parseArgs({
     managers: { type: 'string', default: 'current,8279f3e:1,patroni' },
     seconds: { type: 'string', default: '60' },
     megabytes: { type: 'string', default: '1024' },
+    minutes: { type: 'string', default: '120' },
     json: { type: 'boolean', default: false },
   },
 });
 const parts = values.parts.split(',');
-if (parts.some((part) => !['slots', 'failovers', 'cost', 'scale', 'drill'].includes(part))) {
-  throw new Error(`--parts is ${JSON.stringify(values.parts)}; it lists slots, failovers, cost, scale and drill`);
-}
+const partNames = ['slots', 'failovers', 'cost', 'scale', 'drill', 'commands', 'soak'];
+if (parts.some((part) => !partNames.includes(part)))
+  throw new Error(`--parts is ${JSON.stringify(values.parts)}; allowed are ${partNames.join(', ')}`);
 const majors = integers('versions', oldestMajor);
 const samples = integer('failovers', 1);
 const slotCounts = integers('slots', 1);
 const seconds = integer('seconds', 10);
+const minutes = integer('minutes', 1);
 const sizes = integers('megabytes', 1);
 const managers = values.managers.split(',').map((text) => {
   const [, manager, count] = /^([^:]+)(?::([1-9]\d*))?$/.exec(text) ?? [];
@@ -68,13 +74,20 @@ const cost = await withManaged('cost', async (major) => {
 });
 const scale = (await withManaged('scale', measureManySlots)) ?? [];
 const drills = parts.includes('drill') ? await measureDrills() : [];
-const report = { versions, failovers, cost, scale, drills };
+const commands = await withManaged('commands', async (major) => {
+  const cpuSeconds = await inSandbox(say, (sandbox) => measureCommands(sandbox, major));
+  print(markdown([`mean of ${commandRuns} runs`, 'CPU seconds'], Object.entries(cpuSeconds)));
+  return cpuSeconds;
+});
+// The newest version, because before PostgreSQL 16 every new slot restarts the standbys.
+const soak = parts.includes('soak') ? await runSoak(Math.max(...majors)) : null;
+const report = { versions, failovers, cost, scale, drills, commands, soak };
 const rounded = (_: string, value: unknown): unknown => (typeof value === 'number' ? round(value, 2) : value);
 await writeFile('bench-report.json', `${JSON.stringify(report, rounded, 2)}\n`);
 if (values.json) console.log(JSON.stringify(report, rounded));
 
 function integer(
-  name: 'versions' | 'failovers' | 'slots' | 'seconds' | 'megabytes',
+  name: 'versions' | 'failovers' | 'slots' | 'seconds' | 'megabytes' | 'minutes',
   least: number,
   text = values[name],
 ): number {
@@ -110,6 +123,14 @@ async function measureDrills(): Promise<readonly DrillRun[]> {
       runs.push(...(await inSandbox(say, (sandbox) => measureDrill(sandbox, { major, megabytes, say }))));
   print(drillReport(runs));
   return runs;
+}
+
+async function runSoak(major: number): Promise<object> {
+  const measured = await inSandbox(say, (sandbox) => measureSoak(sandbox, major, minutes));
+  const { text, grown } = soakReport(measured);
+  print(text);
+  if (grown.length > 0) process.exitCode = 1;
+  return { ...measured, grown };
 }
 
 /** Runs a selected part with the first version that has the programs for `ha: manage`, such as `pg_rewind`. */

@@ -13,6 +13,12 @@ export interface Move {
   copiedAtMs: number | null;
 }
 
+export async function createDatabases(primary: PostgresServer, databases: readonly string[]): Promise<void> {
+  await primary.query('CREATE TABLE events (id int); CREATE PUBLICATION everything FOR ALL TABLES', [], 'template1');
+  for (const database of databases) await primary.query(`CREATE DATABASE ${database}`);
+  await primary.query('CHECKPOINT');
+}
+
 /**
  * Until `stop`: writes a row to `events` in each database and advances its slots, every two seconds on average. The pauses vary, because
  * fixed ones would lock in phase with the agents and decide the lag.

@@ -1,12 +1,11 @@
 import { loadavg } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { describeError } from '../../src/base/errors.ts';
-import type { PostgresServer } from '../sandbox/postgres-server.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
 import { round, seriesOf } from '../support/figures/statistics.ts';
 import { perMinute } from '../support/figures/usage.ts';
 import { slotNames } from '../support/many-slots.ts';
-import { type Move, moveSlots, watchCopies } from './moving-slots.ts';
+import { createDatabases, type Move, moveSlots, watchCopies } from './moving-slots.ts';
 import { failOverWithSlots } from './scale-failover.ts';
 import { createSlots, type Keeper, type Pair, type PairOptions, startPair, untilSynchronous } from './scale-pair.ts';
 import { agentsRssMiB, usageOfPair } from './scale-usage.ts';
@@ -169,12 +168,6 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
     // A commit waits for a synchronous standby that is down, until the sandbox closes.
     void stopBackground();
   }
-}
-
-async function createDatabases(primary: PostgresServer, databases: readonly string[]): Promise<void> {
-  await primary.query('CREATE TABLE events (id int); CREATE PUBLICATION everything FOR ALL TABLES', [], 'template1');
-  for (const database of databases) await primary.query(`CREATE DATABASE ${database}`);
-  await primary.query('CHECKPOINT');
 }
 
 /** The new slots move like the others. */

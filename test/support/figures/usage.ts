@@ -1,6 +1,7 @@
 // What processes cost. Linux only.
 
 import { readFileSync } from 'node:fs';
+import { childrenOf, isRunning } from '../../sandbox/system.ts';
 
 /** USER_HZ, the unit of the times in /proc. */
 const ticksPerSecond = 100;
@@ -27,10 +28,24 @@ export function timesOf(pid: number, proc = '/proc'): ProcessTimes {
   return { name, cpuSeconds: seconds(11), childrenCpuSeconds: seconds(13) };
 }
 
+type MemoryKind = 'Rss' | 'Pss' | 'Anonymous';
+
 /** Pss counts shared pages, such as Node's binary, in parts. Throws if the process has ended. */
-export function memoryMiB(pid: number, kind: 'Rss' | 'Pss'): number {
-  const [file, pattern] = kind === 'Rss' ? ['status', /^VmRSS:\s+(\d+)/m] : ['smaps_rollup', /^Pss:\s+(\d+)/m];
-  return Number(pattern.exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))?.[1]) / 1_024;
+export function memoryMiB(pid: number, kind: MemoryKind): number {
+  const [file, field] = kind === 'Rss' ? ['status', 'VmRSS'] : ['smaps_rollup', kind];
+  return (
+    Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))?.[1]) / 1_024
+  );
+}
+
+/** The sum over those that still run. */
+export function memoryOfAllMiB(pids: readonly number[], kind: MemoryKind): number {
+  return pids.filter(isRunning).reduce((total, pid) => total + memoryMiB(pid, kind), 0);
+}
+
+/** An agent's child processes, such as the lifeline, without its server. */
+export async function helpersOf(agent: number, postmaster: number | undefined): Promise<number[]> {
+  return (await childrenOf(agent)).filter((pid) => pid !== postmaster);
 }
 
 /** By how much each counter grows per minute while `meanwhile` runs. */
