@@ -43,7 +43,9 @@ export function withMisplacedValues(
   lastGood: unknown,
   keys: readonly MisplacedKey[],
 ): ConfigDocument {
-  return keys.reduce((result, { meant }) => {
+  // Each patch copies the document, and any number of keys can have the same intended setting.
+  const settings = new Map(keys.map(({ meant }) => [meant.join('.'), meant]));
+  return [...settings.values()].reduce((result, meant) => {
     const value = valueAt(lastGood, meant);
     const patch = meant.reduceRight<unknown>((inner, key) => ({ [key]: inner }), value);
     return isAbsent(value) || !isMap(patch) ? result : patchConfigDocument(result, patch);
