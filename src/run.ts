@@ -122,7 +122,8 @@ export async function runAgent(
       logger[level]({ ha, settings: unused }, `These settings have no effect with ha: ${ha}: ${unused.join(', ')}`);
   };
   logUnused(config);
-  for (const note of config.notes) logger.warn({ note }, `A setting was adjusted or ignored: ${note}`);
+  const logNote = (note: string): void => logger.warn({ note }, `A setting was adjusted or ignored: ${note}`);
+  config.notes.forEach(logNote);
 
   const manager = serviceManager(env['NOTIFY_SOCKET'], (why) =>
     logger.warn({ why }, `Could not notify the service manager: ${why}`),
@@ -180,6 +181,7 @@ export async function runAgent(
     concatMap(async ({ adopted, problems }): Promise<Reloaded> => {
       if (adopted === null) return { self: null, problems };
       if (!equal(latest.unused, adopted.config.unused)) logUnused(adopted.config);
+      adopted.config.notes.filter((note) => !latest.notes.includes(note)).forEach(logNote);
       latest = adopted.config;
       adoptLog(logSettings(latest.log, env).settings);
       rest.adopt(requestPolicy(latest));

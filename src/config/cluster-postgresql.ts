@@ -1,4 +1,5 @@
 import type { ClusterPostgresConfig } from '../domain/config.ts';
+import { holdsAnything } from '../domain/config-document.ts';
 import { defaultConfig } from '../domain/default-config.ts';
 import {
   anything,
@@ -19,8 +20,7 @@ import { givenCommands, hookKeys } from './given-commands.ts';
 import { roleKeys, settingsByRole } from './role-settings.ts';
 import { methodsNamed, replicaMethods, replicaMethodSetting } from './sections/replica-methods.ts';
 import { clusterParameters, configLines, recoveryParameters } from './server-parameters.ts';
-import { withoutReservedOptions } from './tool-options.ts';
-import { reservedOptions } from '../postgres/managed-settings.ts';
+import { withoutReservedBasebackupOptions } from './tool-options.ts';
 
 const defaults = defaultConfig.lead;
 const flag = (fallback: boolean): Field<boolean> => optional(bool, fallback);
@@ -70,13 +70,9 @@ const fields = object(
 /** The section `postgresql` of the cluster configuration. `listed`: the replica methods that the configuration names anywhere. */
 export function clusterPostgres(listed: readonly string[]): Field<ClusterPostgresConfig> {
   return described((value, place) => {
-    if (isAbsent(value)) return defaults.postgresql;
+    if (!holdsAnything(value)) return defaults.postgresql;
     if (!isMap(value)) return refuseSection(place, value, 'an object');
-    const basebackup = ownValue(value, 'basebackup');
-    const section = {
-      ...value,
-      basebackup: withoutReservedOptions(basebackup, reservedOptions.basebackup, child(place, 'basebackup')),
-    };
+    const section = withoutReservedBasebackupOptions(value, place);
     const isMethod = (key: string): boolean => listed.includes(key) && !Object.hasOwn(fields.about?.shape ?? {}, key);
     const read = fields(Object.fromEntries(Object.entries(section).filter(([key]) => !isMethod(key))), place);
     const roles = settingsByRole(section, place);

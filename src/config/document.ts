@@ -93,7 +93,8 @@ function documentOf(
   given: readonly GivenSetting[],
   ignored: readonly string[],
 ): ConfigDocument {
-  const { value, sources } = overlay(overlayEnvironment(file, env), given);
+  const { unusedStores, ...withEnvironment } = overlayEnvironment(file, env);
+  const { value, sources } = overlay(withEnvironment, given);
   const place = (path: readonly string[]): string => {
     const origin = sources.get(path.join('.')) ?? originOf(parts, path);
     return origin === null ? pathText(path) : `${pathText(path)} (${origin})`;
@@ -114,6 +115,7 @@ function documentOf(
         notes: [...parts.flatMap((part) => part.warnings), ...warnings].map(({ what }) => what),
         unused: cappedNames([
           ...findings.filter(({ kind }) => kind === 'unused').map(({ path }) => pathText(path)),
+          ...unusedStores,
           ...ignored,
         ]),
       };

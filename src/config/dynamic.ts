@@ -53,6 +53,9 @@ import { reportFalseStrings } from './truthy-switches.ts';
  */
 export type Reader = Ha | null;
 
+/** Ends the text of such a warning. */
+export const onlyForLeading = ' (with ha: manage)';
+
 /**
  * Reads the value of the key `config`, or the text of `patroni.dynamic.json`: Patroni's dynamic configuration as JSON,
  * with slotkeeper's own parts. All mistakes are listed. A near miss of a known key is an error, unless the valid
@@ -83,7 +86,7 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
   const warnings = problemsOf(advice, wording).map((problem): Problem => ({
     ...problem,
     severity: 'warning',
-    what: `${problem.what} (with ha: manage)`,
+    what: `${problem.what}${onlyForLeading}`,
   }));
   const problems = [...problemsOf(findings, wording), ...warnings];
   const report = problems.length === 0 ? { problems } : { problems, issues: issuesOf(findings) };
@@ -287,7 +290,7 @@ function readSlotMap(
   value: unknown,
   place: Place,
 ): ReadonlyMap<string, DeclaredSlot> | typeof wrong {
-  if (isAbsent(value) || (Array.isArray(value) && value.length === 0)) return new Map();
+  if (!holdsAnything(value)) return new Map();
   if (!isMap(value)) return refuse(place, 'type', value, 'an object: slot name → {type, database, plugin}');
   const slots = new Map<string, DeclaredSlot>();
   for (const [name, declared] of Object.entries(value)) {

@@ -84,7 +84,8 @@ const consulVariables: readonly Variable[] = [
 /** Makes a role at the bootstrap; `PATRONI_<role>_OPTIONS` goes with it. */
 const roleVariable = /^PATRONI_(.+)_PASSWORD$/;
 
-const otherStores = /^PATRONI_(ETCD3?|ZOOKEEPER|EXHIBITOR|RAFT|KUBERNETES|CITUS)_./;
+const otherStores: readonly string[] = ['etcd', 'etcd3', 'zookeeper', 'exhibitor', 'raft', 'kubernetes'];
+const foreignVariable = new RegExp(`^PATRONI_(${[...otherStores, 'citus'].join('|').toUpperCase()})_.`);
 
 /** The variable for a setting of the file; null = there is none. */
 export function variableOf(path: readonly string[]): string | null {
@@ -99,19 +100,25 @@ export function unusedVariables(env: Environment): readonly string[] {
 }
 
 /** Overrides the file's values with those of the environment. Empty variables are ignored, as in Patroni. */
-export function overlayEnvironment(file: Readonly<Record<string, unknown>>, env: Environment): Overlaid {
+export function overlayEnvironment(
+  file: Readonly<Record<string, unknown>>,
+  env: Environment,
+): Overlaid & { readonly unusedStores: readonly string[] } {
   const named = [...settingsFrom([...patroniVariables, ...ownVariables], env), ...rolesFrom(env)];
   const patroni = overlay({ value: file, sources: new Map() }, named);
   const unsaid = consulVariables.filter(({ unless }) => unless.every((path) => isAbsent(valueAt(patroni.value, path))));
+  // Patroni prefers Consul to every other store. Consul's own variables do not make it choose Consul.
+  const shadowed = isMap(patroni.value['consul']) ? otherStores : [];
   const stores = Object.keys(env).flatMap((name): readonly GivenSetting[] => {
-    const store = env[name] === '' ? undefined : otherStores.exec(name)?.[1]?.toLowerCase();
-    return store === undefined ? [] : [[name, [store], {}]];
+    const store = env[name] === '' ? undefined : foreignVariable.exec(name)?.[1]?.toLowerCase();
+    return store === undefined || shadowed.includes(store) ? [] : [[name, [store], {}]];
   });
-  return overlay(patroni, [
-    ...settingsFrom(unsaid, withConsulPrecedence(env)),
-    ...libpqSettings(patroni.value, env),
-    ...stores,
-  ]);
+  const value = Object.fromEntries(Object.entries(patroni.value).filter(([key]) => !shadowed.includes(key)));
+  const settings = [...settingsFrom(unsaid, withConsulPrecedence(env)), ...libpqSettings(value, env), ...stores];
+  return {
+    ...overlay({ ...patroni, value }, settings),
+    unusedStores: shadowed.filter((store) => !isAbsent(file[store])),
+  };
 }
 
 /**
@@ -152,7 +159,7 @@ function settingsFrom(variables: readonly Variable[], env: Environment): readonl
 function rolesFrom(env: Environment): readonly GivenSetting[] {
   const known = new Set(patroniVariables.map(({ name }) => name));
   return Object.keys(env).flatMap((name): readonly GivenSetting[] => {
-    const role = known.has(name) || otherStores.test(name) ? undefined : roleVariable.exec(name)?.[1];
+    const role = known.has(name) || foreignVariable.test(name) ? undefined : roleVariable.exec(name)?.[1];
     const password = env[name] ?? '';
     if (role === undefined || password === '') return [];
     const path = ['bootstrap', 'users', role];

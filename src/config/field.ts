@@ -2,6 +2,7 @@ import { readInteger } from '../base/integer.ts';
 import { shorten } from '../base/printable.ts';
 import { truthOf } from '../base/truth.ts';
 import { nearest } from '../base/nearest.ts';
+import { isSafeguard } from './safeguards.ts';
 
 /**
  * A small language in which a configuration is declared once: what each value may be, how it is read, and what is said
@@ -22,6 +23,8 @@ export interface Finding {
   readonly note?: string;
   /** The known key that an unknown one resembles. */
   readonly meant?: string;
+  /** The value that is used instead of an invalid one. It makes the finding a warning. */
+  readonly used?: string;
 }
 
 /** The position of a field in the document, and the function that takes its findings. */
@@ -83,8 +86,8 @@ export function section<T>(field: Field<T>): Field<T> {
 export type Shape<T> = { readonly [K in keyof T]: Field<T[K]> };
 
 /**
- * Keys that the shape does not have. `refuse`: they are mistakes. `tell`: they are reported as unused, but as mistakes
- * if they are similar to a known name. `leave`: somebody else reads them.
+ * Keys that the shape does not have. `refuse`: they are mistakes. `tell`: they are reported as unused, or as unknown if they
+ * resemble a known name; the object is still read, unless a safeguard would be lost. `leave`: somebody else reads them.
  */
 export type UnknownKeys = 'refuse' | 'tell' | 'leave';
 
@@ -111,6 +114,11 @@ export function isAbsent(value: unknown): value is null | undefined {
 
 export function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+/** Templates write `[]` and `{}` for an empty list and for an empty section alike. */
+export function isEmptyCollection(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && Object.keys(value).length === 0;
 }
 
 function isScalar(value: unknown): value is string | number | boolean {
@@ -230,6 +238,7 @@ export function list<T>(item: Field<T>, allowed: string): Field<readonly T[]> {
   return described<readonly T[]>(
     (value, place) => {
       if (isAbsent(value)) return refuse(place, 'missing', value, allowed);
+      if (isEmptyCollection(value)) return [];
       if (!Array.isArray(value)) return refuse(place, 'type', value, allowed);
       const read: T[] = [];
       for (const [index, it] of value.entries()) {
@@ -245,7 +254,8 @@ export function list<T>(item: Field<T>, allowed: string): Field<readonly T[]> {
 /** An object with fixed keys. */
 export function object<T extends object>(shape: Shape<T>, unknownKeys: UnknownKeys): Field<T> {
   const names = Object.keys(shape) as (keyof T & string)[];
-  const read = (value: unknown, place: Place): T | typeof wrong => {
+  const read = (given: unknown, place: Place): T | typeof wrong => {
+    const value = isEmptyCollection(given) ? {} : given;
     if (isAbsent(value)) return refuse(place, 'missing', value, 'an object');
     if (!isMap(value)) return refuseSection(place, value, 'an object');
     const found: Partial<T> = {};
@@ -258,7 +268,8 @@ export function object<T extends object>(shape: Shape<T>, unknownKeys: UnknownKe
     for (const key of Object.keys(value)) {
       if (unknownKeys === 'leave' || names.some((name) => name === key)) continue;
       const near = nearest(key, names);
-      if (unknownKeys === 'refuse' || near !== null) flawed = true;
+      const losesSafeguard = near !== null && isAbsent(ownValue(value, near)) && isSafeguard([...place.path, near]);
+      if (unknownKeys === 'refuse' || losesSafeguard) flawed = true;
       place.report({
         kind: unknownKeys === 'refuse' || near !== null ? 'unknown_key' : 'unused',
         path: child(place, key).path,

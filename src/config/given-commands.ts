@@ -1,11 +1,11 @@
 import { noCallbacks, type CallbackCommands, type GivenCommands } from '../domain/server-commands.ts';
 import { commandLine } from './command-line.ts';
-import { described, isMap, object, optional, ownValue, setting, wrong, type Field, type Place } from './field.ts';
+import { isMap, object, optional, ownValue, setting, wrong, type Field, type Place } from './field.ts';
 import { listKey, methodSections, replicaMethodNames } from './sections/replica-methods.ts';
 
 const script = optional(commandLine, null);
 
-const callbacks = optional(
+const callbacks: Field<CallbackCommands> = optional(
   object(
     {
       on_start: setting('a command to run after the server has started', script),
@@ -23,11 +23,7 @@ const callbacks = optional(
 export const hookKeys = {
   pre_promote: setting('a command to run before a promotion; if it fails, the promotion is canceled', script),
   before_stop: setting('a command to run before the server is stopped', script),
-  // Templates write an empty list for a section without content.
-  callbacks: described<CallbackCommands>(
-    (value, place) => callbacks(Array.isArray(value) && value.length === 0 ? null : value, place),
-    callbacks.about ?? {},
-  ),
+  callbacks,
 };
 
 type Hooks = {

@@ -22,10 +22,15 @@ export function issuesOf(findings: readonly Finding[]): readonly ConfigIssue[] {
   const issues = sorted.slice(0, mostListed).map((finding): ConfigIssue => ({
     severity: isMistake(finding) ? 'error' : 'warning',
     path: printable(finding.path.join('.').slice(0, longestPath)),
-    message: `${states[finding.kind]}${finding.allowed}${finding.meant === undefined ? '' : ` (did you mean ${finding.meant}?)`}`,
+    message: `${states[finding.kind]}${finding.allowed}${remarkOn(finding)}`,
   }));
   const next = sorted[mostListed];
   if (next === undefined) return issues;
   const message = `and ${sorted.length - mostListed} more problems`;
   return [...issues, { severity: isMistake(next) ? 'error' : 'warning', message }];
+}
+
+function remarkOn({ meant, used }: Finding): string {
+  if (meant !== undefined) return ` (did you mean ${meant}?)`;
+  return used === undefined ? '' : `; used instead: ${used}`;
 }

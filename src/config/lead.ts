@@ -1,4 +1,5 @@
 import { truthOf } from '../base/truth.ts';
+import { holdsAnything } from '../domain/config-document.ts';
 import type { LeadConfig, StandbyClusterConfig } from '../domain/config.ts';
 import { defaultConfig } from '../domain/default-config.ts';
 import { slotNamePattern } from '../domain/slot.ts';
@@ -28,9 +29,11 @@ import {
 } from './field.ts';
 import { clusterMethodNames } from './sections/replica-methods.ts';
 import { recoveryParameters } from './server-parameters.ts';
+import { looseInteger, tolerant, tolerantInteger, within } from './tolerance.ts';
 
 const defaults = defaultConfig.lead;
-const bytes = (least: number): Field<number> => integer(least, Number.MAX_SAFE_INTEGER);
+const atLeast = (least: number, fallback: number): Field<number> =>
+  tolerantInteger(least, Number.MAX_SAFE_INTEGER, fallback);
 const mostSeconds = 10 * 365 * 24 * 60 * 60;
 const seconds = integer(0, mostSeconds);
 const flag = (fallback: boolean): Field<boolean> => optional(bool, fallback);
@@ -106,7 +109,7 @@ const serverList = 'hosts separated by commas, with one port for all or one for 
 
 /** Null = this is no standby cluster: by Patroni's rule it takes one of `host`, `port` and `restore_command`. */
 const standbyCluster: Field<StandbyClusterConfig | null> = described((value, place) => {
-  if (isAbsent(value)) return null;
+  if (!holdsAnything(value)) return null;
   const read = standbyFields(value, place);
   const given = recoveryNames.map((name) => [name, isMap(value) ? ownValue(value, name) : null] as const);
   const recovery = recoveryParameters(Object.fromEntries(given.filter(([, it]) => it !== '')), place);
@@ -133,13 +136,25 @@ const standbyCluster: Field<StandbyClusterConfig | null> = described((value, pla
   };
 }, standbyFields.about ?? {});
 
-const time = optional(seconds, null);
+const time = (fallback: number): Field<number | null> =>
+  tolerant(optional(seconds, null), within(0, mostSeconds, fallback));
+
+const nodeCount = optional(integer(1, 1_000), defaults.synchronousNodeCount);
+
+/** Patroni chooses one standby even if it is asked for none. */
+const synchronousNodeCount: Field<number> = described((value, place) => {
+  const count = looseInteger(value);
+  if (count === undefined || count >= 1) return nodeCount(value, place);
+  const note = 'to commit without a standby, turn synchronous_mode off';
+  place.report({ kind: 'adjusted', path: place.path, found: String(count), allowed: '1', note });
+  return 1;
+}, nodeCount.about ?? {});
 
 const leadFields = object(
   {
     maximum_lag_on_failover: setting(
       'the maximum lag in bytes at which a standby may be promoted; does not apply to a synchronous standby',
-      optional(bytes(0), defaults.maximumLagOnFailoverBytes),
+      atLeast(0, defaults.maximumLagOnFailoverBytes),
     ),
     check_timeline: setting('promote only a standby that is on the newest timeline', flag(defaults.checkTimeline)),
     promotion_guard: setting(
@@ -149,18 +164,22 @@ const leadFields = object(
     ),
     primary_start_timeout: setting(
       'seconds that a crashed or hung primary has to recover before a failover; a recovery that makes progress may take longer',
-      time,
+      time(defaults.primaryStartTimeout),
       {
         fallback: defaults.primaryStartTimeout,
       },
     ),
-    master_start_timeout: setting('the older name of `primary_start_timeout`', time, { fallback: null }),
+    master_start_timeout: setting('the older name of `primary_start_timeout`', time(defaults.primaryStartTimeout), {
+      fallback: null,
+    }),
     primary_stop_timeout: setting(
       'seconds that a primary may take to stop in synchronous mode; 0 = as long as its lease allows',
-      time,
+      time(defaults.primaryStopTimeout),
       { fallback: defaults.primaryStopTimeout },
     ),
-    master_stop_timeout: setting('the older name of `primary_stop_timeout`', time, { fallback: null }),
+    master_stop_timeout: setting('the older name of `primary_stop_timeout`', time(defaults.primaryStopTimeout), {
+      fallback: null,
+    }),
     failover_timeout: setting(
       "seconds from the loss of the leader's host to a new primary; by default 14 at `ttl: 30`",
       optional(integer(5, 3_600), null),
@@ -178,22 +197,16 @@ const leadFields = object(
       'no commit is acknowledged while there is no synchronous standby',
       flag(defaults.synchronousModeStrict),
     ),
-    synchronous_node_count: setting(
-      'how many standbys must confirm each commit',
-      optional(integer(1, 1_000), defaults.synchronousNodeCount),
-    ),
+    synchronous_node_count: setting('how many standbys must confirm each commit', synchronousNodeCount),
     maximum_lag_on_syncnode: setting(
       'the maximum lag in bytes of a synchronous standby; -1 = no limit',
-      optional(bytes(-1), defaults.maximumLagOnSyncnodeBytes),
+      atLeast(-1, defaults.maximumLagOnSyncnodeBytes),
     ),
     member_slots_ttl: setting(
       'how long the slot of an absent member is kept',
-      optional(duration, defaults.memberSlotsTtl),
+      tolerant(optional(duration, defaults.memberSlotsTtl), within(0, mostSeconds, defaults.memberSlotsTtl)),
     ),
-    max_timelines_history: setting(
-      'how many timeline switches the key `history` keeps; 0 = all',
-      optional(integer(0, Number.MAX_SAFE_INTEGER), 0),
-    ),
+    max_timelines_history: setting('how many timeline switches the key `history` keeps; 0 = all', atLeast(0, 0)),
     // They may hold secrets (archive commands, options in pg_hba): no value of theirs is ever shown.
     postgresql: described(anything, secret(clusterPostgres([])).about ?? {}),
     standby_cluster: secret(standbyCluster),

@@ -1,3 +1,4 @@
+import { holdsAnything } from '../domain/config-document.ts';
 import { child, isAbsent, isMap, refuse, wrong, type Place } from './field.ts';
 import { truthySwitches } from './truthy-switches.ts';
 
@@ -9,7 +10,14 @@ const collections: readonly string[] = ['parameters', 'recovery_conf', 'callback
 /** Rewrites the older and undocumented forms that Patroni still accepts, so that each setting has one place. */
 export function inCurrentForm(given: Tree, place: Place): Tree | typeof wrong {
   const file = { ...given };
-  for (const name of sections) if (isBlank(file[name])) file[name] = null;
+  for (const name of sections) {
+    // `watchdog: off` turns nothing off.
+    if (file[name] === false) {
+      const note = 'this is a section, not a switch';
+      place.report({ kind: 'adjusted', path: child(place, name).path, found: 'false', allowed: 'its defaults', note });
+    }
+    if (isBlank(file[name])) file[name] = null;
+  }
   for (const name of ['restapi', 'ctl']) {
     const section = file[name];
     if (isMap(section)) file[name] = withAuthentication(section, child(place, name));
@@ -26,7 +34,7 @@ export function inCurrentForm(given: Tree, place: Place): Tree | typeof wrong {
 
 /** What a template writes for a section without content. */
 function isBlank(value: unknown): boolean {
-  return value === '' || (Array.isArray(value) && value.length === 0);
+  return value !== undefined && !isMap(value) && !holdsAnything(value);
 }
 
 /** `auth: user:password`. `authentication` takes precedence. */

@@ -36,7 +36,7 @@ export function cappedNames(names: readonly string[]): readonly string[] {
 }
 
 export function isMistake(finding: Finding): boolean {
-  return finding.kind !== 'adjusted' && finding.kind !== 'unused';
+  return finding.kind !== 'adjusted' && finding.kind !== 'unused' && finding.used === undefined;
 }
 
 /** A path as people write it. */
@@ -46,10 +46,11 @@ export function pathText(path: readonly string[]): string {
 
 function problemOf(finding: Finding, wording: Wording): Problem {
   const note = finding.note === undefined ? '' : ` (${finding.note})`;
+  const used = finding.used === undefined ? '' : `; used instead: ${finding.used}`;
   return {
     code: `config_${finding.kind}`,
     severity: isMistake(finding) ? 'error' : 'warning',
-    what: `${wording.place(finding.path)} ${stateOf(finding)}${note}; ${remedyOf(finding)}${finding.allowed}`,
+    what: `${wording.place(finding.path)} ${stateOf(finding)}${note}; ${remedyOf(finding)}${finding.allowed}${used}`,
     fix: wording.fix(finding),
   };
 }

@@ -1,10 +1,11 @@
 import { truthOf } from '../base/truth.ts';
+import { holdsAnything } from '../domain/config-document.ts';
 import {
   child,
   isMap,
   isAbsent,
   list,
-  readInteger,
+  optional,
   refuse,
   refuseSection,
   text,
@@ -12,6 +13,7 @@ import {
   type Field,
   type Place,
 } from './field.ts';
+import { looseInteger } from './tolerance.ts';
 
 /** Settings of PostgreSQL: name in lower case → value as it stands in `postgresql.conf`, without quotes. */
 export type ServerParameters = Readonly<Record<string, string>>;
@@ -63,7 +65,7 @@ export const clusterParameters: Field<ServerParameters> = (value, place) => {
   const read = parameters(() => null)(value, place);
   if (read === wrong) return wrong;
   const checked = Object.entries(read).map(([name, found]) => [name, checkedValue(name, found, child(place, name))]);
-  return checked.some(([, used]) => used === wrong) ? wrong : (Object.fromEntries(checked) as ServerParameters);
+  return Object.fromEntries(checked) as ServerParameters;
 };
 
 /** `recovery_conf`: settings that only standbys have; who follows whom is not among them. */
@@ -77,17 +79,20 @@ export const bootstrapRecovery: Field<ServerParameters> = parameters(() => null)
 
 /** Lines of `pg_hba.conf` or `pg_ident.conf`; none at all = the file is somebody else's. */
 export const configLines: Field<readonly string[] | null> = (value, place) => {
-  if (isAbsent(value)) return null;
-  const line = text('one line', (it) => !/[\0\r]|\n(?!$)/.test(it));
-  const lines = list(line, 'a list of lines')(value, place);
-  return lines === wrong ? wrong : lines.length === 0 ? null : lines.map((it) => it.trimEnd());
+  if (!holdsAnything(value)) return null;
+  const entry = text('lines of text', (it) => !/[\0\r]/.test(it));
+  // An entry such as `- # comment` is null.
+  const entries = list(optional(entry, null), 'a list of lines')(value, place);
+  if (entries === wrong) return wrong;
+  const lines = entries.flatMap((it) => it?.trimEnd().split('\n') ?? []);
+  return lines.length === 0 ? null : lines;
 };
 
 /** `elsewhere` returns where a setting belongs instead; null = it belongs here. */
 function parameters(elsewhere: (name: string) => string | null): Field<ServerParameters> {
   const allowed = 'an object: PostgreSQL setting → value';
   return (value, place) => {
-    if (isAbsent(value)) return {};
+    if (!holdsAnything(value)) return {};
     if (!isMap(value)) return refuseSection(place, value, allowed);
     const read: [string, string][] = [];
     let flawed = false;
@@ -120,17 +125,21 @@ function parameterValue(name: string, value: unknown, place: Place): string | ty
   return /[\0\r\n]/.test(value) ? refuse(place, 'value', value, 'a single-line string') : value;
 }
 
-/** Values below Patroni's minimum are raised to its default, as in Patroni; values that make no sense are refused. */
-function checkedValue(name: string, value: string, place: Place): string | typeof wrong {
+/** An invalid value, or one below Patroni's minimum, becomes Patroni's default, as it does there. */
+function checkedValue(name: string, value: string, place: Place): string {
+  const replaced = (kind: 'type' | 'value', allowed: string, used: string): string => {
+    refuse({ ...place, report: (finding) => place.report({ ...finding, used }) }, kind, value, allowed);
+    return used;
+  };
   if (name === 'wal_level') {
     const isKnown = ['replica', 'hot_standby', 'logical'].includes(value.toLowerCase());
-    return isKnown ? value.toLowerCase() : refuse(place, 'value', value, 'one of replica, logical');
+    return isKnown ? value.toLowerCase() : replaced('value', 'one of replica, logical', 'logical');
   }
   const limits = Object.hasOwn(clusterWide, name) ? (clusterWide[name] ?? null) : null;
   if (limits === null) return value;
   const [least, fallback] = limits;
-  const given = readInteger(value);
-  if (given === undefined) return refuse(place, 'type', value, `a whole number, ${least} or more`);
+  const given = looseInteger(value);
+  if (given === undefined) return replaced('type', `a whole number, ${least} or more`, String(fallback));
   if (given >= least) return String(given);
   const found = place.secret ? '***' : String(given);
   place.report({ kind: 'adjusted', path: place.path, found, allowed: String(fallback), note: `at least ${least}` });

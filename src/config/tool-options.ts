@@ -1,5 +1,5 @@
-import type { ProgramOption } from '../postgres/managed-settings.ts';
-import { child, isAbsent, isMap, refuse, wrong, type Field, type Place } from './field.ts';
+import { reservedOptions, type ProgramOption } from '../postgres/managed-settings.ts';
+import { child, isAbsent, isMap, ownValue, refuse, wrong, type Field, type Place } from './field.ts';
 
 const allowed = 'options without their dashes: a list of names and {name: value}, or an object';
 
@@ -22,11 +22,20 @@ export function toolOptions(tool: string, taken: readonly string[]): Field<reado
   };
 }
 
-/**
- * The options without those in `taken`, which are reported. Patroni skips them too. In the cluster configuration an error would
- * invalidate a value that is already in use.
- */
-export function withoutReservedOptions(value: unknown, taken: readonly string[], place: Place): unknown {
+/** A section `postgresql` without the options of pg_basebackup that slotkeeper sets. They are reported; Patroni skips them too. */
+export function withoutReservedBasebackupOptions(
+  section: Readonly<Record<string, unknown>>,
+  place: Place,
+): Readonly<Record<string, unknown>> {
+  const given = ownValue(section, 'basebackup');
+  if (given === undefined) return section;
+  return {
+    ...section,
+    basebackup: withoutReservedOptions(given, reservedOptions.basebackup, child(place, 'basebackup')),
+  };
+}
+
+function withoutReservedOptions(value: unknown, taken: readonly string[], place: Place): unknown {
   const isFree = ({ name, at }: Given): boolean => {
     if (name === null || !taken.includes(name)) return true;
     place.report({

@@ -60,7 +60,7 @@ describe('errors in the cluster configuration', { timeout: 4 * timeoutMs }, () =
   });
 
   test('an agent that takes over under an invalid configuration changes no setting', async () => {
-    const invalid = { ...good, maximum_lag_on_failover: '16MB' };
+    const invalid = { ...good, check_timeline: 'perhaps' };
     await cluster().configure(invalid);
     await slotkeeper(leader(), 'pause', '--wait');
     await leader().agent.stop();
@@ -73,10 +73,10 @@ describe('errors in the cluster configuration', { timeout: 4 * timeoutMs }, () =
         (await cluster().read()).members.get(name)?.value?.extras?.problems.includes('config_unknown'),
       { what: 'the primary to lead without a configuration', timeoutMs },
     );
-    await expect(slotkeeper(leader(), 'resume')).rejects.toThrow(/stays paused[^]*maximum_lag_on_failover/);
+    await expect(slotkeeper(leader(), 'resume')).rejects.toThrow(/stays paused[^]*check_timeline/);
     expect(await durability()).toEqual(before);
 
-    await slotkeeper(leader(), 'edit-config', '--force', '--set', 'maximum_lag_on_failover=16777216');
+    await slotkeeper(leader(), 'edit-config', '--force', '--set', 'check_timeline=16777216');
     await slotkeeper(leader(), 'resume', '--wait');
     await untilNoProblem(leader(), 'config_invalid');
     await untilWorkMem('5MB');

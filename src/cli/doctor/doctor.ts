@@ -17,6 +17,7 @@ import { patroniKeys } from './beside-patroni.ts';
 import { bootUnitFinding, bootUnits } from './boot-units.ts';
 import { clusterFindings, localFindings, merged, restFinding, type Finding } from './checkup.ts';
 import { consulFindings } from './consul-checkup.ts';
+import { bootstrapNote } from '../../config/patroni-file.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { toJson } from '../terminal/json.ts';
 import { detailedConcerns } from '../status/detailed-concerns.ts';
@@ -92,6 +93,7 @@ export async function diagnoseFrom(
   const isRoot = process.geteuid?.() === 0;
   const groups = groupsFinding(config.name, { isRoot, isThere: setprivFile() !== null });
   return [
+    ...fileFindings(config),
     restFinding(config.name, config.restapi),
     ...(groups === null ? [] : [groups]),
     ...(await restartFindings(config)),
@@ -102,6 +104,13 @@ export async function diagnoseFrom(
     ...(await subscriptionFindings(turn.view, config, signal)),
     ...(await examine(turn, signal, memberAccess(config), ofPatroni)),
   ];
+}
+
+/** The warnings that the agent logs about its file. */
+function fileFindings({ name, notes }: AgentConfig): readonly Finding[] {
+  return notes
+    .filter((note) => note !== bootstrapNote)
+    .map((found) => ({ member: name, subject: 'configuration file', state: 'warning', found, fix: null }));
 }
 
 /** Only an agent that manages its server reads `ctl`; the others use the certificates of their own REST interface. */

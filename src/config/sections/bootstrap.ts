@@ -1,4 +1,4 @@
-import { writeObstacle } from '../../domain/config-document.ts';
+import { holdsAnything, writeObstacle } from '../../domain/config-document.ts';
 import {
   reservedOptions,
   type BootstrapMethod,
@@ -10,7 +10,6 @@ import { bootstrapConfig } from '../dynamic.ts';
 import {
   child,
   described,
-  isAbsent,
   isMap,
   list,
   object,
@@ -44,7 +43,7 @@ export const plainBootstrap: BootstrapSettings = {
 };
 
 const dcs: Field<string | null> = (value, place) => {
-  if (isAbsent(value)) return null;
+  if (!isMap(value) && !holdsAnything(value)) return null;
   if (!isMap(value)) return refuseSection(place, value, 'an object: the cluster configuration');
   const excess = writeObstacle(value);
   if (excess !== null) return refuse(place, 'unsupported', value, `it ${excess}`);
@@ -68,7 +67,7 @@ const user = object(
 );
 
 const users: Field<readonly BootstrapUser[]> = (value, place) => {
-  if (isAbsent(value)) return [];
+  if (!holdsAnything(value)) return [];
   if (!isMap(value)) return refuseSection(place, value, 'an object: role → {password, options}');
   const read: BootstrapUser[] = [];
   for (const [name, given] of Object.entries(value)) {

@@ -16,6 +16,7 @@ import {
   transform,
   type Field,
 } from '../field.ts';
+import { anyCase, tolerant } from '../tolerance.ts';
 
 /** How Consul is reached and what is registered there; the section `consul`. Certificates and keys are paths. */
 export interface ConsulConfig extends ConsulEndpoint {
@@ -39,9 +40,11 @@ const url: Field<HostPort & { scheme: 'http' | 'https' | null; socketPath?: stri
   (raw) => {
     const socketPath = /^unix:\/\/(\/.+)$/.exec(raw)?.[1];
     if (socketPath !== undefined) return { host: 'localhost', port: defaultPort, scheme: 'http', socketPath };
-    const match = /^(?:(https?):\/\/)?([^/]+)\/?$/.exec(raw);
+    const match = /^(?:(https?):\/\/)?([^/]+)(?:\/v1)?\/?$/i.exec(raw);
     const address = parseAddress(match?.[2] ?? '', defaultPort);
-    return address === undefined ? undefined : { ...address, scheme: (match?.[1] ?? null) as 'http' | 'https' | null };
+    return address === undefined
+      ? undefined
+      : { ...address, scheme: (match?.[1]?.toLowerCase() ?? null) as 'http' | 'https' | null };
   },
 );
 
@@ -49,9 +52,10 @@ const host: Field<HostPort> = parsed('host or host:port', (raw) => parseAddress(
 
 /** Durations in Consul's notation; a number without a unit means seconds. */
 const duration: Field<number> = parsed('a duration such as 5s, 500ms or 1m', (raw) => {
-  const match = /^([0-9]{1,6}(?:\.[0-9]{1,3})?)(ms|s|m|h)?$/.exec(raw);
-  const seconds =
-    Number(match?.[1]) * { ms: 0.001, s: 1, m: 60, h: 3600 }[(match?.[2] ?? 's') as 'ms' | 's' | 'm' | 'h'];
+  const units: Readonly<Record<string, number>> = { ms: 0.001, s: 1, m: 60, h: 3600 };
+  const parts = [...raw.matchAll(/([0-9]{1,6}(?:\.[0-9]{1,3})?)(ms|s|m|h|$)/gy)];
+  if (parts.map(([part]) => part).join('') !== raw) return undefined;
+  const seconds = parts.reduce((sum, [, number, unit = '']) => sum + Number(number) * (units[unit] ?? 1), 0);
   return seconds > 0 ? seconds : undefined;
 });
 
@@ -62,7 +66,7 @@ const declaration = object(
   {
     host: setting('the Consul client agent on this host', optional(host, null), { fallback: '127.0.0.1' }),
     port: setting('the HTTP port of the Consul agent', optional(integer(1, 65_535), null), { fallback: defaultPort }),
-    scheme: setting('the protocol for requests to Consul', optional(choice('http', 'https'), null), {
+    scheme: setting('the protocol for requests to Consul', optional(anyCase(choice('http', 'https')), null), {
       fallback: 'http',
     }),
     url: setting('`scheme`, `host` and `port` in one value; overrides them', optional(url, null)),
@@ -77,7 +81,10 @@ const declaration = object(
       "Consul's consistency mode for reads",
       optional(choice('default', 'consistent', 'stale'), 'default'),
     ),
-    verify: setting("verify Consul's certificate", optional(bool, true)),
+    verify: setting(
+      "verify Consul's certificate",
+      tolerant(optional(bool, true), () => true),
+    ),
     cacert: setting("the CA certificates for verifying Consul's certificate", optional(file, null)),
     capath: setting(
       'a directory of CA certificates, used if `cacert` is not set',
@@ -94,8 +101,15 @@ const declaration = object(
       'register a service named after the scope, with health checks for role and slots',
       optional(bool, true),
     ),
-    service_tags: setting('additional tags for that service', optional(list(name, 'a list of tags'), [])),
-    service_check_interval: setting('how often Consul checks that service', optional(duration, 5), { fallback: '5s' }),
+    service_tags: setting(
+      'additional tags for that service',
+      tolerant(optional(list(name, 'a list of tags'), []), () => []),
+    ),
+    service_check_interval: setting(
+      'how often Consul checks that service',
+      tolerant(optional(duration, 5), () => 5),
+      { fallback: '5s' },
+    ),
     service_check_tls_server_name: setting(
       'the server name in the `restapi` certificate, for those checks',
       optional(name, null),
@@ -120,7 +134,13 @@ export const consulSection: Field<ConsulConfig> = transform(declaration, (read, 
     return refuse(child(place, 'token_file'), 'value', read.token_file, 'only one of token and token_file');
   }
   if (read.key !== null && read.cert === null) {
-    return refuse(child(place, 'cert'), 'missing', null, 'the certificate that belongs to consul.key');
+    const allowed = 'the certificate that belongs to consul.key';
+    place.report({ kind: 'missing', path: child(place, 'cert').path, found: null, allowed, used: 'no certificate' });
+  }
+  if (!read.verify && read.cacert !== null) {
+    const { path } = child(place, 'verify');
+    const note = 'Patroni would verify the certificate, because cacert is set';
+    place.report({ kind: 'adjusted', path, found: 'false', allowed: 'no verification', note });
   }
   const address = read.url ?? read.host ?? { host: '127.0.0.1', port: defaultPort };
   return {
@@ -141,7 +161,7 @@ export const consulSection: Field<ConsulConfig> = transform(declaration, (read, 
     cacert: read.cacert,
     cert: read.cert,
     // One file may hold both.
-    key: read.key ?? read.cert,
+    key: read.cert === null ? null : (read.key ?? read.cert),
     checks: read.checks,
     registerService: read.register_service,
     serviceTags: read.service_tags,

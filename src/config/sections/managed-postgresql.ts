@@ -21,6 +21,7 @@ import { givenCommands, hookKeys } from '../given-commands.ts';
 import { filePath } from '../names.ts';
 import { roleKeys, settingsByRole } from '../role-settings.ts';
 import { configLines, localParameters, recoveryParameters, type ServerParameters } from '../server-parameters.ts';
+import { withoutReservedBasebackupOptions } from '../tool-options.ts';
 import { credentials, roleInShort } from './credentials.ts';
 import { methodsNamed, replicaMethods, type ReplicaMethods } from './replica-methods.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
@@ -136,7 +137,8 @@ export const managedSettings = object(
 
 /** The section `postgresql` if slotkeeper manages the server. `remote`: names of replica methods. */
 export function managedPostgres(remote: readonly string[]): Field<ManagedPostgresConfig> {
-  return (value, place) => {
+  return (given, place) => {
+    const value = isMap(given) ? withoutReservedBasebackupOptions(given, place) : given;
     const read = managedSettings(value, place);
     const methods = replicaMethods(value, place);
     const remoteMethods = methodsNamed(remote)(value, place);

@@ -29,6 +29,7 @@ import {
 } from '../field.ts';
 import { filePath } from '../names.ts';
 import { roleKeys } from '../role-settings.ts';
+import { tolerant } from '../tolerance.ts';
 import { commandsSection } from './commands.ts';
 import { credentials, roleInShort } from './credentials.ts';
 
@@ -89,14 +90,7 @@ const shape = {
     fallback: 'as `postgresql.listen`',
   }),
   data_dir: setting("the server's data directory", filePath, { fallback: required }),
-  bin_dir: setting(
-    "the directory of PostgreSQL's programs",
-    optional(
-      text('an absolute path, or empty to search the PATH', (raw) => raw === '' || raw.startsWith('/')),
-      '',
-    ),
-    { fallback: 'on the `PATH`' },
-  ),
+  bin_dir: setting("the directory of PostgreSQL's programs", optional(filePath, null), { fallback: 'on the `PATH`' }),
   database: setting('the database that the agent connects to', optional(text('the name of a database'), 'postgres')),
   authentication: optional(
     object(
@@ -126,7 +120,10 @@ const shape = {
   ),
   pgpass: setting('a password file in the format of `.pgpass`', optional(text('a file name'), null)),
   passfile: optional(text('a file name'), null),
-  pg_ctl_timeout: setting('seconds to wait for the server to start or stop', optional(integer(1, 86_400), 60)),
+  pg_ctl_timeout: setting(
+    'seconds to wait for the server to start or stop',
+    tolerant(optional(integer(1, 86_400), 60), () => 60),
+  ),
   connection_limit: setting(
     'the maximum number of connections that the agent opens to this server; unless it is set, a standby with room may keep more',
     optional(integer(leastConnectionLimit, 1_000), null),
@@ -174,7 +171,7 @@ interface ReadSection {
   readonly listen: ListenAddress;
   readonly connect_address: HostPort | null;
   readonly data_dir: string;
-  readonly bin_dir: string;
+  readonly bin_dir: string | null;
   readonly database: string;
   readonly authentication: Readonly<Record<'superuser' | 'replication', Omit<Credentials, 'passfile'> | null>>;
   readonly use_unix_socket: boolean;
@@ -201,7 +198,7 @@ function postgresConfig(section: unknown, read: ReadSection, place: Place): Post
     port: read.listen.port,
     database,
   });
-  const binDir = read.bin_dir === '' ? null : read.bin_dir;
+  const binDir = read.bin_dir;
   const urlOf = (at: HostPort): string => `postgres://${formatAddress(at)}/${encodeURIComponent(database)}`;
   return {
     address: local(read.use_unix_socket),

@@ -73,7 +73,7 @@ export function methodsNamed(wanted: readonly string[]): Field<readonly ReplicaM
 }
 
 /** Keys of a section `postgresql` that are objects, but no replica methods. */
-const otherSections = /^(parameters(_.*)?|recovery_conf|callbacks|authentication|bin_name|commands)$/;
+const otherSections = /^((parameters|pg_hba|pg_ident)(_.*)?|recovery_conf|callbacks|authentication|bin_name|commands)$/;
 
 /** Every section that defines a method, also one that only the cluster configuration or an agent's file lists. */
 export function methodSections(

@@ -1,10 +1,10 @@
 import { isIP } from 'node:net';
+import { holdsAnything } from '../../domain/config-document.ts';
 import { formatAddress, isWildcard, parseAddress, parseBindAddress, type HostPort } from '../address.ts';
 import {
   bool,
   child,
   choice,
-  isAbsent,
   isMap,
   list,
   object,
@@ -20,6 +20,7 @@ import {
   wrong,
   type Field,
 } from '../field.ts';
+import { anyCase } from '../tolerance.ts';
 
 /** Files and rules of HTTPS, under Patroni's names in the file. */
 export interface RestTls {
@@ -68,13 +69,13 @@ const sources = parsed('an address, a network such as 10.0.0.0/8, or a host name
 
 /** Header → value. What would make an answer invalid is refused here, not at the first request. */
 const headers: Field<Readonly<Record<string, string>>> = (value, place) => {
-  if (isAbsent(value) || value === '') return {};
+  if (!holdsAnything(value)) return {};
   if (!isMap(value)) return refuse(place, 'type', value, 'an object: header → value');
   const read: [string, string][] = [];
   for (const [name, given] of Object.entries(value)) {
-    const allowed = 'a header of letters, digits and -, and a value of printable characters';
+    const allowed = 'a header of letters, digits, - and _, and a value of printable characters';
     const content = text(allowed, (it) => /^[\t\x20-\x7e]*$/.test(it))(given, child(place, name));
-    if (!/^[A-Za-z0-9-]+$/.test(name)) refuse(child(place, name), 'value', name, allowed);
+    if (!/^[\w-]+$/.test(name)) refuse(child(place, name), 'value', name, allowed);
     else if (content !== wrong) read.push([name, content]);
   }
   return read.length === Object.keys(value).length ? Object.fromEntries(read) : wrong;
@@ -102,7 +103,7 @@ const declaration = object(
     ciphers: setting('the allowed TLS ciphers', optional(text("OpenSSL's list of ciphers"), null)),
     verify_client: setting(
       'whether clients need a certificate: `required` for all requests, `optional` for those that make changes',
-      optional(choice('none', 'optional', 'required'), 'none' as const),
+      optional(anyCase(choice('none', 'optional', 'required')), 'none' as const),
     ),
     allowlist: setting(
       'the hosts that may make changes; none = all',
@@ -125,8 +126,12 @@ export const restSection: Field<RestConfig> = transform(section(declaration), (r
   }
   const { certfile, verify_client: verifyClient } = read;
   const isPlain = certfile === null;
-  if (isPlain && (read.keyfile !== null || read.cafile !== null || verifyClient !== 'none'))
+  if (isPlain && (read.keyfile !== null || verifyClient !== 'none'))
     return refuse(child(place, 'certfile'), 'missing', null, 'a file name, because HTTPS requires a certificate');
+  if (isPlain && read.cafile !== null) {
+    const { path } = child(place, 'certfile');
+    place.report({ kind: 'missing', path, found: null, allowed: 'a file name, for HTTPS', used: 'plain HTTP' });
+  }
   const connectAddress = read.connect_address ?? read.listen;
   return {
     listen: read.listen,

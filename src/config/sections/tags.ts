@@ -1,4 +1,5 @@
 import type { Tags } from '../../domain/config.ts';
+import { holdsAnything } from '../../domain/config-document.ts';
 import { tagsFrom } from '../../domain/tags.ts';
 import {
   anything,
@@ -13,9 +14,9 @@ import {
   readInteger,
   refuse,
   setting,
-  wrong,
 } from '../field.ts';
 import type { Field, Place } from '../field.ts';
+import { looseInteger, tolerant } from '../tolerance.ts';
 
 /** Flags, with the tag that says the same by a number. If both are given, the flag counts. */
 const flags: Readonly<Record<string, string | null>> = {
@@ -49,28 +50,29 @@ export const tagsSection: Field<Tags> = described(
     if (isAbsent(value)) return tagsFrom({});
     if (!isMap(value)) return refuse(place, 'type', value, 'an object: tag → value');
     const raw: [string, unknown][] = [];
-    let flawed = false;
     for (const [tag, given] of Object.entries(value)) {
       const read = readTag(tag, given, child(place, tag));
       const priority = Object.hasOwn(flags, tag) ? (flags[tag] ?? null) : null;
       const answers = priority !== null && readInteger(ownValue(value, priority)) !== undefined;
-      if (read === wrong) flawed = true;
-      else if (!Object.hasOwn(flags, tag) || read === true || (read === false && answers)) raw.push([tag, read]);
-      if (read !== wrong && answers)
-        tellContradiction(tag, read === true, ownValue(value, priority), child(place, priority));
+      if (!Object.hasOwn(flags, tag) || read === true || (read === false && answers)) raw.push([tag, read]);
+      if (answers) tellContradiction(tag, read === true, ownValue(value, priority), child(place, priority));
     }
-    return flawed ? wrong : tagsFrom(Object.fromEntries(raw));
+    return tagsFrom(Object.fromEntries(raw));
   },
   { shape: { ...tagSettings, '<any other>': about('published unchanged in the member key', 'anything') } },
 );
 
 function readTag(tag: string, value: unknown, place: Place): unknown {
-  if (Object.hasOwn(flags, tag)) return optional(bool, null)(value, place);
+  // Patroni takes any other value that is not empty for true, except in `nostream`.
+  if (Object.hasOwn(flags, tag))
+    return tolerant(optional(bool, null), () => tag !== 'nostream' && holdsAnything(value))(value, place);
   if (isAbsent(value) || !priorities.includes(tag)) return value;
-  // As it was given: that is what Patroni publishes.
-  const isNumber = readInteger(value) !== undefined;
-  return isNumber ? value : refuse(place, 'type', value, 'a whole number; 0 or less: never');
+  return tolerant(givenPriority, () => looseInteger(value) ?? 1)(value, place);
 }
+
+/** As it was given: that is what Patroni publishes. */
+const givenPriority: Field<unknown> = (value, place) =>
+  readInteger(value) === undefined ? refuse(place, 'type', value, priorityWords) : value;
 
 function tellContradiction(flag: string, isSet: boolean, priority: unknown, place: Place): void {
   const isNever = (readInteger(priority) ?? 1) <= 0;

@@ -1,4 +1,7 @@
-import { choice, integer, object, optional, section, setting, text, transform, wrong, type Field } from '../field.ts';
+import { nearest } from '../../base/nearest.ts';
+import { choice, integer, object, optional, section, setting, transform, wrong, type Field } from '../field.ts';
+import { filePath } from '../names.ts';
+import { tolerant } from '../tolerance.ts';
 
 /** The Linux watchdog, which resets the machine when neither the agent nor its lifeline can fence; the section `watchdog`. */
 export interface WatchdogConfig {
@@ -25,20 +28,18 @@ const mode: Field<WatchdogConfig['mode']> = (value, place) => {
   return read === wrong ? wrong : modes[read];
 };
 
+/** Patroni turns the watchdog off for any other word. A misspelled `required` must not do that. */
+const offUnlessRequired = (value: unknown): 'off' | undefined =>
+  typeof value === 'string' && nearest(value, ['required']) !== null ? undefined : 'off';
+
 const declaration = object(
   {
     mode: setting(
       'whether a watchdog resets the machine when nothing else can stop the server; `required`: no promotion without one',
-      optional(mode, 'automatic'),
+      tolerant(optional(mode, 'automatic'), offUnlessRequired),
       { allowed: 'one of off, automatic, required' },
     ),
-    device: setting(
-      'the watchdog device',
-      optional(
-        text('an absolute path', (raw) => raw.startsWith('/')),
-        '/dev/watchdog',
-      ),
-    ),
+    device: setting('the watchdog device', optional(filePath, '/dev/watchdog')),
     safety_margin: setting(
       'seconds that a successor waits after the watchdog is due to fire; -1 = half of the short lease',
       optional(integer(-1, 600), 0),

@@ -29,7 +29,7 @@ function misspelled(word: string, random: Random): string {
 
 function invalidConfig(world: LeadWorld, random: Random): string {
   const error = random.pick<object>([
-    { maximum_lag_on_failover: '16MB' },
+    { check_timeline: 'perhaps' },
     { synchronous_mode: 'majority' },
     { ttl: 'soon' },
   ]);

@@ -13,6 +13,14 @@ import { readWithBoth, type Meaning, type Readings } from '../../support/patroni
 const seed = Number(process.env['SLOTKEEPER_SEED'] ?? 1);
 const count = 400;
 
+/** Patroni keeps smaller values as they are, and slotkeeper raises them. */
+const least: Readonly<Record<string, number>> = {
+  synchronous_node_count: 1,
+  maximum_lag_on_failover: 0,
+  primary_start_timeout: 0,
+  member_slots_ttl: 0,
+};
+
 /** One entry for each setting. PostgreSQL reads `True` as `on`, and `1.0` as `1`. */
 function entriesOf({ parameters, ...others }: Meaning): ReadonlyMap<string, unknown> {
   const valueOf = (text: string): unknown => (/^-?\d+(?:\.0)?$/.test(text) ? text.replace('.0', '') : text);
@@ -20,7 +28,10 @@ function entriesOf({ parameters, ...others }: Meaning): ReadonlyMap<string, unkn
     // Always `logical` here: see docs/patroni-differences.md.
     .filter(([name]) => name !== 'wal_level')
     .map(([name, text]) => [`parameters.${name}`, truthOf(text) ?? valueOf(text)] as const);
-  return new Map([...Object.entries(others), ...settings]);
+  const bounded = Object.entries(others).map(
+    ([name, value]) => [name, typeof value === 'number' ? Math.max(value, least[name] ?? -Infinity) : value] as const,
+  );
+  return new Map([...bounded, ...settings]);
 }
 
 function differences(patroni: Meaning, other: Meaning, who: string): readonly string[] {

@@ -19,7 +19,7 @@ const good = {
   postgresql: { parameters: { archive_command: 'archive %p' } },
 };
 const text = JSON.stringify(good);
-const invalid = { ...good, maximum_lag_on_failover: '16MB' };
+const invalid = { ...good, check_timeline: 'perhaps' };
 
 function keysWith(document: unknown) {
   if (document === null) return managedKeys({ config: null, configText: null });

@@ -167,14 +167,14 @@ ha: lead
 consul:
   host: 127.0.0.1:99999
   port: many
-  verify: perhaps
+  ssl: perhaps
   token_fil: x
 postgresql:
   data_dir: [here]
   listen: a:b:c
   commands: {start: systemctl start pg}
 log: {level: LOUD}
-etcd3: {host: x}
+citus: {group: 1}
 tags: [a]
 restapi: {keyfile: x.pem}
 `);
@@ -184,12 +184,12 @@ restapi: {keyfile: x.pem}
       'name',
       'consul.host (line 5)',
       'consul.port (line 6)',
-      'consul.verify (line 7)',
+      'consul.ssl (line 7)',
       'consul.token_fil (line 8)',
       'restapi.certfile (line 16)',
       'tags (line 15)',
       'log.level (line 13)',
-      'etcd3 (line 14)',
+      'citus (line 14)',
       'postgresql.listen (line 11)',
       'postgresql.data_dir (line 10)',
       'postgresql.commands.stop (line 12)',
@@ -201,9 +201,10 @@ restapi: {keyfile: x.pem}
   });
 
   it.each(['etcd', 'etcd3', 'zookeeper', 'exhibitor', 'raft', 'kubernetes', 'citus'])(
-    'refuses the section %s',
+    'refuses the section %s in the place of consul',
     (section) => {
-      expect(problemsOf(`${smallest}${section}: {hosts: a}\n`)).toEqual([
+      expect(problemsOf(smallest.replace('consul:', `${section}:`))).toEqual([
+        expect.stringMatching(/^consul is missing/),
         expect.stringMatching(`^${section} .*slotkeeper`),
       ]);
     },
@@ -256,9 +257,7 @@ restapi: {keyfile: x.pem}
 
   it.each([
     ['{token: a, token_file: b}', 'only one of token and token_file'],
-    ['{key: a.pem}', 'consul.cert (line 4) is missing'],
     ['{host: "http://127.0.0.1"}', 'allowed: host or host:port'],
-    ['{service_check_interval: often}', 'a duration such as 5s'],
     ['{consistency: strong}', 'one of default, consistent, stale'],
   ])('refuses the consul section %s', (section, message) => {
     expect(problemsOf(smallest.replace('{host: "127.0.0.1:8500"}', section)).join()).toContain(message);
@@ -318,10 +317,10 @@ describe('the environment', () => {
   });
 
   it('is named where it is wrong', () => {
-    const problems = problemsOf(smallest, { PATRONI_CONSUL_PORT: 'x', PATRONI_ETCD3_HOSTS: 'a' });
+    const problems = problemsOf(smallest, { PATRONI_CONSUL_PORT: 'x', PATRONI_CITUS_GROUP: '1' });
     expect(problems).toEqual([
       'consul.port (PATRONI_CONSUL_PORT) is "x"; allowed: a whole number from 1 to 65535',
-      'etcd3 (PATRONI_ETCD3_HOSTS) is set; slotkeeper supports only Consul',
+      'citus (PATRONI_CITUS_GROUP) is set; slotkeeper does not support Citus',
     ]);
   });
 });
@@ -343,7 +342,7 @@ describe('secrets', () => {
       `${smallest}password: |HUSH\n`,
       `${smallest}password: HUSH: x\n`,
       `${smallest}- HUSH\n`,
-      `${smallest}raft: {password: HUSH}\n`,
+      `${smallest}citus: {password: HUSH}\n`,
       `HUSH`,
       `[HUSH]`,
     ];

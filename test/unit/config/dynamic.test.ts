@@ -133,10 +133,10 @@ describe('the cluster configuration', () => {
     [{ ttl: 1e9 }, 'ttl is 1000000000; allowed'],
     [{ loop_wait: {} }, 'loop_wait is an object'],
     [{ pause: 'perhaps' }, 'pause is "perhaps"; allowed: true or false'],
-    [{ ignore_slots: {} }, 'ignore_slots is an object; allowed: a list'],
+    [{ ignore_slots: { name: 'a' } }, 'ignore_slots is an object; allowed: a list'],
     [{ ignore_slots: [{ nmae: 'x' }] }, 'ignore_slots.0.nmae is unknown (did you mean name?)'],
     [{ ignore_slots: [{ type: 'x' }] }, 'ignore_slots.0.type is "x"'],
-    [{ failover_slots: [] }, 'failover_slots is a list of 0; allowed: an object'],
+    [{ failover_slots: ['a'] }, 'failover_slots is a list of 1; allowed: an object'],
     [{ failover_slots: { drop_extra: true } }, 'failover_slots.drop_extra is unknown (did you mean drop_extra_slots?)'],
     [{ failover_slots: { restrat: 'never' } }, 'failover_slots.restrat is unknown (did you mean restart?)'],
     [

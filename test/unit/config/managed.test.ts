@@ -314,11 +314,8 @@ describe('a file for ha: manage', () => {
     ['postgresql', 'commands: {start: a, stop: b}', 'with ha: manage slotkeeper starts and stops the server itself'],
     ['postgresql', 'krbsrvname: pg', 'slotkeeper does not support Kerberos'],
     ['postgresql', 'config_base_name: main', 'postgresql.config_base_name (line 7) is "main"; allowed: postgresql'],
-    ['postgresql', 'use_pg_rewnd: true', 'postgresql.use_pg_rewnd (line 7) is unknown (did you mean use_pg_rewind?)'],
     ['postgresql', 'pre_promote: "a \'b"', 'postgresql.pre_promote (line 7) is "a \'b"; allowed: a command'],
-    ['postgresql', 'callbacks: {on_rolechange: a}', 'did you mean on_role_change?'],
     ['postgresql', 'bin_name: {pg_ctl: /bin/x}', 'postgresql.bin_name.pg_ctl (line 7) is "/bin/x"'],
-    ['postgresql', 'basebackup: {pgdata: /x}', 'slotkeeper passes --pgdata to pg_basebackup itself'],
     ['postgresql', 'basebackup: [[a]]', 'postgresql.basebackup.0 (line 7) is a list of 1'],
     ['postgresql', 'create_replica_methods: basebackup', 'allowed: a list of replica methods'],
     ['postgresql', 'create_replica_methods: [a]\n  a: {command: 3}', 'postgresql.a.command (line 8) is 3'],
@@ -331,7 +328,6 @@ describe('a file for ha: manage', () => {
     ['bootstrap', 'users: {a: {options: ["createdb; drop"]}}', 'bootstrap.users.a.options.0 (line 7)'],
     ['bootstrap', 'dcs: {synchronous_mode: majority}', 'or quorum'],
     ['bootstrap', 'dcs: {ttl: soon}', 'bootstrap.dcs.ttl (line 7) is "soon"'],
-    ['', 'watchdog: {mode: perhaps}', 'watchdog.mode (line 6) is "perhaps"'],
     ['', 'citus: {group: 0}', 'slotkeeper does not support Citus'],
   ])('refuses in %s: %s', (section, line, message) => {
     const problems = problemsOf(sourceWith(section, line));

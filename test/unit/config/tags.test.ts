@@ -48,10 +48,7 @@ describe('the tags of a file', () => {
     expect(tags === wrong ? null : tagsFrom(tags.raw)).toEqual(tags);
   });
 
-  it.each([[{ nofailover: 'perhaps' }], [{ failover_priority: 'high' }], [['nofailover']], ['nofailover']])(
-    'refuses %j',
-    (section) => {
-      expect(read(section).tags).toBe(wrong);
-    },
-  );
+  it.each([[['nofailover']], ['nofailover']])('refuses %j', (section) => {
+    expect(read(section).tags).toBe(wrong);
+  });
 });
