@@ -76,7 +76,7 @@ describe('errors in the cluster configuration', { timeout: 4 * timeoutMs }, () =
     await expect(slotkeeper(leader(), 'resume')).rejects.toThrow(/stays paused[^]*check_timeline/);
     expect(await durability()).toEqual(before);
 
-    await slotkeeper(leader(), 'edit-config', '--force', '--set', 'check_timeline=16777216');
+    await slotkeeper(leader(), 'edit-config', '--force', '--set', 'check_timeline=false');
     await slotkeeper(leader(), 'resume', '--wait');
     await untilNoProblem(leader(), 'config_invalid');
     await untilWorkMem('5MB');
