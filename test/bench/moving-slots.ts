@@ -21,16 +21,18 @@ export async function createDatabases(primary: PostgresServer, databases: readon
 
 /**
  * Until `stop`: writes a row to `events` in each database and advances its slots, every two seconds on average. The pauses vary, because
- * fixed ones would lock in phase with the agents and decide the lag.
+ * fixed ones would lock in phase with the agents and decide the lag. `onPid` receives each backend.
  */
 export async function moveSlots(
   primary: PostgresServer,
   databases: readonly string[],
   moves: Move[],
   stop: AbortSignal,
+  onPid?: (pid: number) => void,
 ): Promise<void> {
   const moveIn = (database: string, index: number): Promise<void> =>
     primary.withClient(async (client) => {
+      onPid?.(await backendOf(client));
       await client.query('SET log_min_messages = fatal');
       const firstAtMs = performance.now() + (moveEveryMs * index) / databases.length;
       for (let round = 0; !stop.aborted; round += 1) {
@@ -62,7 +64,7 @@ export function watchCopies(
   stop: AbortSignal,
 ): Promise<void> {
   return standby.withClient(async (client) => {
-    onPid((await client.query<{ pid: number }>('SELECT pg_backend_pid() AS pid')).rows[0]!.pid);
+    onPid(await backendOf(client));
     while (!stop.aborted) {
       const { rows } = await client.query<{ database: string; position: string }>(
         `SELECT database, min(confirmed_flush_lsn - '0/0') AS position FROM pg_replication_slots
@@ -74,4 +76,8 @@ export function watchCopies(
       await delay(sampleEveryMs);
     }
   });
+}
+
+async function backendOf(client: pg.Client): Promise<number> {
+  return (await client.query<{ pid: number }>('SELECT pg_backend_pid() AS pid')).rows[0]!.pid;
 }

@@ -83,8 +83,9 @@ export function scaleReport(major: number, runs: readonly ScaleRun[]): string {
   const figuresOf = (run: ScaleRun): Cell[] => {
     if ('failure' in run) return ['failed'];
     const lag = formatSeries(seriesOf(run.lagsMs.map((ms) => ms ?? { over: defaultTimeoutMs })), true);
-    const { agentCpu, serverCpu, leaderCpu, stallMs, rssMiB, setupSeconds, failoverSeconds, load } = run;
-    return [lag, agentCpu, serverCpu, leaderCpu, stallMs, rssMiB, setupSeconds, failoverSeconds, load];
+    const { usage, stallMs, setupSeconds, failoverSeconds, load } = run;
+    const cpu = [usage.standbyAgentCpu, usage.standbyCpu, usage.leaderAgentCpu];
+    return [lag, ...cpu, stallMs, usage.standbyRssMiB, setupSeconds, failoverSeconds, load];
   };
   const notes = runs.flatMap((run) => {
     const note = 'failure' in run ? run.failure : run.isWarm ? null : 'the warm-up timed out';

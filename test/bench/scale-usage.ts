@@ -1,48 +1,56 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import type { PostgresServer } from '../sandbox/postgres-server.ts';
 import { childrenOf, isRunning } from '../sandbox/system.ts';
-import { memoryMiB, timesOf } from '../support/figures/usage.ts';
+import { helpersOf, memoryOfAllMiB, perMinute, timesOf } from '../support/figures/usage.ts';
 import { countRaftEntries } from './consul-writes.ts';
 import type { Pair } from './scale-pair.ts';
 
-/** Counters since the start; CPU time is in seconds. Those of agents and Consul are 0 where there are none. */
-export type PairUsage = Readonly<
-  Record<'primaryServer' | 'standbyServer' | 'leaderAgent' | 'standbyAgent' | 'raftEntries', number>
->;
+/** CPU time is in seconds. An agent includes its helper processes, and a server the processes that have ended. */
+type Counters = Record<'primaryCpu' | 'standbyCpu' | 'leaderAgentCpu' | 'standbyAgentCpu' | 'raftEntries', number>;
 
-/** `samplerPid` is the benchmark's own backend on the standby, which is left out. */
-export async function usageOfPair(pair: Pair, samplerPid: number): Promise<PairUsage> {
+/** The counters are per minute, and memory is that at the end. The figures of agents and Consul are 0 where there are none. */
+export type PairUsage = Readonly<Counters & Record<'leaderPssMiB' | 'standbyPssMiB' | 'standbyRssMiB', number>>;
+
+/** `ownBackends` are those of the workload and the sampling, which are left out. They must stay connected meanwhile. */
+export async function measureUsage(pair: Pair, seconds: number, ownBackends: readonly number[]): Promise<PairUsage> {
+  const rates = await perMinute(
+    () => countersOf(pair, ownBackends),
+    () => delay(seconds * 1_000),
+  );
   const [leader, standby] = await agentProcesses(pair);
   return {
-    primaryServer: await serverCpuSeconds(pair.primary, samplerPid),
-    standbyServer: await serverCpuSeconds(pair.standby, samplerPid),
-    leaderAgent: cpuSecondsWithEnded(leader),
-    standbyAgent: cpuSecondsWithEnded(standby),
+    ...rates,
+    leaderPssMiB: memoryOfAllMiB(leader, 'Pss'),
+    standbyPssMiB: memoryOfAllMiB(standby, 'Pss'),
+    standbyRssMiB: memoryOfAllMiB(standby, 'Rss'),
+  };
+}
+
+async function countersOf(pair: Pair, ownBackends: readonly number[]): Promise<Counters> {
+  const [leader, standby] = await agentProcesses(pair);
+  return {
+    leaderAgentCpu: cpuSecondsWithEnded(leader),
+    standbyAgentCpu: cpuSecondsWithEnded(standby),
+    primaryCpu: await serverCpuSeconds(pair.primary, ownBackends),
+    standbyCpu: await serverCpuSeconds(pair.standby, ownBackends),
     raftEntries: pair.managed === null ? 0 : await countRaftEntries(pair.managed.cluster),
   };
 }
 
-/** The resident memory of the leader's agent and of the standby's. */
-export async function agentsRssMiB(pair: Pair): Promise<readonly [leader: number, standby: number]> {
-  const sum = (pids: readonly number[]): number =>
-    pids.filter(isRunning).reduce((total, pid) => total + memoryMiB(pid, 'Rss'), 0);
-  const [leader, standby] = await agentProcesses(pair);
-  return [sum(leader), sum(standby)];
-}
-
-/** Each agent with its helpers, such as the lifeline, but without the server. */
 async function agentProcesses({ managed, primary, standby }: Pair): Promise<readonly [number[], number[]]> {
   if (managed === null) return [[], []];
   const family = async (agent: number, server: PostgresServer): Promise<number[]> => {
-    const postmaster = await server.postmasterPid();
-    return [...(await childrenOf(agent)), agent].filter((pid) => pid !== postmaster);
+    // An agent that has ended would look cheap.
+    if (!isRunning(agent)) throw new Error(`the agent of ${server.name} is not running`);
+    return [...(await helpersOf(agent, await server.postmasterPid())), agent];
   };
   return [await family(managed.leaderPid, primary), await family(managed.standbyPid, standby)];
 }
 
-async function serverCpuSeconds(server: PostgresServer, without: number): Promise<number> {
+async function serverCpuSeconds(server: PostgresServer, without: readonly number[]): Promise<number> {
   const postmaster = await server.postmasterPid();
   if (postmaster === undefined) throw new Error(`${server.name} is not running`);
-  return cpuSecondsWithEnded([...(await childrenOf(postmaster)), postmaster].filter((pid) => pid !== without));
+  return cpuSecondsWithEnded([...(await childrenOf(postmaster)), postmaster].filter((pid) => !without.includes(pid)));
 }
 
 function cpuSecondsWithEnded(pids: readonly number[]): number {

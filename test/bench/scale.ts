@@ -3,12 +3,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { describeError } from '../../src/base/errors.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
 import { round, seriesOf } from '../support/figures/statistics.ts';
-import { perMinute } from '../support/figures/usage.ts';
 import { slotNames } from '../support/many-slots.ts';
 import { createDatabases, type Move, moveSlots, watchCopies } from './moving-slots.ts';
 import { failOverWithSlots } from './scale-failover.ts';
 import { createSlots, type Keeper, type Pair, type PairOptions, startPair, untilSynchronous } from './scale-pair.ts';
-import { agentsRssMiB, usageOfPair } from './scale-usage.ts';
+import { measureUsage, type PairUsage } from './scale-usage.ts';
 import { stallProbe } from './stall-probe.ts';
 import { measureNewSlot, untilCopied } from './usable-copies.ts';
 
@@ -16,8 +15,12 @@ export interface ScaleBench extends Partial<Pick<PairOptions, 'synchronous' | 'd
   readonly major: number;
   readonly slots: number;
   readonly keeper: Keeper;
-  /** The length of the measurement. The warm-up before it and the search for stalls after it each take at least half as long. */
+  /** The length of the measurement. The search for stalls after it takes half as long. */
   readonly seconds: number;
+  /** The least length of the warm-up; half of `seconds` by default. */
+  readonly warmUpSeconds?: number;
+  /** The usage is measured again, so long after the slots began to move. */
+  readonly lateMinutes?: number;
   /** Only slotkeeper's stalls can be measured. */
   readonly probesStalls?: boolean;
   /** Up to so many slots are added afterwards, one at a time. None is added once that has taken half of `seconds`. */
@@ -29,7 +32,6 @@ export interface ScaleBench extends Partial<Pick<PairOptions, 'synchronous' | 'd
   readonly setupTimeoutMs?: number;
 }
 
-/** CPU time is in seconds per minute. A name without `leader` or `primary` concerns the standby. */
 export interface ScaleCost {
   /** From the declaration until the standby has every slot. */
   readonly setupSeconds: number;
@@ -41,17 +43,10 @@ export interface ScaleCost {
   readonly lagsMs: readonly (number | null)[];
   /** Null = it had no copy after the timeout. */
   readonly newSlotsMs: readonly (number | null)[];
-  /** An agent includes its helper processes. */
-  readonly agentCpu: number;
-  /** All processes of the server, those that have ended included. */
-  readonly serverCpu: number;
-  readonly leaderCpu: number;
-  /** Includes the workload. */
-  readonly primaryCpu: number;
-  readonly raftEntriesPerMinute: number;
+  readonly usage: PairUsage;
+  readonly lateUsage: PairUsage | null;
+  /** Of the standby's agent. */
   readonly stallMs: number | null;
-  readonly rssMiB: number;
-  readonly leaderRssMiB: number;
   readonly load: number;
 }
 
@@ -80,6 +75,8 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
 
   const [stopMoving, stopWatching] = [new AbortController(), new AbortController()];
   const moves: Move[] = [];
+  const ownBackends: number[] = [];
+  const addOwn = (pid: number): unknown => ownBackends.push(pid);
   const failures: unknown[] = [];
   const background: Promise<unknown>[] = [];
   const inBackground = (work: Promise<void>): unknown =>
@@ -103,20 +100,20 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
     const declaredAtMs = performance.now();
     await pair.protect(placed);
     // From the start, because some methods need a slot to advance before they can copy it.
-    inBackground(moveSlots(pair.primary, databases, moves, stopMoving.signal));
+    inBackground(moveSlots(pair.primary, databases, moves, stopMoving.signal, addOwn));
+    const movingSinceMs = performance.now();
     if (!(await untilCopied(pair, names, declaredAtMs + setupTimeoutMs - performance.now(), 250))) {
       if (failures.length > 0) throw failures[0];
       return { failure: `the standby lacked slots after ${setupTimeoutMs / 1_000} s`, isSetupTimeout: true };
     }
     const setupSeconds = round((performance.now() - declaredAtMs) / 1_000);
-    let samplerPid = 0;
-    inBackground(watchCopies(pair.standby, moves, (pid) => (samplerPid = pid), stopWatching.signal));
+    inBackground(watchCopies(pair.standby, moves, addOwn, stopWatching.signal));
     // Each slot reads the WAL of the setup twice before its restart position has passed it.
     const areCopied = (sinceMs: number) => (): boolean =>
       databases.every((name) =>
         moves.some(({ database, atMs, copiedAtMs }) => database === name && atMs > sinceMs && copiedAtMs !== null),
       );
-    const warmUp = delay(seconds * 500);
+    const warmUp = delay((bench.warmUpSeconds ?? seconds / 2) * 1_000);
     const warmByMs = performance.now() + setupTimeoutMs;
     let isWarm = true;
     for (let pass = 1; pass <= 3 && isWarm; pass += 1) {
@@ -128,16 +125,19 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
 
     sandbox.progress('measuring lag and cost');
     const fromMs = performance.now();
-    const rates = await perMinute(
-      () => usageOfPair(pair, samplerPid),
-      () => delay(seconds * 1_000),
-    );
+    const usage = await measureUsage(pair, seconds, ownBackends);
     const measured = moves.filter(({ atMs }) => atMs >= fromMs);
-    const [leaderRssMiB, rssMiB] = await agentsRssMiB(pair);
     const load = round(loadavg()[0] ?? NaN);
     const stallMs = managed === null ? undefined : await probe?.measure(managed.members[1].agent);
     await within(timeoutMs, () => measured.every(({ copiedAtMs }) => copiedAtMs !== null));
     const lagsMs = measured.map(({ atMs, copiedAtMs }) => (copiedAtMs === null ? null : Math.round(copiedAtMs - atMs)));
+    // Before the new slots, and with the sampling still running, so that only the time differs from the first measurement.
+    let lateUsage: PairUsage | null = null;
+    if (bench.lateMinutes !== undefined) {
+      sandbox.progress(`measuring the cost again from minute ${bench.lateMinutes} on`);
+      await within(movingSinceMs + bench.lateMinutes * 60_000 - performance.now(), () => false);
+      lateUsage = await measureUsage(pair, seconds, ownBackends);
+    }
     stopWatching.abort();
     if (bench.newSlots !== undefined) sandbox.progress('adding slots');
     const cost = {
@@ -146,14 +146,9 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
       lagMedianMs: Math.round(seriesOf(lagsMs.map((ms) => ms ?? timeoutMs)).median),
       lagsMs,
       newSlotsMs: await measureNewSlots(pair, bench, databases[0]!, timeoutMs),
-      agentCpu: round(rates.standbyAgent, 2),
-      serverCpu: round(rates.standbyServer, 2),
-      leaderCpu: round(rates.leaderAgent, 2),
-      primaryCpu: round(rates.primaryServer, 2),
-      raftEntriesPerMinute: round(rates.raftEntries, 2),
+      usage,
+      lateUsage,
       stallMs: stallMs === undefined ? null : Math.round(stallMs),
-      rssMiB: Math.round(rssMiB),
-      leaderRssMiB: Math.round(leaderRssMiB),
       load,
     };
     await stopBackground();

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { comparisonChart } from '../bench/compare/chart.ts';
 import type { ContenderName } from '../bench/compare/contenders.ts';
+import { agentFigures } from '../bench/compare/cost.ts';
 import { writeDocs } from '../bench/compare/docs.ts';
 import { comparisonOf, type Comparison } from '../bench/compare/options.ts';
 import { planOf } from '../bench/compare/plan.ts';
@@ -11,11 +12,12 @@ import { defectsIn, type Result } from '../bench/compare/results.ts';
 import { runComparison } from '../bench/compare/run.ts';
 import { comparisonTable } from '../bench/compare/table.ts';
 import { rowFigures } from '../bench/compare/workload.ts';
+import type { PairUsage } from '../bench/scale-usage.ts';
 
 const environment = { command: 'npm run compare -- FOLDER', hardware: '2 cores', versions: ['PostgreSQL 18.1'] };
 
 function ran(contender: ContenderName, row: string, figures: Result['figures'], over: Partial<Result> = {}): Result {
-  return { contender, row, figures, inParallel: false, load: 0.5, environment, ...over };
+  return { contender, row, figures, meanLoad: 0.5, environment, ...over };
 }
 
 function parse(...args: readonly string[]): Comparison {
@@ -30,9 +32,9 @@ async function aFolder(): Promise<string> {
 
 const results = [
   ...[0.31, 0.2, 1.24].map((seconds) => ran('slotkeeper', 'switchover', { withoutWrites: [seconds], missing: [0] })),
-  ran('patroni', 'switchover', { withoutWrites: [10], missing: [3] }, { inParallel: true, load: 4 }),
+  ran('patroni', 'switchover', { withoutWrites: [10], missing: [3] }, { meanLoad: 4 }),
   ran('patroni', 'switchover', {}, { failure: 'no healthy cluster within 240 s' }),
-  ran('slotkeeper', 'slots:1000', { newSlot: [1, 2, { over: 60 }], memory: [1_250] }),
+  ran('slotkeeper', 'slots:1000', { newSlot: [1, 2, { over: 60 }], pss: [1_250] }),
   ran('patroni', 'slots:1000', { setup: [{ over: 60 }] }, { failure: 'the standby lacked slots after 60 s' }),
   ran('native', 'slots:1000', { newSlot: [20, { over: 60 }] }, { remark: 'it was cold' }),
 ];
@@ -57,6 +59,41 @@ describe('the table', () => {
     expect(lines).toContain('| switchover | 0 in 3 runs | – | 3 in 1 run; 1 failed | not run | – |');
   });
 
+  const linesOf = (some: readonly Result[]): string[] => comparisonTable(some).replaceAll(/ +/g, ' ').split('\n');
+  const below = (all: readonly string[], title: string): string | undefined =>
+    all[all.findIndex((line) => line.includes(title)) + 1];
+
+  test('has the later cost only where it was measured, under its time', () => {
+    const usage = (cpu: number): PairUsage => ({
+      primaryCpu: 0,
+      standbyCpu: 0,
+      leaderAgentCpu: cpu,
+      standbyAgentCpu: 2 * cpu,
+      raftEntries: 4,
+      leaderPssMiB: 50,
+      standbyPssMiB: 60 + cpu,
+      standbyRssMiB: 99,
+    });
+    const figures = agentFigures(usage(2), usage(1));
+    const all = linesOf(['slots:1', 'idle'].map((row) => ran('slotkeeper', row, figures, { lateMinutes: 7 })));
+    expect(below(all, 'both agents after the start')).toBe('| 1 slot | 6.0 | – | not run | not run | – |');
+    expect(below(all, 'both agents after 7 minutes')).toBe('| 1 slot | 3.0 | – | – | not run | – |');
+    expect(below(all, 'larger agent after 7 minutes')).toBe('| 1 slot | 61.0 | – | – | not run | – |');
+    expect(below(all, 'Idle cluster after 7 minutes')).toContain("leader's agent, s per minute | 1.0 | – | not run |");
+    expect(lines.join()).not.toMatch(/after [\d ]*minute/);
+  });
+
+  test("has the loss of Consul's leader once that was run", () => {
+    const all = linesOf([
+      ran('slotkeeper', 'dead-host-and-consul-leader', { withoutWrites: [16], election: [15] }),
+      ran('slotkeeper', 'consul-leader', { withoutWrites: [0.25], failovers: [0] }),
+    ]);
+    expect(below(all, 'Time without writes')).toContain('| dead host that also led Consul | 16.0 |');
+    expect(below(all, "Consul's election")).toContain('| dead host that also led Consul | 15.0 |');
+    expect(all.join()).toContain("| Consul's leader lost | 0.25 |");
+    expect(lines.join()).not.toMatch(/led Consul|\| Consul's leader/);
+  });
+
   test('records the conditions', () => {
     expect(lines).toEqual(
       expect.arrayContaining([
@@ -64,7 +101,7 @@ describe('the table', () => {
         '- Hardware: 2 cores.',
         '- native, `slots:1000`: it was cold.',
         '- Versions: PostgreSQL 18.1.',
-        '- Load average: 0.50 (n=7) with one cluster; 4.0 with several clusters.',
+        '- Load average during a run: 0.50 (0.50 to 4.0, n=8).',
       ]),
     );
   });
@@ -98,6 +135,7 @@ test.each([
   [[], 'Name a folder'],
   [['a', 'b'], 'Name only one folder'],
   [['a', '--runs', '1.5'], '--runs must be an integer of at least 0'],
+  [['a', '--late-minutes', '-1'], '--late-minutes must be an integer of at least 0'],
   [['a', '--major', '16'], '--major must be an integer of at least 17'],
   [['a', '--slots', '1', '1001'], '--slots must list integers from 1 to 1000'],
   [['a', '--slots', 'many'], '--slots must list integers from 1 to 1000'],
@@ -115,17 +153,31 @@ test('the recorded command does not name the folder', () => {
 
 test('a run continues earlier results, and --repeat discards only those of the selection', () => {
   const selection = ['a', '--rows', 'switchover', '--contenders', 'slotkeeper', 'patroni'];
-  expect(planOf(parse(...selection), results)).toMatchObject({ kept: results, runs: [{ contender: 'patroni' }] });
-  const { kept, runs } = planOf(parse(...selection, '--repeat'), results);
+  expect(planOf(parse(...selection), results)).toMatchObject({ kept: results, turns: [[{ contender: 'patroni' }]] });
+  const { kept, turns } = planOf(parse(...selection, '--repeat'), results);
   expect(kept).toEqual(results.filter(({ row }) => row === 'slots:1000'));
-  expect(runs).toHaveLength(6);
+  expect(turns).toHaveLength(6);
 });
 
-test('only events that wait for a timeout run in parallel', () => {
-  const parallel = planOf(parse('a', '--contenders', 'slotkeeper'), []).runs.filter(({ inParallel }) => inParallel);
-  expect(new Set(parallel.map(({ row }) => row))).toEqual(
-    new Set(['dead-host', 'dead-host-and-consul-leader', 'consul-leader']),
-  );
+test('the contenders take turns in a changing order, also after an interruption, and only idle ones share a turn', () => {
+  const args = 'a --contenders slotkeeper patroni --rows switchover dead-host slots idle --runs 2 --slots 1 5';
+  const turnsAfter = (earlier: readonly Result[]): string[] =>
+    planOf(parse(...args.split(' ')), earlier).turns.map((turn) =>
+      turn.map(({ contender, row }) => `${contender} ${row}`).join(', '),
+    );
+  const turns = turnsAfter([]);
+  expect(turns).toEqual([
+    'slotkeeper switchover, slotkeeper dead-host',
+    'patroni switchover, patroni dead-host',
+    'patroni switchover, patroni dead-host',
+    'slotkeeper switchover, slotkeeper dead-host',
+    'slotkeeper slots:1',
+    'patroni slots:1',
+    'patroni slots:5',
+    'slotkeeper slots:5',
+    'slotkeeper idle, patroni idle',
+  ]);
+  expect(turnsAfter([ran('slotkeeper', 'switchover', {})])).toEqual(['slotkeeper dead-host', ...turns.slice(1)]);
 });
 
 test('a row that the new primary lacks is lost, and one that only the consumer lacks is missing', () => {

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { scaleReport } from '../bench/report.ts';
 import { inTurns, runJobs, type Job } from '../support/figures/jobs.ts';
+import { meanLoadOf } from '../support/figures/load-average.ts';
 import { seriesOf, type Sample } from '../support/figures/statistics.ts';
 import { formatSeries, markdown } from '../support/figures/table.ts';
 import { memoryMiB, timesOf } from '../support/figures/usage.ts';
@@ -57,6 +58,15 @@ test('a job that throws is reported, and the next one runs', async () => {
   expect(seen).toEqual([error, 'measured']);
 });
 
+test.each([
+  [16, 0.5],
+  [0, 3],
+  [2, 2],
+])('after a load of %d, the mean load of a period is its own, %d', (before, during) => {
+  const readings = Array.from({ length: 31 }, (_, second) => during + (before - during) * Math.exp(-second / 60));
+  expect(meanLoadOf(readings, 30)).toBeCloseTo(during, 1);
+});
+
 test('the agents take turns', () => {
   const jobs = (['patroni', 'patroni', 'slotkeeper', 'slotkeeper'] as const).map((agent): Job => ({
     row: agent,
@@ -74,7 +84,8 @@ test.runIf(process.platform === 'linux')(
     const [before, { cpuSeconds }, after] = [used(), timesOf(process.pid), used()];
     // /proc rounds user and system time down to a tick each.
     expect(cpuSeconds).toBeGreaterThanOrEqual(before - 0.02);
-    expect(cpuSeconds).toBeLessThanOrEqual(after);
+    // getrusage rounds them down to a microsecond each.
+    expect(cpuSeconds).toBeLessThanOrEqual(after + 2e-6);
     expect(memoryMiB(process.pid, 'Pss')).toBeGreaterThan(1);
     expect(() => memoryMiB(spawnSync('true').pid, 'Rss')).toThrow('ENOENT');
   },

@@ -13,11 +13,12 @@ export interface Comparison {
   readonly runs: number;
   readonly slotRuns: number;
   readonly seconds: number;
+  /** When the cost is measured again; 0 = never. */
+  readonly lateMinutes: number;
   /** For one advance or one new slot. */
   readonly timeoutSeconds: number;
   /** For a setup, a warm-up, or an event with its recovery. */
   readonly longTimeoutSeconds: number;
-  readonly labs: number;
   readonly major: number;
   readonly repeat: boolean;
   readonly writeDocs: boolean;
@@ -45,13 +46,13 @@ export function comparisonOf(args: readonly string[], print: Comparison['print']
       rows: { ...list, choices: rowNames, describe: 'Only these rows' },
       slots: { ...list, type: 'number', default: [1, 100, 1_000], coerce: slotCounts, describe: 'Numbers of slots' },
       runs: { ...integer('runs', 'Runs of each event', 0), default: 3 },
-      'slot-runs': { ...integer('slot-runs', 'Runs with each number of slots', 0), default: 1 },
-      seconds: { ...integer('seconds', 'How long lag and cost are measured', 4), default: 20 },
+      'slot-runs': { ...integer('slot-runs', 'Runs with each number of slots, and idle runs', 0), default: 1 },
+      seconds: { ...integer('seconds', 'How long lag and cost are measured', 4), default: 60 },
+      'late-minutes': { ...integer('late-minutes', 'When the cost is measured again; 0 for never', 0), default: 10 },
       timeout: {
         ...integer('timeout', 'Seconds to wait for a copy; a setup or an event gets four times as long'),
         default: 60,
       },
-      labs: { ...integer('labs', 'Clusters at once, for runs that wait for a timeout'), default: 6 },
       major: { ...integer('major', "PostgreSQL's major version", nativeSince), default: 18 },
       repeat: { type: 'boolean', default: false, describe: 'First discard the earlier results of the selection' },
       'write-docs': { type: 'boolean', default: false, describe: 'Put the table and the chart into docs/' },
@@ -61,10 +62,10 @@ export function comparisonOf(args: readonly string[], print: Comparison['print']
     .version(false)
     .fail(false)
     .parseSync();
-  const { slots, runs, slotRuns, seconds, labs, major, repeat, writeDocs } = parsed;
+  const { slots, runs, slotRuns, seconds, lateMinutes, major, repeat, writeDocs } = parsed;
   const folder = String(parsed._[0]);
   return {
-    ...{ folder, slots, runs, slotRuns, seconds, labs, major, repeat, writeDocs, print },
+    ...{ folder, slots, runs, slotRuns, seconds, lateMinutes, major, repeat, writeDocs, print },
     contenders: contenderNames.filter((name) => parsed.contenders?.includes(name) ?? true),
     rows: parsed.rows ?? rowNames,
     timeoutSeconds: parsed.timeout,

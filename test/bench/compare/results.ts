@@ -4,9 +4,14 @@ import { contenderNames } from './contenders.ts';
 
 const sample = z.union([z.number(), z.object({ over: z.number() })]);
 
+const agentFigures = ['agentsCpu', 'leaderAgentCpu', 'standbyAgentCpu', 'pss', 'consulWrites'] as const;
+export type AgentFigure = (typeof agentFigures)[number];
+
 const figures = [
   ...['withoutWrites', 'election', 'rejoin', 'failovers', 'twoPrimaries', 'repeated', 'missing', 'lost'],
-  ...['lag', 'newSlot', 'setup', 'agentsCpu', 'primaryCpu', 'standbyCpu', 'memory', 'consulWrites'],
+  ...['lag', 'newSlot', 'setup', 'primaryCpu', 'standbyCpu'],
+  ...agentFigures,
+  ...agentFigures.map((name) => `${name}Late` as const),
 ] as const;
 export type Figure = (typeof figures)[number];
 
@@ -29,14 +34,15 @@ export const result = z.object({
   /** What the lab's verdict objected to. */
   findings: z.array(z.string()).readonly().optional(),
   logs: z.string().optional(),
-  /** Whether other clusters could run at the same time. */
-  inParallel: z.boolean(),
-  load: z.number(),
+  /** When the figures that end in `Late` were measured. */
+  lateMinutes: z.number().optional(),
+  /** The machine's load during the run. */
+  meanLoad: z.number(),
   environment,
 });
 export type Result = z.infer<typeof result>;
 
-export type Measured = Pick<Result, 'figures' | 'failure' | 'remark' | 'findings' | 'logs'>;
+export type Measured = Pick<Result, 'figures' | 'failure' | 'remark' | 'findings' | 'logs' | 'lateMinutes'>;
 
 export function samplesOf(results: readonly Result[], figure: Figure): Sample[] {
   return results.flatMap(({ figures }) => figures[figure] ?? []);

@@ -9,14 +9,12 @@ export interface EventRow {
   /** Of the network lab. */
   readonly scenario: string;
   readonly layout: LabOptions['layout'];
-  /** Measured with nothing else running. */
-  readonly alone: readonly ContenderName[];
-  /** Those whose time is spent waiting for a timeout, so that other labs may run beside them. */
-  readonly inParallel: readonly ContenderName[];
+  readonly contenders: readonly ContenderName[];
 }
 
 const inEveryRow = ['slotkeeper', 'patroni', 'patroni-fast'] as const;
-const timeoutBound = { alone: [], inParallel: [...inEveryRow, 'slotkeeper-fast'] } as const;
+/** `failover_timeout` matters only when a host dies. */
+const whenHostDies = [...inEveryRow, 'slotkeeper-fast'] as const;
 
 export const eventRows: readonly EventRow[] = [
   {
@@ -24,32 +22,29 @@ export const eventRows: readonly EventRow[] = [
     title: 'server killed',
     scenario: 'kill-server',
     layout: 'colocated',
-    alone: ['slotkeeper', 'patroni-fast'],
-    inParallel: ['patroni'],
+    contenders: inEveryRow,
   },
   {
     name: 'kill-server-and-agent',
     title: 'server and agent killed',
     scenario: 'kill-server-and-agent',
     layout: 'colocated',
-    alone: ['slotkeeper', 'native'],
-    inParallel: ['patroni', 'patroni-fast'],
+    contenders: [...inEveryRow, 'native'],
   },
   {
     name: 'switchover',
     title: 'switchover',
     scenario: 'switchover',
     layout: 'colocated',
-    alone: inEveryRow,
-    inParallel: [],
+    contenders: inEveryRow,
   },
-  { name: 'dead-host', title: 'dead host', scenario: 'power-off', layout: 'colocated', ...timeoutBound },
+  { name: 'dead-host', title: 'dead host', scenario: 'power-off', layout: 'colocated', contenders: whenHostDies },
   {
     name: 'dead-host-and-consul-leader',
     title: 'dead host that also led Consul',
     scenario: 'power-off-both',
     layout: 'colocated',
-    ...timeoutBound,
+    contenders: whenHostDies,
   },
   // On a database host, Consul's leader would take a standby with it.
   {
@@ -57,17 +52,20 @@ export const eventRows: readonly EventRow[] = [
     title: "Consul's leader lost",
     scenario: 'consul-leader-off',
     layout: 'apart',
-    ...timeoutBound,
+    contenders: whenHostDies,
   },
 ];
 
 export const slotContenders: readonly ContenderName[] = [...inEveryRow, 'native'];
 
-/** Its copies wait for a loop of 10 s, so its clusters with different numbers of slots may run at once. */
-export const slowSlotContender: ContenderName = 'patroni';
+/** Their cost is measured a second time. Each such run takes over ten minutes, so the others are left out. */
+export const lateSlotContenders: readonly ContenderName[] = ['slotkeeper', 'patroni-fast'];
+
+export const idleRow = 'idle';
+export const idleContenders: readonly ContenderName[] = inEveryRow;
 
 /** The choices of `--rows`. */
-export const rowNames: readonly string[] = [...eventRows.map(({ name }) => name), 'slots'];
+export const rowNames: readonly string[] = [...eventRows.map(({ name }) => name), 'slots', idleRow];
 
 export function slotRow(slots: number): string {
   return `slots:${slots}`;

@@ -1,16 +1,21 @@
 import { loadavg } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { describeError } from '../../../src/base/errors.ts';
-import { inSandbox, inTurns, runJobs, type Job } from '../../support/figures/jobs.ts';
+import type { Sandbox } from '../../sandbox/processes.ts';
+import { inSandbox, runJobs, type Job } from '../../support/figures/jobs.ts';
+import { watchLoad } from '../../support/figures/load-average.ts';
 import { ResultFolder } from '../../support/figures/result-folder.ts';
 import { round, seriesOf } from '../../support/figures/statistics.ts';
 import { formatSample } from '../../support/figures/table.ts';
+import type { Lab } from '../../support/network/lab.ts';
 import { requireNamespaces } from '../../support/network/machine.ts';
 import { comparisonChart } from './chart.ts';
 import { contenders } from './contenders.ts';
 import { chartName, writeDocs } from './docs.ts';
 import { prepareEnvironment } from './environment.ts';
 import { labOptionsOf, measureEvent } from './events.ts';
+import { measureIdle } from './idle.ts';
+import { watchLeftovers, type Leftovers } from './leftovers.ts';
 import { measureNativeCrash } from './native-crash.ts';
 import type { Comparison } from './options.ts';
 import { planOf, type Run } from './plan.ts';
@@ -18,30 +23,31 @@ import { defectsIn, result, type Measured, type Result } from './results.ts';
 import { measureSlots } from './slots.ts';
 import { comparisonTable } from './table.ts';
 
+type Recorder = (run: Run, measured: Measured, load: number) => void;
+
 /** Runs what the folder's results still lack, and returns the exit status. */
 export async function runComparison(comparison: Comparison): Promise<number> {
-  const { labs, print } = comparison;
+  const { print } = comparison;
   const reports = { 'table.md': comparisonTable, [chartName]: comparisonChart };
   const folder = new ResultFolder(comparison.folder, result, reports);
-  const { kept, runs } = planOf(comparison, folder.results);
+  const { kept, turns } = planOf(comparison, folder.results);
+  const runs = turns.flat();
   if (runs.length > 0) {
-    if (runs.some((run) => 'event' in run && contenders[run.contender].agent !== null)) await requireNamespaces();
+    if (runs.some((run) => run.kind === 'event' && contenders[run.contender].agent !== null)) await requireNamespaces();
     const environment = await prepareEnvironment(comparison);
     if (comparison.repeat) folder.replace(kept);
-    const record = ({ row, contender, inParallel }: Run, measured: Measured): void => {
-      const one = { row, contender, ...measured, inParallel, load: round(loadavg()[0]!), environment };
+    const record: Recorder = ({ row, contender }, measured, load) => {
+      const one = { row, contender, ...measured, meanLoad: round(load, 2), environment };
       folder.add(one);
       print(`${folder.results.length - kept.length}/${runs.length} ${summaryOf(one)}`);
     };
-    const jobs = (inParallel: boolean, where: 'lab' | 'sandbox'): Job[] =>
-      runs
-        .filter((run) => run.inParallel === inParallel)
-        .map((run) => jobOf(run, comparison, (measured) => record(run, measured)))
-        .filter(({ lab }) => where === (lab === null ? 'sandbox' : 'lab'));
-    // Parallel runs come last, so that their load has no effect on the other runs.
-    await runJobs([...inTurns(jobs(false, 'lab')), ...jobs(false, 'sandbox')], 1);
-    await runJobs(jobs(true, 'sandbox'), Math.min(labs, comparison.slots.length));
-    await runJobs(inTurns(jobs(true, 'lab')), labs);
+    for (const turn of turns) {
+      const leftovers = await watchLeftovers();
+      const jobs = turn.map((run) => jobOf(run, comparison, leftovers, record));
+      // Idle clusters use too little CPU time to disturb each other.
+      await runJobs(jobs, turn[0]?.kind === 'idle' ? jobs.length : 1);
+      await leftovers.untilGone();
+    }
   }
   const { results } = folder;
   print(`the results are in ${comparison.folder}\n\n${comparisonTable(results)}`);
@@ -54,26 +60,40 @@ export async function runComparison(comparison: Comparison): Promise<number> {
   return defects.length > 0 ? 1 : 0;
 }
 
-function jobOf(run: Run, comparison: Comparison, record: (measured: Measured) => void): Job {
+function jobOf(run: Run, comparison: Comparison, leftovers: Leftovers, record: Recorder): Job {
   const { major, longTimeoutSeconds } = comparison;
   const { row } = run;
   const contender = contenders[run.contender];
   const say = (line: string): void => comparison.print(`${run.contender} ${row}: ${line}`);
+  // A lab that does not start leaves it undefined.
+  let load: number | undefined;
+  const watched = async (measure: () => Promise<Measured>): Promise<Measured> => {
+    const meanLoad = watchLoad();
+    try {
+      return await measure();
+    } finally {
+      load = meanLoad();
+      leftovers.note();
+    }
+  };
+  const finish = (measured: Measured): void => record(run, measured, load ?? loadavg()[0]!);
   const onAbort: Job['onAbort'] = (error, logs) => {
     say(describeError(error));
     // What follows the first clause names folders and quotes logs, which do not belong in the table.
-    record({ figures: {}, failure: describeError(error).split(/[;\n]/)[0]!, ...(logs === null ? {} : { logs }) });
+    finish({ figures: {}, failure: describeError(error).split(/[;\n]/)[0]!, ...(logs === null ? {} : { logs }) });
   };
-  if ('event' in run && contender.agent !== null) {
+  if (run.kind === 'event' && contender.agent !== null) {
     const lab = labOptionsOf(contender.agent, contender.dcs, run.event, major);
-    return { row, onAbort, lab, measure: (open) => measureEvent(open, run.event, longTimeoutSeconds).then(record) };
+    const measure = (open: Lab): Promise<void> =>
+      watched(() => measureEvent(open, run.event, longTimeoutSeconds)).then(finish);
+    return { row, onAbort, lab, measure };
   }
-  const measure = (): Promise<void> =>
-    inSandbox(say, (sandbox) =>
-      'slots' in run
-        ? measureSlots(sandbox, contender, run.slots, comparison)
-        : measureNativeCrash(sandbox, major, longTimeoutSeconds * 1_000),
-    ).then(record);
+  const measureIn = (sandbox: Sandbox): Promise<Measured> => {
+    if (run.kind === 'slots') return measureSlots(sandbox, run.contender, run.slots, comparison);
+    if (run.kind === 'idle') return measureIdle(sandbox, contender, comparison);
+    return measureNativeCrash(sandbox, major, longTimeoutSeconds * 1_000);
+  };
+  const measure = (): Promise<void> => inSandbox(say, (sandbox) => watched(() => measureIn(sandbox))).then(finish);
   return { row, onAbort, lab: null, measure };
 }
 

@@ -1,8 +1,17 @@
 // The lines of the table and of the chart.
 
 import { contenders, type ContenderName } from './contenders.ts';
-import type { Figure, Result } from './results.ts';
-import { eventRows, slotContenders, slotCountsIn, slotRow, type EventRow } from './rows.ts';
+import type { AgentFigure, Figure, Result } from './results.ts';
+import {
+  eventRows,
+  idleContenders,
+  idleRow,
+  lateSlotContenders,
+  slotContenders,
+  slotCountsIn,
+  slotRow,
+  type EventRow,
+} from './rows.ts';
 
 export interface Line {
   readonly title: string;
@@ -25,8 +34,23 @@ const hasAgent = (name: ContenderName): boolean => contenders[name].agent !== nu
 const withAgent = (line: Line): Line => ({ ...line, contenders: line.contenders.filter(hasAgent) });
 
 function eventLine(figure: Figure, title: string, rows: readonly EventRow[]): Line {
-  const all = rows.flatMap(({ alone, inParallel }) => [...alone, ...inParallel]);
+  const all = rows.flatMap((row) => row.contenders);
   return { title, figure, rows: rows.map(({ name }) => name), contenders: [...new Set(all)] };
+}
+
+function idleLines(ending: '' | 'Late'): Line[] {
+  const line = (figure: AgentFigure, title: string): Line => ({
+    title,
+    figure: `${figure}${ending}`,
+    rows: [idleRow],
+    contenders: idleContenders,
+  });
+  return [
+    line('leaderAgentCpu', "CPU of the leader's agent, s per minute"),
+    line('standbyAgentCpu', "CPU of the standby's agent, s per minute"),
+    line('pss', 'PSS of the larger agent, MiB'),
+    line('consulWrites', 'Consul writes per minute'),
+  ];
 }
 
 /** Only the lines whose rows have results, and only sections with lines. */
@@ -46,6 +70,13 @@ export function sectionsOf(results: readonly Result[]): Section[] {
     isCharted: true,
   });
   const listed = (...args: Parameters<typeof charted>): Section => ({ ...charted(...args), isCharted: false });
+  const lateResults = results.filter(({ lateMinutes }) => lateMinutes !== undefined);
+  const minutes = [...new Set(lateResults.map(({ lateMinutes }) => lateMinutes))].join(' or ');
+  const later = `after ${minutes} ${minutes === '1' ? 'minute' : 'minutes'}`;
+  const late = (lines: readonly Line[]): Line[] =>
+    lines.filter(({ rows }) => lateResults.some(({ row }) => rows.includes(row)));
+  const latePerCount = (figure: AgentFigure): Line[] =>
+    late(perCount(`${figure}Late`)).map((line) => ({ ...line, contenders: lateSlotContenders }));
   const sections = [
     charted('Time without writes, s', perEvent('withoutWrites').map(withAgent)),
     listed("Consul's election within that time, s", [
@@ -66,11 +97,15 @@ export function sectionsOf(results: readonly Result[]): Section[] {
     charted('Slot lag, s', perCount('lag')),
     charted('Time to protect a new slot, s', perCount('newSlot')),
     listed('Time to copy all slots, s', perCount('setup')),
-    charted('CPU of both agents, s per minute', perCount('agentsCpu').map(withAgent)),
+    charted('CPU of both agents after the start, s per minute', perCount('agentsCpu').map(withAgent)),
+    charted(`CPU of both agents ${later}, s per minute`, latePerCount('agentsCpu')),
     charted('CPU of the standby server, s per minute', perCount('standbyCpu')),
-    listed('CPU of the primary server, s per minute', perCount('primaryCpu')),
-    charted('Memory of both agents, MiB', perCount('memory').map(withAgent), 'count'),
-    charted('Consul writes per minute', perCount('consulWrites').map(withAgent), 'count'),
+    listed('CPU of the primary server without the workload, s per minute', perCount('primaryCpu')),
+    charted('PSS of the larger agent after the start, MiB', perCount('pss').map(withAgent)),
+    listed(`PSS of the larger agent ${later}, MiB`, latePerCount('pss')),
+    charted('Consul writes per minute', perCount('consulWrites').map(withAgent)),
+    listed('Idle cluster after the start', idleLines('')),
+    listed(`Idle cluster ${later}`, late(idleLines('Late'))),
   ];
   return sections
     .map((section) => ({

@@ -23,11 +23,6 @@ function cell(all: readonly Result[], { kind }: Section, line: Line, contender: 
 /** What the figures were measured with. A resumed run can have several of each. */
 function conditions(results: readonly Result[]): string[] {
   const distinct = (of: (result: Result) => string | readonly string[]): string[] => [...new Set(results.flatMap(of))];
-  const loads = [false, true].flatMap((inParallel) => {
-    const samples = results.filter((one) => one.inParallel === inParallel).map(({ load }) => load);
-    const clusters = inParallel ? 'several clusters' : 'one cluster';
-    return samples.length === 0 ? [] : `${formatSeries(seriesOf(samples))} with ${clusters}`;
-  });
   const failures = distinct(({ contender, row, failure }) =>
     failure === undefined ? [] : `Failed: ${contenders[contender].title}, \`${row}\`: ${failure}.`,
   );
@@ -39,7 +34,7 @@ function conditions(results: readonly Result[]): string[] {
     `Command: ${distinct(({ environment }) => `\`${environment.command}\``).join(', then ')}.`,
     `Hardware: ${distinct(({ environment }) => environment.hardware).join('; ')}.`,
     `Versions: ${distinct(({ environment }) => environment.versions).join(', ')}.`,
-    `Load average: ${loads.join('; ')}.`,
+    `Load average during a run: ${formatSeries(seriesOf(results.map(({ meanLoad }) => meanLoad)))}.`,
     ...remarks,
     ...failures,
   ];

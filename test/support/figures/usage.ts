@@ -1,6 +1,6 @@
 // What processes cost. Linux only.
 
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { childrenOf, isRunning } from '../../sandbox/system.ts';
 
 /** USER_HZ, the unit of the times in /proc. */
@@ -13,19 +13,36 @@ export interface ProcessTimes {
   readonly childrenCpuSeconds: number;
 }
 
+/** Null if the process has ended. The fields are those after the name: the parent has the index 1. */
+export function statOf(pid: number, proc = '/proc'): { readonly name: string; readonly fields: number[] } | null {
+  try {
+    // The name may contain spaces and parentheses.
+    const [, name = '', rest = ''] = /\((.*)\) (.*)/s.exec(readFileSync(`${proc}/${pid}/stat`, 'utf8')) ?? [];
+    return { name, fields: rest.split(' ').map(Number) };
+  } catch {
+    return null;
+  }
+}
+
 /** A process that has ended has none, because they count for its parent. `proc` may be that of another PID namespace. */
 export function timesOf(pid: number, proc = '/proc'): ProcessTimes {
-  let stat: string;
+  const stat = statOf(pid, proc);
+  if (stat === null) return { name: '', cpuSeconds: 0, childrenCpuSeconds: 0 };
+  // utime, stime, cutime and cstime have the indexes 11 to 14.
+  const seconds = (index: number): number => (stat.fields[index]! + stat.fields[index + 1]!) / ticksPerSecond;
+  // Both are lower bounds: ticks are rounded down, and the scheduler's counters lack the threads that have ended.
+  const cpuSeconds = Math.max(seconds(11), scheduledSeconds(`${proc}/${pid}/task`));
+  return { name: stat.name, cpuSeconds, childrenCpuSeconds: seconds(13) };
+}
+
+/** 0 if the kernel has no such counters, or if a thread ends meanwhile. */
+function scheduledSeconds(tasks: string): number {
+  const nanoseconds = (task: string): number => parseInt(readFileSync(`${tasks}/${task}/schedstat`, 'utf8'), 10);
   try {
-    stat = readFileSync(`${proc}/${pid}/stat`, 'utf8');
+    return readdirSync(tasks).reduce((sum, task) => sum + nanoseconds(task), 0) / 1e9;
   } catch {
-    return { name: '', cpuSeconds: 0, childrenCpuSeconds: 0 };
+    return 0;
   }
-  // The name may contain spaces and parentheses. After it, utime, stime, cutime and cstime have the indexes 11 to 14.
-  const [, name = '', rest = ''] = /\((.*)\) (.*)/s.exec(stat) ?? [];
-  const fields = rest.split(' ').map(Number);
-  const seconds = (index: number): number => (fields[index]! + fields[index + 1]!) / ticksPerSecond;
-  return { name, cpuSeconds: seconds(11), childrenCpuSeconds: seconds(13) };
 }
 
 type MemoryKind = 'Rss' | 'Pss' | 'Anonymous';
