@@ -146,7 +146,8 @@ describe('the file that init writes', () => {
   const read = (text: string): AgentConfig => {
     const loaded = decodeAgentConfig(text, {});
     if ('problems' in loaded) throw new Error(loaded.problems.map(({ what }) => what).join('\n'));
-    expect(loaded.config).toMatchObject({ unused: [], notes: [] });
+    const notes = loaded.config.consul.verify ? [] : [expect.stringContaining('consul.verify')];
+    expect(loaded.config).toMatchObject({ unused: [], notes });
     return loaded.config;
   };
 
