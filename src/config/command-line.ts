@@ -9,7 +9,9 @@ export const commandLine: Field<CommandLine> = described<CommandLine>(
     if (isAbsent(value)) return refuse(place, 'missing', value, allowed);
     if (typeof value !== 'string') return refuse(place, 'type', value, allowed);
     const [program, ...rest] = splitWords(value) ?? [];
-    return program === undefined || program === '' ? refuse(place, 'value', value, allowed) : [program, ...rest];
+    return program === undefined || program === ''
+      ? refuse({ ...place, secret: true }, 'value', value, allowed)
+      : [program, ...rest];
   },
   { allowed: 'a command' },
 );

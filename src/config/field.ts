@@ -1,5 +1,6 @@
 import { readInteger } from '../base/integer.ts';
 import { shorten } from '../base/printable.ts';
+import { hidden, redactAddress } from '../base/redact.ts';
 import { truthOf } from '../base/truth.ts';
 import { nearest } from '../base/nearest.ts';
 import { isSafeguard } from './safeguards.ts';
@@ -97,7 +98,7 @@ export function child(place: Place, key: string): Place {
 
 /** Reports a value that is wrong. */
 export function refuse(place: Place, kind: Finding['kind'], value: unknown, allowed: string): typeof wrong {
-  const found = isAbsent(value) ? null : place.secret ? '***' : describeValue(value);
+  const found = isAbsent(value) ? null : place.secret ? hidden : describeValue(value);
   place.report({ kind, path: place.path, found, allowed });
   return wrong;
 }
@@ -294,5 +295,5 @@ function nameType(value: unknown): string {
 export function describeValue(value: unknown): string {
   if (!isScalar(value)) return nameType(value);
   if (typeof value !== 'string') return String(value);
-  return `"${shorten(value.replaceAll(/\/\/\S*@/g, '//***@'))}"`;
+  return `"${shorten(redactAddress(value))}"`;
 }

@@ -1,3 +1,5 @@
+import { redactSetting } from '../base/redact.ts';
+import type { PendingRestart } from '../domain/managed.ts';
 import { equal } from '../base/equal.ts';
 import { onceForEach, onceForLastTwo } from '../base/once.ts';
 import type { HistoryEntry, Member, Status } from '../domain/cluster.ts';
@@ -85,7 +87,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
     site: self.site,
     tags: self.tags,
     pendingRestart: view.memory.lead.configured.pendingRestart.size > 0,
-    pendingRestartReason: view.memory.lead.configured.pendingRestart,
+    pendingRestartReason: withoutSecrets(view.memory.lead.configured.pendingRestart),
     scheduledRestart: view.memory.requests.scheduled?.request ?? null,
     pause: acknowledgedPause(view),
     slots: toldVerdicts(view.verdicts),
@@ -355,4 +357,14 @@ function wantedHistory(view: View): readonly HistoryEntry[] | null {
     wanted.length === recorded.length &&
     wanted.every((entry, i) => entry.timeline === recorded[i]?.timeline && entry.lsn === recorded[i].lsn);
   return isSame && !isOutdated(view, 'history') ? null : wanted;
+}
+
+function withoutSecrets(pending: PendingRestart): PendingRestart {
+  if (pending.size === 0) return pending;
+  return new Map(
+    [...pending].map(([name, { from, to }]) => [
+      name,
+      { from: redactSetting(name, from), to: redactSetting(name, to) },
+    ]),
+  );
 }

@@ -16,7 +16,7 @@ import { UsageError } from '../failure.ts';
 import type { ChosenMember } from '../members/members.ts';
 import { formatted } from '../terminal/table-format.ts';
 import type { Cell } from '../terminal/table.ts';
-import type { Terminal } from '../terminal/terminal.ts';
+import { verbatim, type Terminal } from '../terminal/terminal.ts';
 import { watched } from '../terminal/watching.ts';
 
 export interface QueryOptions extends AccessOptions, WhichServer {
@@ -46,7 +46,7 @@ export async function query(options: QueryOptions, terminal: Terminal): Promise<
   if (options.password && typed === null)
     throw new UsageError('cannot prompt for the password without a terminal; use PGPASSWORD');
 
-  return watched(options.everySeconds, terminal, async (screen) => {
+  return watched(options.everySeconds, verbatim(terminal), async (screen) => {
     const { address, ...chosen } = await withCluster(options, screen, ({ keys }) => serverOf(keys, options));
     const place = { ...address, database: options.dbname ?? terminal.env['PGDATABASE'] ?? address.database };
     const attempt = () => open(place, credentialsOf(options.username, typed, terminal.env), screen.stop);

@@ -11,7 +11,7 @@ import { issueText, type KeyVerdict } from '../../domain/config-status.ts';
 import { withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { mistakes, problemLines } from '../failure.ts';
-import type { Terminal } from '../terminal/terminal.ts';
+import { verbatim, type Terminal } from '../terminal/terminal.ts';
 import { rememberedConfig, type RememberedConfig } from './remembered-config.ts';
 
 /**
@@ -23,14 +23,14 @@ export function showConfig(options: AccessOptions & { readonly json: boolean }, 
     if (isNew || isConfigLost) {
       const remembered = await rememberedConfig(keys, access.rest, terminal.stop);
       if (remembered !== null)
-        terminal.out(options.json ? JSON.stringify(remembered.document) : configText(remembered.document));
+        verbatim(terminal).out(options.json ? JSON.stringify(remembered.document) : configText(remembered.document));
       const advice = isNew ? 'create one with edit-config' : restoreAdvice(remembered, names.config);
       terminal.err(printable(`slotkeeper: there is no cluster configuration (key ${names.config}); ${advice}`));
       return exitCodes.failure;
     }
     const raw = keys.config === null ? '{}' : (keys.configText ?? '');
     const wrong = configProblems.some(({ severity }) => severity === 'error');
-    terminal.out(options.json ? raw : asYaml(raw));
+    verbatim(terminal).out(options.json ? raw : asYaml(raw));
     if (keys.config === null) terminal.err(`The key ${names.config} has never been written, so the defaults apply`);
     const verdicts = [...verdictsIn(keys)];
     for (const [path, { state }] of verdicts) {

@@ -1,4 +1,6 @@
 import { printable } from '../../base/printable.ts';
+import { hidden, redactSettings } from '../../base/redact.ts';
+import { parseConfigDocument } from '../../domain/config-document.ts';
 import { describeVerdict, saidSlot } from '../../domain/check.ts';
 import type { Action } from '../../domain/action.ts';
 import { formatLsn } from '../../domain/lsn.ts';
@@ -34,10 +36,28 @@ export async function plan(
 function forMachines({ holds, member, ...rest }: Plan): object {
   return {
     ...rest,
+    actions: rest.actions.map(withoutSecrets),
     lookAgainMs: rest.lookAgain.afterMs,
     holds: holds.map(saidHold),
     member: { ...member, slots: new Map([...member.slots].map(([name, found]) => [name, saidSlot(found)])) },
   };
+}
+
+/** The action with the settings in it as they may be shown. */
+function withoutSecrets(action: Action): object {
+  if ('plan' in action) return { ...action, plan: redactSettings(action.plan) };
+  if (action.kind === 'save_config' || action.kind === 'publish_config')
+    return { ...action, text: configWithoutSecrets(action.text) };
+  if (action.kind !== 'write_back') return action;
+  const values = action.values.map((it) =>
+    it.name === 'config' ? { ...it, value: configWithoutSecrets(it.value) } : it,
+  );
+  return { ...action, values };
+}
+
+function configWithoutSecrets(text: string): string {
+  const document = parseConfigDocument(text);
+  return document === null ? hidden : JSON.stringify(redactSettings(document));
 }
 
 export function planLines({ actions, holds, member }: Plan): readonly string[] {
@@ -59,7 +79,7 @@ function section(title: string, lines: readonly string[], none: string): readonl
 /** An action's name and what distinguishes it from others of its kind; the contents of keys are left out. */
 function describeAction(action: Action): string {
   const words = action.kind.replaceAll('_', ' ');
-  const details = Object.entries(action).flatMap(([name, value]: [string, unknown]) => {
+  const details = Object.entries(withoutSecrets(action)).flatMap(([name, value]: [string, unknown]) => {
     if (name === 'kind') return [];
     if (typeof value === 'bigint') return [`${name} ${formatLsn(value)}`];
     return typeof value === 'string' || typeof value === 'boolean' ? [`${name} ${value}`] : [];

@@ -1,9 +1,12 @@
+import { redactOutput } from '../../base/redact.ts';
 import type { Environment } from '../../config/environment.ts';
 
 /** What a command can see of the world around the process. Lines come without their line ends. */
 export interface Terminal {
   readonly out: (line: string) => void;
   readonly err: (line: string) => void;
+  /** Like `out`, but secrets are not hidden. Absent = `out` hides none either. */
+  readonly outVerbatim?: (line: string) => void;
   /** Null = not a terminal: nothing is fitted to a width. */
   readonly columns: number | null;
   /** How many lines it shows at once. Absent = not known. */
@@ -30,8 +33,9 @@ export type Ask = (question: string, secret?: 'secret') => Promise<string>;
 export function processTerminal(process: NodeJS.Process, stop: AbortSignal): Terminal {
   const { stdin, stdout, stderr, env } = process;
   return {
-    out: (line) => stdout.write(`${line}\n`),
-    err: (line) => stderr.write(`${line}\n`),
+    out: (line) => stdout.write(`${redactOutput(line)}\n`),
+    err: (line) => stderr.write(`${redactOutput(line)}\n`),
+    outVerbatim: (line) => stdout.write(`${line}\n`),
     // A person may change its size while a command goes on.
     get columns() {
       return stdout.isTTY ? stdout.columns : null;
@@ -58,6 +62,13 @@ export function processTerminal(process: NodeJS.Process, stop: AbortSignal): Ter
     confirm: null,
     ...(stdin.isTTY && stdout.isTTY ? asking(process, stop) : {}),
   };
+}
+
+/** For a command that prints the user's own data, which must arrive unchanged. */
+export function verbatim(terminal: Terminal): Terminal {
+  // A spread would freeze the size.
+  const copy = Object.defineProperties({}, Object.getOwnPropertyDescriptors(terminal)) as Terminal;
+  return Object.assign(copy, { out: terminal.outVerbatim ?? terminal.out });
 }
 
 function asking(

@@ -15,6 +15,8 @@ export interface Answer {
   readonly body: string | Readonly<Record<string, unknown>> | readonly unknown[];
   /** For a body that is text; otherwise it is JSON. */
   readonly contentType?: string;
+  /** No secrets are hidden: clients write the cluster configuration back, and the metrics contain no settings. */
+  readonly isVerbatim?: true;
   readonly headers?: Readonly<Record<string, string>>;
 }
 

@@ -1,6 +1,7 @@
+import { redactSettings } from '../../base/redact.ts';
 import { configIn } from '../../cluster/config.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
-import { parseConfigDocument } from '../../domain/config-document.ts';
+import { parseConfigDocument, type ConfigDocument } from '../../domain/config-document.ts';
 import { slotKeysFolder } from '../../domain/slot-key.ts';
 import { html, type Html } from './html.ts';
 
@@ -39,16 +40,14 @@ export function settingsOf(
   });
 }
 
-/** Values of settings with such names are not shown. */
-const secret = /password|passwd|secret|token/i;
-
 export function configurationSection(keys: ClusterKeys | null): Html {
   const waiting = keys === null ? [] : waitingIn(keys);
   const config = configIn(keys);
   const ofKeys = [...(config?.parts?.keyed ?? [])].flatMap(([name, slot]) =>
     slot === null ? [] : [[slotKeysFolder + name, JSON.stringify(slot)] as const],
   );
-  const settings = [...settingsOf(parseConfigDocument(keys?.configText ?? null) ?? {}), ...ofKeys];
+  const document = redactSettings(parseConfigDocument(keys?.configText ?? null) ?? {}) as ConfigDocument;
+  const settings = [...settingsOf(document), ...ofKeys];
   const nothing =
     config === null ? `The settings are not known: ${whyUnknown(keys)}.` : 'All settings have their default values.';
   return html`${waiting.length === 0 ? html`<p class="quiet">No restart is pending.</p>` : waitingTable(waiting)}
@@ -63,7 +62,7 @@ export function configurationSection(keys: ClusterKeys | null): Html {
             ([name, value]) =>
               html`<tr>
                 <th scope="row">${name}</th>
-                <td>${secret.test(name) ? '***' : value}</td>
+                <td>${value}</td>
               </tr>`,
           )}
         </table>`

@@ -13,7 +13,6 @@ import {
 import { removalsKeyBeside } from '../../consul/keys.ts';
 import type { ConsulPort, TxnOperation } from '../../consul/port.ts';
 import { removalOperations } from '../../consul/removals.ts';
-import { redact } from '../../base/redact.ts';
 import { json, refusal, type Answer, type AnswerContext } from '../http/answer.ts';
 import { nothingRead } from './cluster.ts';
 import {
@@ -50,7 +49,7 @@ export function answerConfig({ turn: { view } }: AnswerContext): Answer {
     );
   }
   const read = readConfigDocument(keys.configText ?? '');
-  return 'error' in read ? refusal(502, `the cluster configuration in Consul ${read.error}`) : json(200, read.document);
+  return 'error' in read ? refusal(502, `the cluster configuration in Consul ${read.error}`) : whole(read.document);
 }
 
 /** `PATCH /config`: merges the body into the configuration. 503 if there is none, although there should be. */
@@ -117,8 +116,7 @@ async function write(
     });
   }
   const removals = removalsWith(keys, config, nulled);
-  if (!nulled.some((name) => removals.has(name)) && present !== null && equal(present, wanted))
-    return json(200, wanted);
+  if (!nulled.some((name) => removals.has(name)) && present !== null && equal(present, wanted)) return whole(wanted);
   const index = keys.config?.modifyIndex ?? null;
   const operations: readonly TxnOperation[] =
     index === null
@@ -133,13 +131,17 @@ async function write(
       AbortSignal.timeout(writeTimeoutMs),
     );
     return result.kind === 'done'
-      ? json(200, wanted)
+      ? whole(wanted)
       : refusal(409, 'the cluster configuration was changed concurrently; read it again and retry');
   } catch (error) {
-    return refusal(503, `the cluster configuration could not be written: ${redact(describeError(error))}`);
+    return refusal(503, `the cluster configuration could not be written: ${describeError(error)}`);
   }
 }
 
 function invalidBody(error: string): Answer {
   return refusal(400, `the body ${error}; nothing was written`);
+}
+
+function whole(document: Readonly<Record<string, unknown>>): Answer {
+  return { ...json(200, document), isVerbatim: true };
 }

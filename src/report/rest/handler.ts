@@ -1,7 +1,7 @@
 import { describeError } from '../../base/errors.ts';
 import { memberHeader } from '../../peer/member-rest.ts';
 import type { AgentEvent } from '../event/event.ts';
-import { redact } from '../../base/redact.ts';
+import { redactOutput } from '../../base/redact.ts';
 import { accessOfAgents, refuseAccess, type Access } from './access.ts';
 import { refusal, type Answer, type AnswerContext } from '../http/answer.ts';
 import type { Body } from '../http/body.ts';
@@ -36,7 +36,7 @@ export async function handle(options: HandlerOptions, question: Question, readBo
     const answer = await answerTo(options, question, { method, path, query }, readBody);
     return answer === null ? null : replyOf(options, answer);
   } catch (error) {
-    options.report({ kind: 'rest_request_failed', method, path: shown(path), message: redact(describeError(error)) });
+    options.report({ kind: 'rest_request_failed', method, path: shown(path), message: describeError(error) });
     return replyOf(options, refusal(500, "internal error in slotkeeper; see the agent's log"));
   }
 }
@@ -139,7 +139,8 @@ function notAllowed({ read, write }: Resource): Answer {
   return { ...refusal(405, 'method not allowed for this path'), headers: { Allow: methods.join(', ') } };
 }
 
-function replyOf({ policy }: HandlerOptions, { status, body, contentType, headers }: Answer): Reply {
+function replyOf({ policy }: HandlerOptions, { status, body, contentType, headers, isVerbatim }: Answer): Reply {
+  const text = typeof body === 'string' ? body : `${JSON.stringify(body)}\n`;
   return {
     status,
     headers: {
@@ -149,7 +150,7 @@ function replyOf({ policy }: HandlerOptions, { status, body, contentType, header
       ...policy().extraHeaders,
       ...headers,
     },
-    text: typeof body === 'string' ? body : `${JSON.stringify(body)}\n`,
+    text: isVerbatim === true ? text : redactOutput(text),
   };
 }
 

@@ -4,7 +4,6 @@ import type { RestartRequest } from '../../domain/lead.ts';
 import type { RequestOutcome } from '../../domain/request.ts';
 import { versionNumberOf } from '../../domain/version.ts';
 import { isPaused, timesOf } from '../../view/select.ts';
-import { redact } from '../../base/redact.ts';
 import type { Answer, AnswerContext } from '../http/answer.ts';
 import { readCommand, sentence, type CommandTools } from './command.ts';
 import { readSchedule } from './schedule.ts';
@@ -51,7 +50,7 @@ export async function postRestart(tools: CommandTools, moment: AnswerContext, bo
     case 'refused':
       return sentence(isScheduled ? 409 : 503, withReason(outcome.why, heldBack));
     case 'failed':
-      return sentence(503, redact(outcome.isStarting === true ? outcome.why : `restart failed: ${outcome.why}`));
+      return sentence(503, outcome.isStarting === true ? outcome.why : `restart failed: ${outcome.why}`);
     case undefined:
       return sentence(503, 'the agent did not answer in time');
   }

@@ -65,7 +65,7 @@ export function routes({ config, reload, commands, metrics }: RouteOptions): Rea
       {
         read: onceEachTurn(async (moment) => {
           const { contentType, text } = await metrics(moment);
-          return { status: 200, body: text, contentType };
+          return { status: 200, body: text, contentType, isVerbatim: true };
         }),
       },
     ],

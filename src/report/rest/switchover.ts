@@ -11,7 +11,6 @@ import { encodeFailover } from '../../consul/codec/lead.ts';
 import type { TxnOperation } from '../../consul/port.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { configOf, isPaused, timesOf } from '../../view/select.ts';
-import { redact } from '../../base/redact.ts';
 import { refusal, type Answer, type AnswerContext } from '../http/answer.ts';
 import { nothingRead } from './cluster.ts';
 import { isTrue, readCommand, sentence, writeTimeoutMs, type CommandTools } from './command.ts';
@@ -64,8 +63,7 @@ export async function postSwitchover(
 
   const value = encodeFailover(request);
   const written = await write(tools, setOver(tools, keys, value));
-  if (written.kind === 'unreachable')
-    return sentence(503, `failed to write failover key into DCS: ${redact(written.why)}`);
+  if (written.kind === 'unreachable') return sentence(503, `failed to write failover key into DCS: ${written.why}`);
   if (written.kind === 'refused') return sentence(503, 'failed to write failover key into DCS');
   if (schedule !== null) return sentence(202, `${titled(action)} scheduled`);
   const timeoutMs = Math.max(10, timesOf(view).loopWait) * 2_000;
@@ -85,7 +83,7 @@ export async function deleteSwitchover(tools: CommandTools, moment: AnswerContex
   const { failover } = keys;
   if (failover?.value?.scheduledAt == null) return sentence(404, 'no switchover is scheduled');
   const written = await write(tools, [{ verb: 'delete-cas', key: tools.failoverKey, index: failover.modifyIndex }]);
-  if (written.kind === 'unreachable') return refusal(503, `could not cancel the switchover: ${redact(written.why)}`);
+  if (written.kind === 'unreachable') return refusal(503, `could not cancel the switchover: ${written.why}`);
   return written.kind === 'refused'
     ? refusal(409, 'the request was changed concurrently; check it and try again')
     : sentence(200, 'scheduled switchover deleted');

@@ -1,12 +1,8 @@
 import { diffArrays } from 'diff';
 import { settingsOf } from '../../../postgres/connection/conninfo.ts';
 import type { ConfPreview } from '../../../postgres/data/conf-preview.ts';
-import { redact } from '../../../base/redact.ts';
+import { hidden, redact, redactSetting } from '../../../base/redact.ts';
 import { difference, type Difference } from './difference.ts';
-
-const hidden = '***';
-/** Commands and the settings of extensions can hold secrets in any form. */
-const mayBeSecret = /_command$|password$|\./;
 
 /** The differences in PostgreSQL's settings and authentication files. */
 export function serverDifferences({ settings, rules }: Pick<ConfPreview, 'settings' | 'rules'>): readonly Difference[] {
@@ -22,8 +18,7 @@ function settingDifferences({ name, from, to, needsRestart }: ConfPreview['setti
 }
 
 function shown(name: string, value: string | null): string | null {
-  if (value === null || value === '') return value;
-  return mayBeSecret.test(name) ? hidden : redact(value);
+  return value === null ? null : redactSetting(name, value);
 }
 
 function conninfoDifferences(name: string, from: string, to: string): readonly Difference[] {
@@ -41,7 +36,7 @@ function conninfoDifferences(name: string, from: string, to: string): readonly D
 function ruleDifferences({ name, from, to }: ConfPreview['rules'][number]): readonly Difference[] {
   return diffArrays(rulesIn(from), rulesIn(to)).flatMap(({ added, removed, value }) =>
     (added || removed ? value : [])
-      .map((rule) => redact(rule.replaceAll(/(radiussecrets?=)(?:"[^"]*"|\S)+/g, `$1${hidden}`)))
+      .map((rule) => redact(rule))
       .map((rule) => difference('authentication', name, removed ? rule : null, added ? rule : null, 'rule')),
   );
 }
