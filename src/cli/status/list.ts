@@ -1,6 +1,7 @@
+import { assess } from '../../cluster/assessment.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { writeTimestamp } from '../../domain/timestamp.ts';
-import { healthWord } from '../../plan/assessment-words.ts';
+import { concernText, healthWord } from '../../plan/assessment-words.ts';
 import { summarize, type ClusterSummary } from './cluster-summary.ts';
 import { withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';
@@ -11,6 +12,7 @@ import { changesIn, memberRecords, memberTable } from './member-rows.ts';
 import { formatted } from '../terminal/table-format.ts';
 import { noteLines, tableLines, type Fitting } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
+import { repeatsLoss } from './repeats.ts';
 import { asTree } from './topology.ts';
 import { watched } from '../terminal/watching.ts';
 
@@ -36,7 +38,13 @@ export function list(options: ListOptions, terminal: Terminal): Promise<ExitCode
       const summary = await withCluster(cluster, screen, ({ access, keys, isNew, configProblems }) => {
         const all = summarize(access.scope, keys, configProblems);
         if (isNew) return { ...all, problems: [`cluster ${access.scope} does not exist in Consul`] };
-        return isTree ? { ...all, members: asTree(all.members, keys) } : all;
+        const repeats = new Set(
+          assess(keys)
+            .concerns.filter((it) => !json && repeatsLoss(keys, it))
+            .map(concernText),
+        );
+        const problems = all.problems.filter((text) => !repeats.has(text));
+        return { ...all, problems, members: isTree ? asTree(all.members, keys) : all.members };
       });
       summaries.push(summary);
     }

@@ -21,11 +21,10 @@ import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { toJson } from '../terminal/json.ts';
 import { detailedConcerns } from './detailed-concerns.ts';
 import { missingCell } from './member-rows.ts';
+import { fixBelow, repeatsLoss, repeatsOutlook } from './repeats.ts';
 import { type Cell, type Colour, type Fitting, left, noteLines, paint, tableLines, wrap } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
-/** Longer lines are hard to read, however wide the terminal is. */
-const mostColumns = 80;
 /** If there are more slots than this, those without trouble are only counted. */
 const mostSlots = 20;
 
@@ -37,7 +36,10 @@ export async function status(
   try {
     return await withCluster(options, terminal, async ({ access, keys, configProblems }) => {
       const { health, outlook } = assess(keys);
-      const detailed = await detailedConcerns(keys, concernsBesideOutlook(assess(keys)), access.rest, terminal.stop);
+      const concerns = concernsBesideOutlook(assess(keys)).filter(
+        (concern) => options.json || !(repeatsLoss(keys, concern) || repeatsOutlook(keys, concern)),
+      );
+      const detailed = await detailedConcerns(keys, concerns, access.rest, terminal.stop);
       const wrong = merged(detailed).toSorted((a, b) => Number(b.state === 'error') - Number(a.state === 'error'));
       const { members, missing_members } = summarize(access.scope, keys, configProblems);
       const document = {
@@ -62,7 +64,7 @@ async function linesWithoutConsul(options: AccessOptions, terminal: Terminal): P
   const { agentUrl, rest } = await accessFor(options, terminal);
   const said = agentUrl === null ? null : await sentenceOfAgent(rest, agentUrl, terminal.stop);
   const sentence = said ?? sayOutlook(withoutConsul(null, null));
-  return [...adviceLines('', sentence, narrow(terminal)), `Health: ${healthWord({ health: 'unknown' })}`];
+  return [...adviceLines('', sentence, terminal), `Health: ${healthWord({ health: 'unknown' })}`];
 }
 
 /** Null = it does not answer, or does not know either. */
@@ -84,13 +86,13 @@ interface Status {
   readonly members: readonly MemberSummary[];
 }
 
-export function statusLines({ keys, wrong, members }: Status, terminal: Fitting): readonly string[] {
-  const fitting = narrow(terminal);
+export function statusLines({ keys, wrong, members }: Status, fitting: Fitting): readonly string[] {
   const { health, outlook } = assess(keys);
+  const headline = sayOutlook(outlook);
   return [
-    ...adviceLines('', sayOutlook(outlook), fitting),
+    ...adviceLines('', headline, fitting),
     `Health: ${paint(healthWord({ health }), healthColours[health], fitting)}`,
-    ...wrong.flatMap((finding) => findingLines(finding, fitting)),
+    ...wrong.flatMap((finding) => findingLines({ ...finding, fix: fixBelow(headline, finding.fix) }, fitting)),
     ...memberTable(keys, members, outlook, fitting),
     ...slotTable(outlook, fitting),
     ...failoverLines(keys, fitting),
@@ -98,10 +100,6 @@ export function statusLines({ keys, wrong, members }: Status, terminal: Fitting)
 }
 
 const healthColours = { ok: 'green', warning: 'yellow', critical: 'red', unknown: 'red' } as const;
-
-function narrow({ columns, colour }: Fitting): Fitting {
-  return { colour, columns: columns === null ? null : Math.min(columns, mostColumns) };
-}
 
 function findingLines({ member, subject, state, found, fix }: Finding, fitting: Fitting): readonly string[] {
   const [first = '', ...rest] = paragraph(`${member ?? 'cluster'}: ${subject}: ${found}`, '  ', fitting);
@@ -142,7 +140,7 @@ function partOf(name: string, { leader, promotes, successor, orElse, reason, sta
   if (orElse.includes(name)) return 'takes over if it has more WAL';
   const unfit = standbys.find(({ member }) => member === name)?.unfit ?? null;
   if (unfit !== null) return { text: sentenceOf(unfit), colour: 'yellow' };
-  return reason === null ? 'could take over' : sentenceOf(reason);
+  return reason === null ? 'could take over' : 'does not take over';
 }
 
 const mostFailovers = 3;

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { checkResult } from '../../../src/cli/status/status-check.ts';
 import { summarize } from '../../../src/cli/status/cluster-summary.ts';
+import { fixBelow, repeatsLoss, repeatsOutlook } from '../../../src/cli/status/repeats.ts';
+import { assess } from '../../../src/cluster/assessment.ts';
 import { statusLines } from '../../../src/cli/status/status.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import type { Verdict } from '../../../src/domain/slot.ts';
@@ -54,8 +56,28 @@ describe('status', () => {
     expect(lines.find((line) => line.startsWith('| orders '))).toMatch(/may miss changes +\| beta: it \| waits/);
   });
 
-  test('fits into 80 columns, but for a command that is to be copied', () => {
-    const lines = statusLines({ keys, wrong, members }, { columns: 200, colour: false });
-    expect(lines.filter((line) => line.length > 80)).toEqual([`  hint: ${fix}`]);
+  test('fits into the terminal, but for a command that is to be copied', () => {
+    const linesAt = (columns: number | null) => statusLines({ keys, wrong, members }, { columns, colour: false });
+    expect(linesAt(80).filter((line) => line.length > 80)).toEqual([`  hint: ${fix}`]);
+    expect(linesAt(300)).toEqual(linesAt(null));
+  });
+
+  test("omits a member's concern about slots if the table or a loss says the same", () => {
+    const ofSlots = (of: ClusterKeys) => assess(of).concerns.filter(({ subject }) => subject === 'slots');
+    // The table has the standby's verdict, but not the leader's.
+    expect(ofSlots(keys).map((concern) => [concern.member, repeatsOutlook(keys, concern)])).toEqual([
+      ['alpha', false],
+      ['beta', true],
+    ]);
+    expect(ofSlots(keys).some((concern) => repeatsLoss(keys, concern))).toBe(false);
+    const extras = { ...status.extras!, lost: new Map([['orders', lost.get('audit')!]]) };
+    const afterLoss = keysWith({ kind: 'lost', reason: because('gone') }, { status: aKey({ ...status, extras }) });
+    expect(ofSlots(afterLoss).map((concern) => repeatsLoss(afterLoss, concern))).toEqual([true, true]);
+  });
+
+  test("does not repeat the headline's command", () => {
+    const headline = 'Slot own would be lost. Hint: `slotkeeper resume`.';
+    expect(fixBelow(headline, '`slotkeeper resume`')).toBeNull();
+    expect(fixBelow(headline, '`slotkeeper resume` (once), or `x`')).toBe('the command above (once), or `x`');
   });
 });
