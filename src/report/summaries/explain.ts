@@ -1,3 +1,4 @@
+import { listed } from '../../base/listed.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { leaderName, type ClusterKeys, type SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { LastDrill } from '../../domain/last-drill.ts';
@@ -152,11 +153,25 @@ export function describePromotion(entry: SlotHistoryEntry): string {
   const doubt = unknown === 0 ? '' : `; the consumers of ${inDoubt} may hold changes that the cluster lost`;
   const noGap = unknown + possibleGaps(entry).length === 0 ? 'no gap' : 'no known gap';
   const none = unknown + undone.length === 0 ? 'nothing lost' : noGap;
-  const lost = gaps.length === 0 ? none : `lost: ${gaps.map(({ slot }) => slot).join(', ')}`;
-  const vain = undone.length === 0 ? '' : `, consumers hold lost changes: ${undone.map(({ slot }) => slot).join(', ')}`;
+  const lost = gaps.length === 0 ? none : `${slotNames(gaps)} lost changes`;
+  const vain = undone.length === 0 ? '' : `; the consumers of ${slotNames(undone)} hold changes that the cluster lost`;
   const effects = `${lost}${vain}${doubt}`;
-  if (logical.length > 0) return `${ready} of ${logical.length} slots were ready, ${effects}`;
+  // A slot that the new primary did not have at all has a gap, but no verdict.
+  const count = new Set([...logical, ...gaps].map(({ slot }) => slot)).size;
+  if (logical.length > 0) return `${readiness(ready, count)}; ${effects}`;
   // The server had no copies, or no agent saw the promotion.
   if (gaps.length + undone.length + unknown === 0) return 'No logical slot was affected';
   return effects.charAt(0).toUpperCase() + effects.slice(1);
+}
+
+function readiness(ready: number, count: number): string {
+  if (count === 1) return ready === 1 ? 'The slot was ready' : 'The slot was not ready';
+  if (ready === count) return `${count === 2 ? 'Both' : `All ${count}`} slots were ready`;
+  return ready === 0 ? 'No slot was ready' : `${ready} of ${count} slots ${ready === 1 ? 'was' : 'were'} ready`;
+}
+
+/** A slot with several ranges is named once. */
+function slotNames(ranges: readonly { readonly slot: string }[]): string {
+  const names = [...new Set(ranges.map(({ slot }) => slot))];
+  return `${names.length === 1 ? 'slot' : 'slots'} ${listed(names, 'and', 10)}`;
 }

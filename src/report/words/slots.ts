@@ -92,7 +92,11 @@ export function promotedWords({ slots, unready }: EventOf<'promoted'>, member: s
   const all = slots === 1 ? 'The logical slot was' : `All ${slots} logical slots were`;
   if (unready.length === 0) return info(`${all} ready when ${member} was promoted; consumers can resume`);
   const which = unready.map(({ slot, verdict }) => `${slot} (${verdict.reason ?? verdict.kind})`);
-  const text = `${unready.length} of ${slots} logical slots were not ready when ${member} was promoted, and their consumers may miss changes: ${listed(which)}`;
+  const some =
+    slots === unready.length
+      ? all
+      : `${unready.length} of ${slots} logical slots ${unready.length === 1 ? 'was' : 'were'}`;
+  const text = `${some} not ready when ${member} was promoted, and consumers may miss changes: ${listed(which)}`;
   // A slot that did not exist at all is lost, which is reported as an error with the range.
   return unready.every(({ position }) => position === null) ? info(text) : warn(text);
 }

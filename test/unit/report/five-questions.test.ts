@@ -73,7 +73,7 @@ test('the terminal has all of them on one screen', () => {
   expect(text).toMatch(/^If the primary \(node1\) died now/);
   expect(text).toMatch(/billing +\| is lost +\| node2: not on this standby yet/);
   expect(text).toContain('2026-01-02 02:23 UTC: node1 took over from node3. Cause: crash of PostgreSQL.');
-  expect(text).toContain('4 of 4 slots were ready');
+  expect(text).toContain('All 4 slots were ready');
   expect(text).toMatch(/node2 .*\n.*Restart: possible, but no standby can take over meanwhile/);
   expect(text).toContain('slotkeeper edit-config --set failover_slots.restart=allow');
 });

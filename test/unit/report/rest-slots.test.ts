@@ -69,7 +69,7 @@ test('?history says what consumers have read of a former primary in vain', async
   rest.server.show(turnWith(someKeys({ slotHistory: aKey([entry]) })));
   expect((await rest.get('/slots?history')).body['history']).toMatchObject([
     {
-      summary: 'No gap, consumers hold lost changes: orders',
+      summary: 'No gap; the consumers of slot orders hold changes that the cluster lost',
       undone: [{ slot: 'orders', from: '0/3000', to: '0/3100', bytes: 256 }],
     },
   ]);
@@ -77,7 +77,14 @@ test('?history says what consumers have read of a former primary in vain', async
 
 test.each([
   [{}, 'No logical slot was affected'],
-  [{ gaps: [{ slot: 'own', from: 0x3000n, to: null, why: 'it was not protected' }] }, 'Lost: own'],
+  [{ gaps: [{ slot: 'own', from: 0x3000n, to: null, why: 'it was not protected' }] }, 'Slot own lost changes'],
+  [
+    {
+      slots: [{ slot: 'orders', type: 'logical', verdict: { kind: 'ready' }, position: 1n } as const],
+      gaps: [1n, 5n].map((from) => ({ slot: 'own', from, to: from + 1n, why: 'it was not protected' })),
+    },
+    '1 of 2 slots was ready; slot own lost changes',
+  ],
   [
     { unverified: { timeline: 1, slots: ['orders'] } },
     'No known gap; the consumers of 1 slot may hold changes that the cluster lost',
@@ -107,7 +114,7 @@ test('?history adds what each promotion did', async () => {
       timeline: 2,
       leader: 'beta',
       timestamp: '2026-01-02T03:04:05.000Z',
-      summary: '0 of 1 slots were ready, lost: orders',
+      summary: 'The slot was not ready; slot orders lost changes',
       slots: [
         {
           slot: 'orders',

@@ -186,7 +186,7 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   promoted: [
     { timeline: 2, slots: 3, unready: [unready] },
     'warn',
-    '1 of 3 logical slots were not ready when node2 was promoted, and their consumers may miss changes: b (no snapshot)',
+    '1 of 3 logical slots was not ready when node2 was promoted, and consumers may miss changes: b (no snapshot)',
   ],
   feedback_set: [
     { mode: 'on' },
