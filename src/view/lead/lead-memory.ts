@@ -34,7 +34,7 @@ import { backlogAfter } from './replay.ts';
 import { repliesAfter } from './replies.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 import { slotAdvantagesAfter } from './slot-advantages.ts';
-import { synchronousAfter } from './synchronous.ts';
+import { stillWaitedFor, synchronousAfter } from './synchronous.ts';
 import { hasStoppedFencingAfter, unfencedAfter } from './unfenced.ts';
 import { withVacancy } from './vacancy.ts';
 
@@ -108,9 +108,10 @@ function offerOf(view: View): LeadMemory['offered'] {
 
 /** What an action that has ended, well or not, changes. */
 export function leadAfterOutcome(view: View, outcome: Outcome): LeadMemory {
-  const lead = { ...view.memory.lead, failsafe: failsafeAfterOutcome(view, outcome) };
   const action = outcome.kind === 'done' ? outcome.done.action : outcome.action;
   // Even a failed action may have taken effect.
+  const synchronous = stillWaitedFor(view.memory.lead.synchronous, 'plan' in action ? action.plan : null);
+  const lead = { ...view.memory.lead, synchronous, failsafe: failsafeAfterOutcome(view, outcome) };
   const next = letsWrite(action) ? { ...lead, mayWriteSinceMs: view.nowMs } : lead;
   if (action.kind === 'checkpoint') return { ...next, checkpointedAtMs: view.nowMs };
   if (outcome.kind === 'failed') {

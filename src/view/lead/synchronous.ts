@@ -1,5 +1,7 @@
 import { promiseUnder } from '../../cluster/sync.ts';
+import { parseCommitRule } from '../../domain/commit-rule.ts';
 import type { Lsn } from '../../domain/lsn.ts';
+import type { ServerPlan } from '../../domain/managed.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { namesWaitedFor, synchronousStandbys } from '../../domain/synchronous.ts';
 import type { LeadMemory, View } from '../view.ts';
@@ -42,5 +44,16 @@ export function synchronousAfter(
       after.set(name, isThere ? 0n : from);
     } else if (confirming.has(name) && look.checkpointerListens) after.set(name, null);
   }
-  return after;
+  // The look may be older than the last change of the setting.
+  return stillWaitedFor(after, memory.lead.configured.plan);
+}
+
+/**
+ * The memory once `plan` may be in force. A commit can then be acknowledged without the standbys that it does not name, even if
+ * no look ever shows that setting. So they must catch up again.
+ */
+export function stillWaitedFor(known: LeadMemory['synchronous'], plan: ServerPlan | null): LeadMemory['synchronous'] {
+  if (known === null || known.size === 0 || plan?.synchronousStandbyNames == null) return known;
+  const { count, names } = parseCommitRule(plan.synchronousStandbyNames);
+  return new Map([...known].filter(([name]) => count === names.length && names.includes(name)));
 }

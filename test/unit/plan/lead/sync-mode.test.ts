@@ -15,7 +15,7 @@ import {
   withConfig,
   withLead,
 } from '../../../support/lead.ts';
-import { actionsOf, after, failed, kindsOf, later } from '../../../support/situations.ts';
+import { actionsOf, after, done, failed, kindsOf, later } from '../../../support/situations.ts';
 import { newPromise } from '../../../support/sync-writes.ts';
 import { aKey, aPrimaryLook, nowMs } from '../../../support/turns.ts';
 
@@ -77,6 +77,18 @@ describe('a standby becomes synchronous', () => {
     const waiting = (from: bigint): View => alpha({ names: '1 ("beta")', since: [['beta', from]] });
     expect(published(waiting(0x5000n))).toBeUndefined();
     expect(published(waiting(0n))).toEqual(['beta']);
+  });
+
+  test('it must catch up again after a setting without it, even if no look has shown that setting', () => {
+    const ready = alpha({ names: '1 ("beta")', since: [['beta', 0n]] });
+    const without = { ...withConfig(wantedServerPlan, ready), synchronousStandbyNames: '' };
+    const action = { kind: 'configure_server', plan: without } as const;
+    const olderLook = { kind: 'look', startedAtMs: nowMs, look: ready.local.look! } as const;
+    for (const outcome of [done(action, new Map()), failed(action)]) {
+      const changed = after(ready, [{ kind: 'started', action }, outcome]);
+      expect(published(changed)).toBeUndefined();
+      expect(published(after(changed, [olderLook]))).toBeUndefined();
+    }
   });
 
   test('not one that is tagged nosync, does not stream, or is not known', () => {
