@@ -93,7 +93,9 @@ function readListedData(extras: JsonObject, complain: Complain): ReadonlyMap<str
  * a write of an equal value (FACTS 5).
  */
 export function encodeSync({ leader, standbys, quorum, data }: SyncState, settles: number | null = null): string {
-  const value = { leader, sync_standby: standbys.length === 0 ? null : standbys.join(','), quorum };
+  // Patroni writes `quorum` in every synchronous mode.
+  const count = quorum ?? (leader === null ? undefined : 0);
+  const value = { leader, sync_standby: standbys.length === 0 ? null : standbys.join(','), quorum: count };
   const toJson = ({ id, position }: ListedData): JsonObject => withoutNulls({ id, position: lsnToJson(position) });
   const slotkeeper = withoutNulls({ settles, data: data === undefined ? null : mapToJson(data, toJson) });
   return JSON.stringify(Object.keys(slotkeeper).length === 0 ? value : { ...value, slotkeeper });

@@ -33,9 +33,7 @@ export function planSync(view: View, config: DynamicConfig): readonly Intent[] {
   // A new write over the same version makes sure that no earlier one can still succeed.
   const isSettled = view.memory.lead.syncAttempted === null && !needsRewrite(view, 'sync');
   if ((isSaid && isSettled) || isBeingWeakened(view.running, wanted)) return [];
-  // With quorum commit Patroni writes the field also when it is 0.
-  const sync = config.lead.quorumCommit === true ? { quorum: 0, ...wanted } : wanted;
-  return [act({ kind: 'publish_sync', session, sync, index, settles: isSaid })];
+  return [act({ kind: 'publish_sync', session, sync: wanted, index, settles: isSaid })];
 }
 
 /** Whether a setting that does not keep this promise is on its way to the server. */

@@ -9,9 +9,9 @@ export function subsets<T>(items: readonly T[], size: number): readonly (readonl
 }
 
 /**
- * Checks quorum commit by enumeration, without the agent's arithmetic. Each set of standbys that can elect a
+ * Checks the key `sync` by enumeration, without the agent's arithmetic. Each set of standbys that can elect a
  * leader must overlap each set that can acknowledge a commit now, and must have every commit that was acknowledged before.
- * False = it holds; null = quorum commit is not in effect.
+ * False = it holds; null = no synchronous mode is in effect.
  */
 export function brokenOverlap(world: LeadWorld): string | false | null {
   const text = world.consul.state.keys.get(simKeys.sync)?.value ?? '';

@@ -88,6 +88,7 @@ describe('sync', () => {
     expect(JSON.parse(encodeSync(state))).toEqual({
       leader: 'a',
       sync_standby: 'b',
+      quorum: 0,
       slotkeeper: { data: { a: { id: '17', position: 200 }, b: { position: 100 } } },
     });
     expect(read(encodeSync(state, 7))).toMatchObject({ value: state, problem: null });

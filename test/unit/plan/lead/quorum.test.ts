@@ -25,7 +25,7 @@ import { aKey, aMember, aPrimaryLook, nowMs, sessionOf } from '../../../support/
 
 const config = leadConfig({ synchronousMode: true, quorumCommit: true });
 const both: SyncState = { leader: 'alpha', standbys: ['beta', 'gamma'], quorum: 1 };
-const onlyBeta: SyncState = { leader: 'alpha', standbys: ['beta'], quorum: 0 };
+const onlyBeta: SyncState = { leader: 'alpha', standbys: ['beta'] };
 
 function member(name: string, extras: Partial<MemberExtras> = {}, over: Partial<Member> = {}): [string, Key<Member>] {
   return [
