@@ -29,6 +29,8 @@ export interface RoleTls extends TlsMaterial {
   readonly crl?: string[];
   /** A message for each configured file that does not exist. */
   readonly missing: readonly string[];
+  /** Set if the server is verified with the CAs of Node.js, for lack of a root certificate. */
+  readonly warning?: string;
 }
 
 /** The role that the agent connects as, and how it authenticates. */

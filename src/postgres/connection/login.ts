@@ -71,6 +71,7 @@ export function keepLogin(role: () => Credentials, prefix: () => string = () => 
       errors: [
         ...tls.state().errors,
         ...(tls.peek()?.missing ?? []),
+        ...[tls.peek()?.warning ?? []].flat(),
         // Patroni creates its password file only on standbys, so a file that was never there is no error.
         ...((passfile.peek() ?? '') === '' ? [] : passfile.state().errors),
         ...(refusal === null ? [] : [refusal.what]),

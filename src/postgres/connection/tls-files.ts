@@ -14,7 +14,8 @@ const systemBundles = [
 
 /**
  * The TLS files of a role, found as libpq finds them. `prefix` precedes the names of its settings in messages. Like libpq, this
- * tolerates a configured file that does not exist, but it is reported, and never replaces one that is in use.
+ * tolerates a configured file that does not exist, but it is reported, and never replaces one that is in use. Unlike libpq, it
+ * verifies with the CAs of Node.js if there is no root certificate at all, as release 0.1.0 did.
  */
 export function roleTls(prefix: string, ssl: SslSettings): Source<RoleTls> {
   if (ssl.mode === 'disable') return literal({ missing: [] });
@@ -37,7 +38,9 @@ export function roleTls(prefix: string, ssl: SslSettings): Source<RoleTls> {
       const vanished = missing.find((it) => inUse?.value.missing.includes(it) === false);
       if (vanished !== undefined) throw new CredentialError(vanished);
       const ca = roots.find(exists) ?? null;
-      if (ca === null && ssl.mode.startsWith('verify-'))
+      const lacksRoot = ca === null && ssl.mode.startsWith('verify-');
+      // CAs that were chosen, or are in use, must not give way to all the public ones because their file is gone.
+      if (lacksRoot && (ssl.rootCert !== null || inUse?.value.ca !== undefined))
         throw new CredentialError(
           `${roots.map(notFound).join('; ')}; sslmode ${ssl.mode} needs a root certificate file, or sslrootcert=system`,
         );
@@ -48,7 +51,8 @@ export function roleTls(prefix: string, ssl: SslSettings): Source<RoleTls> {
         inUse,
       );
       const crl = ca === null || ssl.rootCert === 'system' ? [] : revocationLists(lists, texts);
-      return { value: { ...value, crl, missing }, certificates };
+      const warning = `${prefix}sslrootcert is not set, so sslmode ${ssl.mode} trusts the CAs of Node.js; PostgreSQL's own programs cannot connect that way`;
+      return { value: { ...value, crl, missing, ...(lacksRoot ? { warning } : {}) }, certificates };
     },
   };
 }

@@ -146,6 +146,29 @@ describe.each((await completePostgres()).slice(-1))('connections compared with p
     expect(await compare(rows)).toEqual(['fails', 'plain', 'tls']);
   });
 
+  test('without a root certificate, the CAs of Node.js verify the server', async () => {
+    const source = (name: string): string => new URL(`../../../src/postgres/connection/${name}`, import.meta.url).href;
+    const script = `
+      const { connect } = await import('${source('client.ts')}');
+      const { targetOf } = await import('${source('libpq.ts')}');
+      for (const row of process.argv.slice(1)) {
+        const { addresses, credentials } = await targetOf(row, {});
+        const limits = { connectTimeoutMs: 30000, statementTimeoutMs: 0 };
+        const opened = await connect(addresses[0], credentials, limits, new AbortController().signal).catch(() => null);
+        console.log(opened === null ? 'fails' : 'connects');
+        await opened?.close();
+      }`;
+    const rows = ['db.test', 'other.test', `db.test sslrootcert=${at('absent')}`].map((rest) =>
+      conninfo(`sslmode=verify-full hostaddr=127.0.0.1 host=${rest}`),
+    );
+    const env = { HOME: at('empty'), NODE_EXTRA_CA_CERTS: at('ca') };
+    const { stdout } = await run(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script, ...rows], {
+      env,
+    });
+    expect(stdout.trim().split('\n')).toEqual(['connects', 'fails', 'fails']);
+    await expect(ours('sslmode=verify-ca', {})).rejects.toThrow(/certificate/);
+  });
+
   // Older versions of libpq ignore HOME, and compare IP addresses differently.
   testWhere(postgres.major >= 15)('files in ~/.postgresql', async () => {
     const rows = matrix({ sslmode: ['prefer', 'require', 'verify-full'] });
