@@ -324,6 +324,7 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
       restUrl: new URL('/', restapi.apiUrl).href.replace(/\/$/, ''),
       checkIntervalSeconds: consul.serviceCheckIntervalSeconds,
       ...(consul.serviceMaxLagBytes === undefined ? {} : { maxLagBytes: consul.serviceMaxLagBytes }),
+      hasSlotsStatus: consul.serviceSlotsStatus === true,
       tlsSkipVerify: true,
       tlsServerName: consul.serviceCheckTlsServerName,
     },

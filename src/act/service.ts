@@ -24,13 +24,15 @@ export interface ServiceConfig extends Named {
   readonly checkIntervalSeconds: number;
   /** A standby is in service only while it streams and lags by at most this; absent = no such limit. */
   readonly maxLagBytes?: number;
+  /** The check `slots` of the database's service has the status of this member's slots, instead of always passing. */
+  readonly hasSlotsStatus?: boolean;
   readonly tlsSkipVerify: boolean;
   readonly tlsServerName: string | null;
 }
 
 /** Consul marks the check of `<scope>-slots` critical when the agent has not reported for this long. */
 const monitoringTtlSeconds = 60;
-/** The check of the database's service only carries text and must never expire, but Consul requires a TTL. */
+/** By default the check of the database's service only carries text and must never expire, but Consul requires a TTL. */
 const tenYearsSeconds = 10 * 365 * 24 * 3_600;
 
 const roleCheckId = (serviceId: string): string => `${serviceId}:role`;
@@ -52,7 +54,11 @@ export function serviceReporter(
   let registered: ServiceState | null = null;
   let hasFormerNames = false;
   const named = ({ id, name, formerName = name }: Named): Named => ({ id, name: hasFormerNames ? formerName : name });
-  const ownCheck = (check: CheckState): CheckState => (monitoring === null ? check : { ...check, status: 'passing' });
+  const ownCheck = (check: CheckState): CheckState => {
+    if (monitoring === null) return check;
+    const output = `Alert on the service ${named(monitoring).name}.\n${check.output}`;
+    return { ...check, status: ownStatus(service, check), output };
+  };
   const update = (id: string, { status, output }: CheckState, signal: AbortSignal): Promise<'updated' | 'unknown'> =>
     consul.updateTtlCheck(slotsCheckId(id), status, output, signal);
 
@@ -158,6 +164,12 @@ export async function withdrawMonitoring(
   await consul.updateTtlCheck(slotsCheckId(id), 'critical', output, signal);
 }
 
+/** Never the health of the cluster on the database's service: another member's problem must not take this one out of DNS. */
+function ownStatus({ monitoring, hasSlotsStatus }: ServiceConfig, check: CheckState): CheckState['status'] {
+  if (monitoring === null) return check.status;
+  return hasSlotsStatus === true ? (check.slotsStatus ?? check.status) : 'passing';
+}
+
 function slotsCheck(
   { id, name }: Pick<ServiceConfig, 'id' | 'name'>,
   ttlSeconds: number,
@@ -181,10 +193,8 @@ function serviceSpec(service: ServiceConfig, state: ServiceState): ServiceSpec {
     tlsServerName: service.tlsServerName,
     deregisterAfterSeconds: null,
   };
-  const slots =
-    service.monitoring === null
-      ? slotsCheck(service, monitoringTtlSeconds, state.slots.status)
-      : slotsCheck(service, tenYearsSeconds, 'passing');
+  const expires = service.monitoring === null || service.hasSlotsStatus === true;
+  const slots = slotsCheck(service, expires ? monitoringTtlSeconds : tenYearsSeconds, ownStatus(service, state.slots));
   // Patroni registers both names, and clients may use either.
   const aliases = state.tags.includes('primary') ? ['master'] : [];
   return {

@@ -15,6 +15,8 @@ export interface ServiceState {
 export interface CheckState {
   readonly status: 'passing' | 'warning' | 'critical';
   readonly output: string;
+  /** The status that this member's slots alone would give; absent = `status`. */
+  readonly slotsStatus?: CheckState['status'];
   /**
    * What the output is about, without figures that drift, such as sizes and positions. A change of these alone is not worth a write
    * to the catalog. Absent where nothing is reported to Consul.

@@ -47,7 +47,12 @@ export function wantedCheck(view: View, problems: readonly Problem[]): CheckStat
   // Without a leader a standby has no verdicts, which does not mean that it has no slots.
   const isSilentOnSlots = view.verdicts.length === 0 && assessment.outlook.leader === null;
   const output = isSilentOnSlots ? heading.join('\n') : checkStateOf(view.verdicts, heading).output;
-  return { status: checkStatus(view, problems), output: redact(output), gist: checkGist(view, problems) };
+  return {
+    status: checkStatus(view, problems),
+    slotsStatus: checkStatusOf(view.verdicts),
+    output: redact(output),
+    gist: checkGist(view, problems),
+  };
 }
 
 /** See `CheckState.gist`. */

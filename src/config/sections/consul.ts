@@ -29,6 +29,8 @@ export interface ConsulConfig extends ConsulEndpoint {
   readonly serviceCheckTlsServerName: string | null;
   /** Absent = a standby stays in service whatever its lag. */
   readonly serviceMaxLagBytes?: number;
+  /** The check `slots` of that service has a status; absent = it always passes. */
+  readonly serviceSlotsStatus?: true;
   /** slotkeeper's own (`ha: manage`): whether the leader key is released at once when an agent or a server dies. */
   readonly fastFailover: boolean;
 }
@@ -119,6 +121,10 @@ const declaration = object(
       optional(integer(0, 2 ** 48), null),
       { fallback: 'no limit' },
     ),
+    service_slots_status: setting(
+      "give the check `slots` of that service the status of this member's slots; a slot that is not ready then affects routing",
+      optional(bool, false),
+    ),
     fast_failover: setting(
       'release the leader key 2 s after the agent has died if its server accepts no writes, not at the lease end',
       optional(bool, true),
@@ -168,6 +174,7 @@ export const consulSection: Field<ConsulConfig> = transform(declaration, (read, 
     serviceCheckIntervalSeconds: read.service_check_interval,
     serviceCheckTlsServerName: read.service_check_tls_server_name,
     ...(read.service_max_lag === null ? {} : { serviceMaxLagBytes: read.service_max_lag }),
+    ...(read.service_slots_status ? { serviceSlotsStatus: true as const } : {}),
     fastFailover: read.fast_failover,
   };
 });

@@ -78,7 +78,20 @@ test.each(['warning', 'critical'] as const)('slots that are %s do not hide the d
   await untilCheckIs('demo-slots', status);
   await expect
     .poll(() => serviceChecks(server, 'demo'), waiting)
-    .toContainEqual(expect.objectContaining({ Output: lost.output }));
+    .toContainEqual(expect.objectContaining({ Output: `Alert on the service demo-slots.\n${lost.output}` }));
+  await untilRouted();
+});
+
+test("on request, the check of <scope> has the status of the member's slots, but not the cluster's", async () => {
+  const services = serviceReporter(consul, { ...service, hasSlotsStatus: true });
+  await services.register({ ...primary, slots: { ...lost, slotsStatus: 'passing' } }, never);
+  await untilCheckIs('demo-slots', 'critical');
+  await untilRouted();
+  await services.report({ ...lost, slotsStatus: 'critical' }, never);
+  await untilCheckIs('demo', 'critical');
+  expect(await passingInstances(server, 'demo', 'master')).toEqual([]);
+
+  await serviceReporter(consul, service).register(primary, never);
   await untilRouted();
 });
 
@@ -90,7 +103,9 @@ test('a new text reaches the catalog at once, and an unchanged one causes no wri
       ...(await serviceChecks(server, 'demo')),
     ];
     const texts = async () => (await checks()).filter(({ CheckID }) => CheckID.endsWith(':slots'));
-    await expect.poll(texts, waiting).toMatchObject([{ Output: output }, { Output: output }]);
+    await expect
+      .poll(texts, waiting)
+      .toMatchObject([{ Output: output }, { Output: `Alert on the service demo-slots.\n${output}` }]);
     return texts();
   };
   await services.register({ ...primary, slots: { status: 'passing', output: 'first' } }, never);

@@ -21,6 +21,7 @@ import { noTags } from '../../../src/domain/config.ts';
 import type { Roster } from '../../../src/domain/records.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
 import { plan } from '../../../src/plan/plan.ts';
+import { checkStatusOf } from '../../../src/domain/check.ts';
 import { wantedCheck } from '../../../src/plan/service-check.ts';
 import { outlookMetrics } from '../../../src/report/metrics/outlook-metrics.ts';
 import { sectionsOf } from '../../../src/report/page/page.ts';
@@ -110,6 +111,7 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
 
   const check = wantedCheck(turn.view, []);
   expect(check.status).toBe(health === 'ok' ? 'passing' : health);
+  expect(check.slotsStatus).toBe(checkStatusOf(turn.view.verdicts));
   expect(check.output).toContain(summary.outlook);
   expect(check.output).toContain(problem ?? '');
 
