@@ -7,7 +7,10 @@ import { useCluster } from '../support/cluster.ts';
 import { readyMembers } from '../support/patroni/beside.ts';
 import { commandFields, declaredSurface, restSurface, surfaceCluster } from '../support/surface.ts';
 
-/** What released versions offer. A release adds lines; none is ever removed. */
+/**
+ * What released versions offer. A release adds lines; none is ever removed. The meanings and defaults of settings are compared in
+ * `suites/upgrade/configurations.test.ts`.
+ */
 const released = readFileSync(new URL('released-surface.txt', import.meta.url), 'utf8')
   .trim()
   .split('\n');
@@ -17,13 +20,13 @@ const removed = (kinds: readonly string[], present: readonly string[]): readonly
   kinds.flatMap(ofKind).filter((line) => !present.includes(line));
 const waiting = { timeout: 60_000, interval: 1_000 };
 
-test('no released command, option, setting, exit status or event code is removed', async () => {
+test('no released command, option, default of an option, setting, exit status or event code is removed', async () => {
   const present = [
     ...(await declaredSurface(slotkeeperScript())),
     ...Object.entries(exitCodes).map(([name, status]) => `exit ${name} ${status}`),
     ...eventKinds.map((kind) => `event ${kind}`),
   ];
-  expect(removed(['command', 'option', 'setting', 'exit', 'event'], present)).toEqual([]);
+  expect(removed(['command', 'option', 'default', 'setting', 'exit', 'event'], present)).toEqual([]);
 });
 
 describe('on a running cluster', () => {

@@ -17,7 +17,7 @@ export const surfaceCluster: ClusterOptions = {
   dynamicConfig: { slots: { orders: { type: 'logical', database: 'postgres', plugin: 'pgoutput' } } },
 };
 
-/** The commands of `program`, their options, and its settings. */
+/** The commands of `program`, their options with their defaults, and its settings. */
 export async function declaredSurface(program: string): Promise<readonly string[]> {
   const output = (...words: readonly string[]): Promise<string> => run(process.execPath, [program, ...words]);
   const lines: string[] = [];
@@ -26,6 +26,10 @@ export async function declaredSurface(program: string): Promise<readonly string[
     const [help = ''] = (await output(command, '--help')).split('\nExamples:');
     for (const [names] of help.matchAll(/(?<=^ {2,6})--?\w[\w-]*(?:, --?[\w-]+)*/gm))
       lines.push(...names.split(', ').map((name) => `option ${command} ${name}`));
+    for (const entry of help.split(/^ {2,6}(?=--?\w)/m).slice(1)) {
+      const fallback = /\[default:\s+(\[\]|[^\]]*)\]/.exec(entry)?.[1]?.replaceAll(/\s+/g, ' ');
+      if (fallback !== undefined) lines.push(`default ${command} ${/--[\w-]+/.exec(entry)?.[0] ?? ''} ${fallback}`);
+    }
   }
   const settings = JSON.parse(await output('settings', '--json')) as readonly { place: string; name: string }[];
   return [...lines, ...settings.map(({ place, name }) => `setting ${place} ${name}`)];
