@@ -24,6 +24,7 @@ import {
 import { namesCluster, readDocument } from './document.ts';
 import { namespace, scopeName, segment } from './names.ts';
 import { besidePatroni, bootstrapNote, patroniHints, type PatroniHints } from './patroni-file.ts';
+import { withExcuses } from './releases/excuses.ts';
 import { bootstrapSection, type BootstrapConfig } from './sections/bootstrap.ts';
 import { consulSection, type ConsulConfig } from './sections/consul.ts';
 import { ctlSection, peerAccess, type RestAccess } from './sections/ctl.ts';
@@ -109,7 +110,7 @@ type AgentFile = Omit<AgentConfig, 'unused' | 'notes'>;
 type Sections = Omit<AgentFile, 'patroni'>;
 
 /** Reads a file in the way that its `ha` requires. */
-const agentFile: Field<AgentFile> = (file, place) => {
+const fileInMode: Field<AgentFile> = (file, place) => {
   const asked = isMap(file) ? ownValue(file, 'ha') : null;
   const mode = ha(asked, child(place, 'ha'));
   const read = asked === 'manage' ? managedFile(file, place) : observedFile(file, place);
@@ -193,6 +194,9 @@ export const managedFileSettings: About = {
     watchdog: watchdogSection,
   },
 };
+
+/** An agent's whole file. */
+export const agentFile: Field<AgentFile> = withExcuses(fileInMode, [fileSettings, managedFileSettings]);
 
 /** The file of an agent that only observes. */
 const observedFile: Field<Sections> = (file, place) => {

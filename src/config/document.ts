@@ -2,7 +2,14 @@ import { printable } from '../base/printable.ts';
 import { patchConfigDocument } from '../domain/config-document.ts';
 import { excessOf } from '../domain/config-limits.ts';
 import type { Problem } from '../domain/problem.ts';
-import { overlay, overlayEnvironment, unusedVariables, type Environment, type GivenSetting } from './environment.ts';
+import {
+  overlay,
+  overlayEnvironment,
+  unusedVariables,
+  type Environment,
+  type GivenSetting,
+  type Overlaid,
+} from './environment.ts';
 import { isMap, valueAt, wrong, type Field, type Finding, type Place } from './field.ts';
 import { inCurrentForm } from './older-forms.ts';
 import { cappedNames, isMistake, pathText, problemsOf } from './problems.ts';
@@ -18,10 +25,13 @@ export interface Decoded<T> {
   readonly notes: readonly string[];
   /** The settings and environment variables that have no effect. */
   readonly unused: readonly string[];
+  readonly findings: readonly Finding[];
 }
 
 /** A configuration that could be read as YAML. */
-export interface ConfigDocument {
+export interface ConfigDocument extends Overlaid {
+  /** The settings without those of the environment and the command line. */
+  readonly written: Readonly<Record<string, unknown>>;
   /** Neither the file nor the other sources set anything. */
   readonly isEmpty: boolean;
   readonly decode: <T>(declaration: Field<T>) => Decoded<T>;
@@ -100,6 +110,9 @@ function documentOf(
     return origin === null ? pathText(path) : `${pathText(path)} (${origin})`;
   };
   return {
+    value,
+    sources,
+    written: file,
     isEmpty: Object.keys(value).length === 0,
     decode: (declaration) => {
       const findings: Finding[] = [];
@@ -111,6 +124,7 @@ function documentOf(
       const warnings = listed(findings.filter(({ kind }) => kind !== 'unused'));
       return {
         read,
+        findings,
         problems: listed(findings.filter(isMistake)),
         notes: [...parts.flatMap((part) => part.warnings), ...warnings].map(({ what }) => what),
         unused: cappedNames([

@@ -38,11 +38,13 @@ import { catalogName, failoverSlots } from './failover-slots.ts';
 import { hasOnlySlots, invalidSlotNames, slotEntryOf, withLastGoodSlots } from './invalid-slots.ts';
 import { issuesOf } from './issues.ts';
 import { leadSettings } from './lead.ts';
-import { misplacedFinding, misplacedKeys, withMisplacedValues } from './misplaced-keys.ts';
+import { misplacedFinding, misplacedKeys, withMisplacedValues, type MisplacedKey } from './misplaced-keys.ts';
 import { reportUnknownKeys, withLastGoodValues } from './misspelled-keys.ts';
 import { reservedSlotName } from './names.ts';
 import { pathText, problemsOf, type Wording } from './problems.ts';
 import { readPublications } from './publications.ts';
+import { excusedInCluster } from './releases/excuses.ts';
+import { withEarlierValues } from './releases/later-checks.ts';
 import { readTimes, timeSettings } from './times.ts';
 import { reportFalseStrings } from './truthy-switches.ts';
 
@@ -56,17 +58,15 @@ export type Reader = Ha | null;
 /** Ends the text of such a warning. */
 export const onlyForLeading = ' (with ha: manage)';
 
-/**
- * Reads the value of the key `config`, or the text of `patroni.dynamic.json`: Patroni's dynamic configuration as JSON,
- * with slotkeeper's own parts. All mistakes are listed. A near miss of a known key is an error, unless the valid
- * text `lastGood` is given: then the intended key keeps its value from there. Other unknown keys are warnings. An invalid slot
- * entry is an error that leaves the other settings usable.
- */
-export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood?: string): DecodedConfig {
-  const read = readConfigDocument(raw);
-  if ('error' in read) return wholly(read);
-  const { document } = read;
+interface Examined {
+  readonly config: DynamicConfig | typeof wrong;
+  readonly findings: readonly Finding[];
+  /** What was found in the settings for leading, by a reader that does not know whether they are used. */
+  readonly advice: readonly Finding[];
+  readonly misplaced: readonly MisplacedKey[];
+}
 
+function examine(document: ConfigDocument, reader: Reader): Examined {
   const findings: Finding[] = [];
   const place: Place = { path: [], secret: false, report: (finding) => findings.push(finding) };
   const advice: Finding[] = [];
@@ -83,6 +83,34 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
   reportFalseStrings(document, place);
   const misplaced = misplacedKeys(document, settingPaths(reader), ['slots', ...olderSlotKeys]);
   for (const key of misplaced) place.report(misplacedFinding(key));
+  return { config, findings, advice, misplaced };
+}
+
+/** Everything that is wrong in a cluster configuration, or has no effect. */
+export function findingsIn(document: ConfigDocument, reader: Reader): readonly Finding[] {
+  return examine(document, reader).findings;
+}
+
+/**
+ * Reads the value of the key `config`, or the text of `patroni.dynamic.json`: Patroni's dynamic configuration as JSON,
+ * with slotkeeper's own parts. All mistakes are listed. Those that an earlier release did not notice are mostly warnings
+ * (`releases/excuses.ts`). If the valid text `lastGood` is given, such a setting keeps its value from there, and so does one whose key is
+ * misspelled. An invalid slot entry is an error that leaves the other settings usable.
+ */
+export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood?: string): DecodedConfig {
+  const read = readConfigDocument(raw);
+  if ('error' in read) return wholly(read);
+  const { document } = read;
+
+  const { config, misplaced, ...found } = examine(document, reader);
+  const { findings, invalid } = excusedInCluster(
+    document,
+    found.findings,
+    reader === 'manage' ? reader : 'observe',
+    lastGood,
+  );
+  const { advice } = found;
+  const excused = [...invalid, ...excusedInCluster(document, advice, 'manage').invalid];
   const warnings = problemsOf(advice, wording).map((problem): Problem => ({
     ...problem,
     severity: 'warning',
@@ -92,11 +120,16 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
   const report = problems.length === 0 ? { problems } : { problems, issues: issuesOf(findings) };
   const misspelled = findings.filter(({ kind }) => kind === 'unknown_key');
   const invalidSlots = invalidSlotNames(findings);
-  if (misspelled.length + misplaced.length + invalidSlots.size > 0 && lastGood !== undefined) {
+  if (misspelled.length + misplaced.length + invalidSlots.size + excused.length > 0 && lastGood !== undefined) {
     const earlier = parseConfigDocument(lastGood);
     const corrected = withMisplacedValues(withLastGoodValues(document, earlier, findings), earlier, misplaced);
-    return { ...decodeCorrected(corrected, earlier, reader), ...report };
+    return { ...decodeCorrected(withEarlierValues(corrected, excused, earlier), earlier, reader), ...report };
   }
+  if (excused.length > 0)
+    return {
+      config: decodeDynamicConfig(JSON.stringify(withEarlierValues(document, excused)), reader).config,
+      ...report,
+    };
   if (config === wrong || misspelled.some((it) => slotEntryOf(it) === null) || affectsOthers(document, invalidSlots))
     return { config: null, ...report };
   const slots = new Map([...config.slots].filter(([name]) => !invalidSlots.has(name)));

@@ -85,7 +85,7 @@ const consulVariables: readonly Variable[] = [
 const roleVariable = /^PATRONI_(.+)_PASSWORD$/;
 
 const otherStores: readonly string[] = ['etcd', 'etcd3', 'zookeeper', 'exhibitor', 'raft', 'kubernetes'];
-const foreignVariable = new RegExp(`^PATRONI_(${[...otherStores, 'citus'].join('|').toUpperCase()})_.`);
+export const foreignVariable = new RegExp(`^PATRONI_(${[...otherStores, 'citus'].join('|').toUpperCase()})_.`);
 
 /** The variable for a setting of the file; null = there is none. */
 export function variableOf(path: readonly string[]): string | null {

@@ -22,6 +22,7 @@ import {
 } from '../field.ts';
 import { defaultPattern, logFields, parsePattern, type LogPattern } from '../log-pattern.ts';
 import { filePath } from '../names.ts';
+import { tolerant } from '../tolerance.ts';
 import { readYaml } from '../yaml-document.ts';
 
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal';
@@ -87,7 +88,7 @@ const format: Field<string | readonly JsonField[]> = (value, place) => {
   const isList = typeof value === 'string' && !value.includes('%') && /[[,:]/.test(value);
   const document = isList ? readYaml(value.includes('[') ? value : `[${value}]`) : { value };
   if ('problems' in document || !Array.isArray(document.value)) return text('a string or a list')(value, place);
-  const fields = list(jsonField, 'a list of fields')(document.value, place);
+  const fields = tolerant(list(jsonField, 'a list of fields'), () => [])(document.value, place);
   return fields === wrong ? wrong : fields.flat();
 };
 
@@ -167,6 +168,8 @@ function layoutOf(
     unused(given, place);
     return { format: 'plain' };
   }
-  const read = pattern(given, place);
-  return read === wrong ? wrong : { format: 'plain', pattern: read };
+  // Release 0.1.0 ignored every pattern.
+  const read = tolerant<LogPattern | 'plain'>(pattern, () => (given.includes('%') ? 'plain' : undefined))(given, place);
+  if (read === wrong) return wrong;
+  return read === 'plain' ? { format: 'plain' } : { format: 'plain', pattern: read };
 }

@@ -77,17 +77,24 @@ describe('commands in the cluster configuration', () => {
     expect(commands({}, postgresql).replicaMethods).toMatchObject([{ options: [{ name: 'verbose' }] }]);
   });
 
+  test.each([{ pre_promote: 'fence "HUSH' }, { pre_promote: ['HUSH'] }, { pre_promot: 'HUSH' }])(
+    '%j is an error, not an absent command',
+    (postgresql) => {
+      const { config, problems } = decode({ postgresql });
+      expect(config).toBeNull();
+      expect(problems).toHaveLength(1);
+      expect(JSON.stringify(problems)).not.toContain('HUSH');
+    },
+  );
+
   test.each([
-    { pre_promote: 'fence "HUSH' },
-    { pre_promote: ['HUSH'] },
-    { pre_promot: 'HUSH' },
     { callbacks: { on_strat: 'HUSH' } },
     { create_replica_methods: 'HUSH' },
     { create_replica_methods: ['backup'], backup: { command: ['HUSH'] } },
-  ])('%j is an error, not an absent command', (postgresql) => {
+  ])('%j is a warning, because release 0.1.0 accepted it', (postgresql) => {
     const { config, problems } = decode({ postgresql });
-    expect(config).toBeNull();
-    expect(problems).toHaveLength(1);
+    expect(config).not.toBeNull();
+    expect(problems).toMatchObject([{ severity: 'warning' }]);
     expect(JSON.stringify(problems)).not.toContain('HUSH');
   });
 });

@@ -75,7 +75,7 @@ describe('settings by role', () => {
     expect(wantedServerPlan(managed('beta'), config!).parameters['max_connections']).toBe('100');
   });
 
-  test.each([{ pg_hba_replica: 'HUSH' }, { pg_hba_replika: ['HUSH'] }, { parameters_primary: { a: 'HUSH\n' } }])(
+  test.each([{ pg_hba_replica: 'HUSH' }, { pg_hba_replika: ['HUSH'] }])(
     'refuses %j without showing the value',
     (postgresql) => {
       const decoded = decodeDynamicConfig(JSON.stringify({ postgresql }), 'manage');

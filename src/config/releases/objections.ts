@@ -1,0 +1,62 @@
+import { isAbsent, isMap, ownValue, type Finding } from '../field.ts';
+import { ignoredPart, treatmentOf, type Path, type Release, type ReleaseMode, type SettingsPlace } from './release.ts';
+import { formOf } from './value-form.ts';
+
+/** A setting that an earlier release does not take as this one does. */
+export interface Objection {
+  readonly path: Path;
+  /**
+   * `unknown`, `value`, `incomplete`: the release refuses the whole configuration, because of the key, its value, or a key that is
+   * missing beside it. `invalid`: it checks a setting whose error this release tolerates. `ignored`: the setting has no effect.
+   */
+  readonly kind: 'unknown' | 'value' | 'incomplete' | 'invalid' | 'ignored';
+  /** Of `incomplete`: the missing key. */
+  readonly needs?: string;
+}
+
+export interface Judged {
+  readonly place: SettingsPlace;
+  readonly mode: ReleaseMode;
+  readonly document: unknown;
+  /** What this release has found in the document. */
+  readonly findings: readonly Finding[];
+  /** Whether this release uses the setting. In the path, `*` is a slot's name. */
+  readonly isUsed: (name: Path) => boolean;
+}
+
+/** Everything in a configuration that `release` refuses or ignores. */
+export function objectionsOf(
+  release: Release,
+  { place, mode, document, findings, isUsed }: Judged,
+): readonly Objection[] {
+  const visit = (section: unknown, at: Path, within: SettingsPlace, sectionName: Path): readonly Objection[] =>
+    Object.entries(isMap(section) ? section : {}).flatMap(([key, value]): readonly Objection[] => {
+      const path = [...at, key];
+      if (within === 'file' && mode === 'manage' && path.join('.') === 'bootstrap.dcs' && isMap(value))
+        return visit(value, path, 'cluster', []);
+      const { name, accepts, isSection } = treatmentOf(release.settings[within][mode], sectionName, key);
+      if (accepts === null)
+        return within === place && !isAbsent(value) && isUsed([...sectionName, key]) ? [{ path, kind: 'ignored' }] : [];
+      if (accepts.size === 0 || accepts.has('')) return [{ path, kind: within === place ? 'unknown' : 'invalid' }];
+      if (isAbsent(value)) return [];
+      if (isSection && isMap(value)) return visit(value, path, within, name);
+      const forms = ['any', formOf(value)];
+      if (typeof value === 'string') forms.push(`=${accepts.has('case') ? value.toLowerCase() : value}`);
+      if (forms.some((form) => accepts.has(form))) return [];
+      const needs = [...accepts].map((word) => word.split('+')).find(([form = '']) => forms.includes(form))?.[1];
+      if (needs === undefined) return [{ path, kind: 'value' }];
+      return isMap(section) && !isAbsent(ownValue(section, needs)) ? [] : [{ path, kind: 'incomplete', needs }];
+    });
+  const objections = visit(document, [], place, []);
+  const named = new Set(objections.filter(({ kind }) => kind !== 'ignored').map(({ path }) => JSON.stringify(path)));
+  const isNamed = (path: Path): boolean => path.some((_, at) => named.has(JSON.stringify(path.slice(0, at + 1))));
+  // A value can be of the right form and still invalid, and older forms of a file have their settings in other places.
+  const tolerated = findings.filter(
+    ({ kind, path }) =>
+      kind !== 'unused' &&
+      kind !== 'adjusted' &&
+      !isNamed(path) &&
+      ((place === 'file' && kind === 'unknown_key') || ignoredPart(release, place, mode, path) === null),
+  );
+  return [...objections, ...tolerated.map(({ path }): Objection => ({ path, kind: 'invalid' }))];
+}
