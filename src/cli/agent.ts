@@ -24,11 +24,17 @@ const reviewEveryMs = 1_000;
 
 /** `slotkeeper agent`: runs until it is told to stop. */
 export async function agent(
-  options: AgentFileOptions & { readonly replace?: boolean },
+  options: AgentFileOptions & { readonly replace?: boolean; readonly validateConfig?: boolean },
   terminal: Terminal,
 ): Promise<ExitCode> {
   const hadFile = existsSync(options.configFile);
   let given = await configAsGiven(options, terminal);
+  if (options.validateConfig === true) {
+    await (await import('./config/start-files.ts')).checkStartFiles(given);
+    for (const note of given.notes) terminal.err(`warning: ${note}`);
+    terminal.out(`${options.configFile} is valid`);
+    return exitCodes.ok;
+  }
   const replaces = options.replace === true;
   if (replaces && given.ha !== 'manage')
     throw new UsageError('--replace needs ha: manage; in the other modes, stop the agent and start the new one');

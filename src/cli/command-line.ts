@@ -48,9 +48,14 @@ export async function runCommandLine(
             default: false,
             describe: 'Take over from the running agent once this one has loaded (ha: manage)',
           })
+          .option('validate-config', {
+            type: 'boolean',
+            default: false,
+            describe: "Only check the agent's file and the certificates that a start needs",
+          })
           .example('$0 agent', 'The file uses the setting names of patroni.yml'),
-      run(async ({ config, ha, replace }) =>
-        (await import('./agent.ts')).agent({ ...(await fileOptions(config, ha)), replace }, terminal),
+      run(async ({ config, ha, replace, validateConfig }) =>
+        (await import('./agent.ts')).agent({ ...(await fileOptions(config, ha)), replace, validateConfig }, terminal),
       ),
     )
     .command(
@@ -124,10 +129,20 @@ export async function runCommandLine(
     .command(
       'doctor [config]',
       'Check the prerequisites of every member, and show how to fix each problem',
-      (y) => jsonOption(configArgument(y)).example('$0 doctor', 'Exits with status 1 if there are errors'),
-      run(async ({ config, ha, json }) =>
-        (await import('./doctor/doctor.ts')).doctor({ ...(await fileOptions(config, ha)), json }, terminal),
-      ),
+      (y) =>
+        jsonOption(configArgument(y))
+          .option('downgrade-to', {
+            type: 'string',
+            requiresArg: true,
+            describe: 'Instead, list what must be changed before a downgrade to this release',
+          })
+          .example('$0 doctor', 'Exits with status 1 if there are errors'),
+      run(async ({ config, ha, json, downgradeTo: target }) => {
+        const options = { ...(await fileOptions(config, ha)), json };
+        return target === undefined
+          ? (await import('./doctor/doctor.ts')).doctor(options, terminal)
+          : (await import('./doctor/downgrade/downgrade.ts')).checkDowngrade({ ...options, target }, terminal);
+      }),
     )
     .command(
       'ready [config]',

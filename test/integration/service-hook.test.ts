@@ -1,9 +1,11 @@
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { slotkeeperScript } from '../sandbox/cluster.ts';
 
 const execute = promisify(execFile);
 const mountIsAllowed = await execute('unshare', ['--mount', 'true']).then(
@@ -11,12 +13,19 @@ const mountIsAllowed = await execute('unshare', ['--mount', 'true']).then(
   () => false,
 );
 
-/** What the package's hook prints after an upgrade to `program`. Its `systemctl` only prints its arguments. */
-async function upgradeTo(program: string): Promise<string> {
+/** The scope comes from the running agent's environment. */
+const validFile = 'name: alpha\nconsul: {}\npostgresql: {data_dir: /srv/data}\n';
+
+/**
+ * What the package's hook prints after an upgrade to `program`, while an agent runs with the text `file`. Its `systemctl` only
+ * names that process, or prints its arguments.
+ */
+async function upgradeTo(program: string, file = validFile): Promise<string> {
   const home = await mkdtemp(join(tmpdir(), 'slotkeeper-hook-'));
   onTestFinished(() => rm(home, { recursive: true }));
   const hook = join(home, 'service-hook');
-  await copyFile(join(import.meta.dirname, '../../scripts/package/service-hook'), hook);
+  for (const name of ['service-hook', 'validate-running.js'])
+    await copyFile(join(import.meta.dirname, '../../scripts/package', name), join(home, name));
   await symlink(process.execPath, join(home, 'node'));
   await mkdir(join(home, 'dist'));
   await writeFile(join(home, 'package.json'), '{"type": "module"}');
@@ -24,7 +33,16 @@ async function upgradeTo(program: string): Promise<string> {
     join(home, 'dist', 'bundle.js'),
     `export const loadBundle = () => ({ loadAgent: () => ${program} });`,
   );
-  await writeFile(join(home, 'systemctl'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
+  const bin = join(home, 'dist', 'bin.js');
+  await writeFile(bin, 'console.log("running"); process.stdin.resume();');
+  await writeFile(join(home, 'own.yml'), file);
+  const running = spawn(process.execPath, [bin, 'agent', 'own.yml'], { cwd: home, env: { PATRONI_SCOPE: 'shop' } });
+  onTestFinished(() => void running.kill());
+  await once(running.stdout, 'data');
+  await rm(bin);
+  await symlink(slotkeeperScript(), bin);
+  const systemctl = `#!/bin/sh\nif [ "$1" = show ]; then echo ${running.pid}; else echo "$@"; fi\n`;
+  await writeFile(join(home, 'systemctl'), systemctl, { mode: 0o755 });
   const script = 'mount -t tmpfs run /run && mkdir -p /run/systemd/system && sh "$0" upgraded 2>&1; true';
   const env = { PATH: `${home}:${process.env['PATH'] ?? ''}` };
   return (await execute('unshare', ['--mount', 'sh', '-c', script, hook], { env })).stdout;
@@ -35,4 +53,15 @@ test.runIf(mountIsAllowed)('an upgrade replaces the running agent only once the 
   const broken = await upgradeTo('import("./missing.js")');
   expect(broken).toContain('the running agent was not replaced');
   expect(broken).not.toContain('SIGUSR2');
+});
+
+test.runIf(mountIsAllowed).each([
+  [`${validFile}tags: 7`, 'tags (line 4)'],
+  [validFile.replace('{}', '{scheme: https, cacert: absent.crt}'), 'absent.crt'],
+  [`${validFile}restapi: {certfile: absent.pem}`, 'absent.pem'],
+])('an upgrade leaves the running agent alone if the new one would not start with %j', async (file, named) => {
+  const printed = await upgradeTo('null', file);
+  expect(printed).toContain(named);
+  expect(printed).toContain('the running agent was not replaced');
+  expect(printed).not.toContain('SIGUSR2');
 });

@@ -53,10 +53,7 @@ export async function doctor(
   const explained = findings.filter(({ state, subject }) => state !== 'ok' && entryOf(subject) !== null);
   if (options.json) {
     const said = findings.map((finding) => ({
-      ...finding,
-      // Scripts run a fix that is a single command, and a shell would take backticks for a substitution.
-      fix: onlyCommandIn(finding.fix ?? '') ?? finding.fix,
-      advice: finding.fix,
+      ...withCommand(finding),
       runbook: explained.includes(finding) ? `${runbookAt(config.restapi.apiUrl)}#${finding.subject}` : null,
     }));
     terminal.out(toJson({ scope, health, findings: said, skipped, takeover: takeover?.differences ?? null }));
@@ -69,6 +66,11 @@ export async function doctor(
     if (explained[0] !== undefined) terminal.out(`For details: slotkeeper explain ${explained[0].subject}`);
   }
   return findings.some(({ state }) => state === 'error') ? exitCodes.failure : exitCodes.ok;
+}
+
+/** For JSON. Scripts run a fix that is a single command, and a shell would take backticks for a substitution. */
+export function withCommand(finding: Finding): Finding & { readonly advice: string | null } {
+  return { ...finding, fix: onlyCommandIn(finding.fix ?? '') ?? finding.fix, advice: finding.fix };
 }
 
 /** All findings of `doctor` on a member with this configuration. */

@@ -8,6 +8,7 @@ import { completePostgres } from '../../support/majors.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
 import { rowsThrough } from '../../support/rows-through.ts';
 import { agentOf } from './agent-of.ts';
+import { downgradeCheck } from './downgrade-check.ts';
 
 /** The version that people have: a commit. */
 const from = process.env['SLOTKEEPER_UPGRADE_FROM'] ?? 'a3254266';
@@ -106,6 +107,17 @@ describe(`from ${from} to this version, one host after the other`, { timeout: 6 
     expect(await untilWhole(cluster())).toBe(leader);
     await untilLeaseIs('extended');
     await untilAllIsWell();
+  });
+
+  test('doctor names a setting that an older version would refuse, and its fix removes it', async () => {
+    const member = cluster().member(await untilWhole(cluster()));
+    await slotkeeper(member, 'edit-config', '--force', '--set', 'failover_slots.removal_grace=600');
+    await expect(downgradeCheck(member, '0.1.0')).rejects.toMatchObject({
+      output: expect.stringContaining('slotkeeper edit-config --set failover_slots.removal_grace=null') as string,
+    });
+    await slotkeeper(member, 'edit-config', '--force', '--set', 'failover_slots.removal_grace=null');
+    for (const version of ['0.1.0', '0.2.0'])
+      expect(await downgradeCheck(member, version)).toContain(`can be downgraded to ${version}`);
   });
 
   test('back to the older version, with a switchover between the two', async () => {

@@ -2,6 +2,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { slotsOn, timeoutMs, untilLeads, untilReady } from '../../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../../support/cluster.ts';
 import { slotNames } from '../../support/many-slots.ts';
+import { downgradeCheck } from './downgrade-check.ts';
 import { agentOf } from './agent-of.ts';
 
 const names = slotNames(101);
@@ -68,6 +69,9 @@ describe('status with more than 100 slots, in the default mode', { timeout: 4 * 
     await replaceAgent('beta');
     await expect.poll(format, waiting).toBe(2);
     await untilCopiesFollow();
+    const check = await downgradeCheck(cluster().member('beta'), '0.2.0');
+    expect(check).toContain('status has format version 2, which 0.2.0 does not read');
+    expect(check).toContain('beta can be downgraded to 0.2.0');
 
     await replaceAgent('beta', older);
     await expect.poll(format, waiting).toBe(1);

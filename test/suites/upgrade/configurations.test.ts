@@ -1,0 +1,151 @@
+// Today's configuration readers against those of every release. No server is started.
+
+import { beforeAll, describe, expect, test } from 'vitest';
+import { clusterSettingFindings, fileSettingFindings } from '../../../src/cli/doctor/downgrade/settings.ts';
+import { decodeAgentConfig } from '../../../src/config/agent.ts';
+import { decodeDynamicConfig, onlyForLeading } from '../../../src/config/dynamic.ts';
+import { isMap } from '../../../src/config/field.ts';
+import { releases as recorded } from '../../../src/config/releases/recorded.ts';
+import type { Release } from '../../../src/config/releases/release.ts';
+import { storedFiles } from '../../../src/domain/stored-files.ts';
+import { extent } from '../../support/extent.ts';
+import { recordedConfigurations } from '../../support/released/configurations.ts';
+import {
+  isAccepted,
+  readersOf,
+  readWith,
+  withCheckout,
+  type Input,
+  type Readers,
+  type Reading,
+} from '../../support/released/readers.ts';
+import { recordingOf, releases } from '../../support/released/recording.ts';
+import { factsOf } from '../../support/released/release-facts.ts';
+import { variants } from '../../support/released/variants.ts';
+
+/** Reads each input once. */
+function remembering(readers: Readers): (input: Input) => Reading {
+  const readings = new Map<Input, Reading>();
+  return (input) => readings.get(input) ?? readings.set(input, readWith(readers, input)).get(input)!;
+}
+
+const today = remembering({ decodeAgentConfig, decodeDynamicConfig });
+const readers = new Map<string, (input: Input) => Reading>();
+const samples = recordedConfigurations();
+/** All of them take minutes. The step is a prime, so that each setting gets other values. */
+const fuzzed = [...variants(extent === 'long' ? 1 : 29)];
+const inputs = [...samples, ...fuzzed.map(({ input }) => input)];
+
+beforeAll(async () => {
+  for (const commit of releases) readers.set(commit, remembering(await readersOf(commit)));
+});
+
+const label = (input: Input): string =>
+  input.place === 'file' ? `${input.text} ${JSON.stringify(input.env)}` : `${input.ha ?? 'command'} ${input.text}`;
+
+/** The reading of the newest release that accepts the input. */
+function releasedReading(input: Input): Reading | undefined {
+  return [...readers.values()].findLast((read) => isAccepted(read(input)))?.(input);
+}
+
+/** Every value in a decoded configuration, by its path. */
+function fieldsOf(value: unknown, path = ''): readonly (readonly [string, string])[] {
+  const plain: unknown = value instanceof Map ? Object.fromEntries(value) : value instanceof Set ? [...value] : value;
+  if (!isMap(plain)) return plain === undefined ? [] : [[path, JSON.stringify(plain)]];
+  return Object.entries(plain).flatMap(([key, inner]) => fieldsOf(inner, `${path}.${key}`));
+}
+
+/** Messages, and the one intended change: without a limit, a standby can keep more than 10 connections. */
+function mayDiffer(path: string, released: string, now: string | undefined): boolean {
+  return (
+    ['.unused', '.notes'].includes(path) ||
+    (path === '.postgresql.connectionLimit' && released === '10' && now === 'null')
+  );
+}
+
+/** Settings for which the default is unsafe, if their key is misspelled or their value is invalid. See `releases/excuses.ts`. */
+const staysRefused = {
+  file: /^(consul\.(ssl|http_auth|enterprise_namespace|partition|capath|tls_server_name)|postgresql\.(authentication|superuser)\..*|postgresql\.pg_hba_\w+)$/,
+  cluster: /^(synchronus_mode|postgresql\.(pg_hba_\w+|pre_promote)|.*slots\.orders\.publications)$/,
+};
+const promised = fuzzed.flatMap(({ path, input }) => (staysRefused[input.place].test(path.join('.')) ? [] : [input]));
+
+describe('what a release accepts', () => {
+  test('is accepted, for every configuration of its tests, samples and manual', () => {
+    expect(samples.length).toBeGreaterThan(300);
+    const refused = samples.filter((input) => !isAccepted(today(input)));
+    expect(refused.map(label)).toEqual([]);
+  });
+
+  test('is accepted, for any value of any setting and for stray keys', () => {
+    const refused = promised.filter((input) => !isAccepted(today(input)) && releasedReading(input) !== undefined);
+    expect(refused.map(label)).toEqual([]);
+  });
+
+  // Where releases disagree, only one can be followed. docs/formats.md lists those differences.
+  test('has the meaning and the defaults of the newest release that accepts it', () => {
+    let compared = 0;
+    const changed = [...samples, ...promised].flatMap((input) => {
+      const reading = today(input);
+      const { config: released, problems = [] } = (isAccepted(reading) ? releasedReading(input) : undefined) ?? {};
+      // A command that has found an error in the settings for leading does not know any of them.
+      if (released == null || problems.some(({ what }) => what.endsWith(onlyForLeading))) return [];
+      compared += 1;
+      const now = new Map(fieldsOf(reading.config));
+      return fieldsOf(released)
+        .filter(([path, value]) => now.get(path) !== value && !mayDiffer(path, value, now.get(path)))
+        .map(([path, value]) => `${path}: ${value} -> ${now.get(path) ?? 'absent'} in ${label(input)}`);
+    });
+    expect(changed).toEqual([]);
+    expect(compared).toBeGreaterThan(1_000);
+  });
+});
+
+function errorsBeforeDowngrade(release: Release, input: Input): readonly string[] {
+  const findings =
+    input.place === 'file'
+      ? fileSettingFindings(release, {
+          member: 'alpha',
+          sources: [{ name: null, text: input.text }],
+          env: input.env,
+          given: [],
+        })
+      : clusterSettingFindings(release, input.ha === 'manage' ? 'manage' : 'observe', input.text);
+  return findings.filter(({ state }) => state === 'error').map(({ found }) => found);
+}
+
+test('every release is recorded', () => {
+  expect(recorded.map(({ commit }) => commit)).toEqual(releases);
+});
+
+describe.each(recorded)('the record of $version ($commit)', (release) => {
+  test('has the facts that its code gives', async () => {
+    expect(release).toMatchObject(await withCheckout(release.commit, factsOf));
+  });
+
+  test('knows the files that the release was seen to write', () => {
+    const written = Object.keys(recordingOf(release.commit).files).map((path) => path.replace(/^.*\/|^data(?=\.)/, ''));
+    const known = Object.entries(storedFiles).filter(([key]) => release.files.split(' ').includes(key));
+    expect(known.map(([, { name }]) => name)).toEqual(expect.arrayContaining(written));
+  });
+});
+
+/** `doctor` takes a version for its last build. */
+const targets = new Map(recorded.map((release) => [release.version, release]));
+
+describe.each([...targets.values()])('the record of $version', (release) => {
+  test('lets doctor report an error whenever the release refuses a configuration, and claim no other refusal', () => {
+    const counts = { refused: 0, accepted: 0 };
+    const wrong = inputs.flatMap((input) => {
+      if (!isAccepted(today(input))) return [];
+      const reading = readers.get(release.commit)!(input);
+      const errors = errorsBeforeDowngrade(release, input);
+      counts[isAccepted(reading) ? 'accepted' : 'refused'] += 1;
+      if (!isAccepted(reading))
+        return errors.length > 0 ? [] : [`missed ${reading.problems?.[0]?.what ?? ''} in ${label(input)}`];
+      return errors.filter((found) => /\brefuses\b/.test(found)).map((found) => `claimed ${found} in ${label(input)}`);
+    });
+    expect(wrong).toEqual([]);
+    expect(Math.min(counts.refused, counts.accepted)).toBeGreaterThan(50);
+  });
+});
