@@ -36,7 +36,7 @@ async function inputsOfTests(folder: string, files: readonly string[]): Promise<
     const source = await readFile(join(folder, name), 'utf8');
     if (!/decode(Agent|Dynamic)Config/.test(source)) continue;
     // Properties would add random inputs.
-    await writeFile(join(folder, name), source.replaceAll('fc.assert(', '(() => undefined)('));
+    await writeFile(join(folder, name), source.replaceAll(/\bfc\.assert\(/g, '(() => undefined)('));
     tests.push(name);
   }
   const vitest = [join('node_modules', 'vitest', 'vitest.mjs'), 'run', '--project', 'unit', ...tests];

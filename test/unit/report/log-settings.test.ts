@@ -68,15 +68,20 @@ test("JSON has Patroni's fields besides its own", () => {
   expect(JSON.parse(lineOf(log))).toMatchObject({ levelname: 'WARNING', '@t': '2026', app: 'db', level: 'warn' });
 });
 
-test.each([
-  { format: '%(mesage)s' },
-  { format: '%(message)d' },
-  { format: 'jsn' },
-  { file_num: -1 },
-  { dateformat: '%V' },
-])('%j is refused by name', (log) => {
-  expect(() => read(log)).toThrow(`log.${Object.keys(log).join()}`);
+test('a misspelled format is refused by name', () => {
+  expect(() => read({ format: 'jsn' })).toThrow('log.format');
 });
+
+test.each([{ format: '%(mesage)s' }, { format: '%(message)d' }, { file_num: -1 }, { dateformat: '%V' }])(
+  '%j is ignored with a warning, because release 0.1.0 accepted it',
+  (log) => {
+    expect(read(log)).toEqual(read({}));
+    const file = { scope: 'shop', name: 'alpha', consul: {}, postgresql: { data_dir: '/srv/data' }, log };
+    expect(decodeAgentConfig(JSON.stringify(file), {})).toMatchObject({
+      config: { notes: [expect.stringContaining(`log.${Object.keys(log).join()}`)] },
+    });
+  },
+);
 
 test('files are rotated by size, and the oldest is deleted', async () => {
   const logger = fileLogger({ dir, file_num: 2, file_size: 4, mode: 0o660, format: '%(message)s' });
