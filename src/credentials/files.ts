@@ -30,14 +30,14 @@ const maxBytes = 4 * 1024 * 1024;
 /**
  * Limits `read` to one file at a time, with a timeout. A read from a frozen disk cannot be cancelled and occupies one of the
  * four threads that Node.js also needs for DNS lookups. So a hanging file is not read again, and while two files hang,
- * no file is.
+ * no file is. Requests for a file that still waits for its turn share one read, because several roles use the same files.
  */
 export function boundedReader(read: ReadCredential, timeoutMs: number): ReadCredential {
   const hanging = new Set<string>();
   let queue: Promise<unknown> = Promise.resolve();
   const readOne: ReadCredential = (file) =>
     new Promise((resolve, reject) => {
-      const giveUp = (): void => reject(unreadable(file, `timed out reading ${[...hanging].join(', ')}`));
+      const giveUp = (): void => reject(new Error(`timed out reading ${[...hanging].join(', ')}`));
       if (hanging.has(file.path) || hanging.size >= 2) {
         giveUp();
         return;
@@ -51,12 +51,21 @@ export function boundedReader(read: ReadCredential, timeoutMs: number): ReadCred
           clearTimeout(timer);
           hanging.delete(file.path);
         })
-        .then(resolve, (error: unknown) => reject(unreadable(file, error)));
+        .then(resolve, reject);
     });
-  return (file) => {
-    const text = queue.then(() => readOne(file));
+  const waiting = new Map<string, Promise<string>>();
+  const enqueue = (key: string, file: CredentialFile): Promise<string> => {
+    const text = queue.then(() => {
+      waiting.delete(key);
+      return readOne(file);
+    });
+    waiting.set(key, text);
     queue = text.catch(() => undefined);
     return text;
+  };
+  return (file) => {
+    const key = `${file.isPrivate === true} ${file.isDirectory === true} ${file.path}`;
+    return (waiting.get(key) ?? enqueue(key, file)).catch((error: unknown) => Promise.reject(unreadable(file, error)));
   };
 }
 

@@ -102,6 +102,18 @@ describe('on a frozen disk', () => {
     for (const end of pending) end('');
     expect(await read('good')).toBe('text');
   });
+
+  test('requests that wait for one file share a read, and each error names its own setting', async () => {
+    const paths: string[] = [];
+    const reader = boundedReader(({ path }) => Promise.reject(new Error(`read ${paths.push(path)}`)), 1_000);
+    const read = (setting: string, isPrivate = false) => reader({ setting, path: 'a', isPrivate }).catch(String);
+    expect(await Promise.all([read('x'), read('y'), read('z', true)])).toEqual([
+      'CredentialError: x cannot be read: read 1',
+      'CredentialError: y cannot be read: read 1',
+      'CredentialError: z cannot be read: read 2',
+    ]);
+    expect(await read('x')).toContain('read 3');
+  });
 });
 
 test('each expiring file is one problem, however many settings name it', () => {
