@@ -1,7 +1,7 @@
 import { constants } from 'node:os';
 import { runCommandLine } from './cli/command-line.ts';
 import { explainFailure } from './cli/failure.ts';
-import { tuneHeap } from './cli/heap.ts';
+import { tuneRuntime } from './cli/runtime.ts';
 import { withSourcePositions } from './cli/stack.ts';
 import { processTerminal, type Terminal } from './cli/terminal/terminal.ts';
 
@@ -10,6 +10,8 @@ let command: string | null = null;
 
 /** Runs the command of `process.argv`, and sets the exit code. */
 export async function main(): Promise<void> {
+  // On Node.js 20, pg reads this global to detect its platform. That would load the whole implementation of fetch, which nothing uses.
+  Reflect.deleteProperty(globalThis, 'Response');
   const words = process.argv.slice(2);
   const stop = new AbortController();
   const terminal = processTerminal(process, stop.signal);
@@ -61,7 +63,7 @@ function handleSignals(stop: AbortController, terminal: Terminal): void {
 function prepareProcess(parsed: string, terminal: Terminal): void {
   command = parsed;
   if (command === 'agent') {
-    tuneHeap();
+    tuneRuntime();
   } else if (command === 'upgrade') {
     // The database is down until the upgrade ends, so a lost connection must not end it.
     terminal.onHangup(() => undefined);

@@ -5,13 +5,18 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 /** By default the space for young objects grows to 32 MiB. In a much smaller one, the objects of a turn get into the old space. */
 const youngBytes = 8 * 1024 * 1024;
 
-/** Makes V8 favor a small heap, because an agent runs for months on every database host. */
-export function tuneHeap(): void {
+/** Makes V8 favor a small heap and little compilation, because an agent runs for months on every database host. */
+export function tuneRuntime(): void {
   limitYoungSpace();
   // With many slots, garbage reaches the old space, which by default may grow to four times its live size.
   setFlagsFromString('--heap-growing-percent=50');
   // There is so little to collect that waking other threads would cost more.
   setFlagsFromString('--no-parallel-scavenge');
+  // The planner has hundreds of small functions that are only warm. Inlining them into each other costs more than it saves.
+  setFlagsFromString('--max-inlined-bytecode-size-cumulative=100');
+  setFlagsFromString('--no-turbo-loop-peeling');
+  // Later versions give such functions to a cheaper compiler first, and no longer know this flag.
+  if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=300000');
 }
 
 /** A running process cannot set the maximum, only stop the growth. V8 shrinks the space when idle, and then it may grow again. */
