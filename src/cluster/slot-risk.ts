@@ -1,4 +1,4 @@
-import { onceForEach } from '../base/once.ts';
+import { onceForEach, onceForEachPair } from '../base/once.ts';
 import type { ClusterKeys, Member, Status } from '../domain/cluster.ts';
 import { isUnready } from '../domain/slot.ts';
 import { configIn } from './config.ts';
@@ -16,7 +16,7 @@ const validIn = onceForEach((status: Status | null): readonly string[] =>
  * The slots that are not ready on the member, sorted. A slot that it does not report is not ready. A Patroni reports none, and
  * copies only the declared ones.
  */
-export function unreadySlotsOf(keys: ClusterKeys, member: Member): readonly string[] {
+export const unreadySlotsOf = onceForEachPair((keys: ClusterKeys, member: Member): readonly string[] => {
   const status = keys.status?.value;
   const copiedByPatroni = new Set(
     member.extras === null ? (status?.extras?.declared ?? configIn(keys)?.slots.keys()) : [],
@@ -26,7 +26,7 @@ export function unreadySlotsOf(keys: ClusterKeys, member: Member): readonly stri
   );
   const reported = [...member.slots.values()].filter(isUnready).map(({ slot }) => slot);
   return [...new Set([...lacking, ...reported])].sort();
-}
+});
 
 /** How many slots a promotion of the member puts at risk. Nobody has verified a Patroni's copies, so each counts half. */
 export function slotRiskOf(keys: ClusterKeys, member: Member): number {

@@ -1,5 +1,5 @@
 import { grouped } from '../../base/grouped.ts';
-import { onceForEach } from '../../base/once.ts';
+import { onceForEach, onceForEachPair } from '../../base/once.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
@@ -59,7 +59,7 @@ function isBusy(view: View, name: string): boolean {
 }
 
 /** The missing records of followed slots that somebody else has dropped. A declared slot is recorded as lost instead. */
-export function vanishedSlots(view: View, look: ServerLook): readonly SlotDrop[] {
+export const vanishedSlots = onceForEachPair((view: View, look: ServerLook): readonly SlotDrop[] => {
   const before = view.memory.lastStatus;
   if (look.role !== 'primary' || before?.extras == null) return [];
   return [...before.extras.logical]
@@ -74,7 +74,7 @@ export function vanishedSlots(view: View, look: ServerLook): readonly SlotDrop[]
       to: look.currentLsn,
       why: 'it was dropped on the primary, not by slotkeeper',
     }));
-}
+});
 
 /** The missing gap records of slots that exist again after a recorded drop. Their consumers skip everything in between. */
 export function gapsAfterDrops(memory: Memory, look: ServerLook): readonly Gap[] {

@@ -29,9 +29,10 @@ import { mayPublish } from '../leadership.ts';
 /** Whether the configuration asks standbys to follow this slot of the primary. */
 export function isWanted(view: View, config: DynamicConfig, look: ServerLook, slot: LogicalSlot): boolean {
   const declared = config.slots.get(slot.name);
+  if (declared?.type === 'logical') return true;
   // A declaration of the wrong type is reported as a conflict, and must not end the protection.
   const wasFollowed = view.memory.lastStatus?.extras?.logical.has(slot.name) === true || isMade(view, slot);
-  if (declared?.type === 'logical' || (declared !== undefined && wasFollowed)) return true;
+  if (declared !== undefined && wasFollowed) return true;
   if (config.parts?.keyed.has(slot.name) === true && wasFollowed) return true;
   if (isMade(view, slot) && isKeptUndeclared(view, config, slot.name)) return true;
   if (isIgnored(config, slot) || slotsOverLimit(view, look).has(slot.name)) return false;
@@ -50,7 +51,7 @@ export function isMade({ ledger }: View, slot: Slot): boolean {
  * that others created.
  */
 export function isSurplus(view: View, config: DynamicConfig, slot: Slot): boolean {
-  if (!isMade(view, slot) || config.slots.has(slot.name) || isKeptUndeclared(view, config, slot.name)) return false;
+  if (config.slots.has(slot.name) || !isMade(view, slot) || isKeptUndeclared(view, config, slot.name)) return false;
   if (isTransient(slot) || isTemplateName(slot.name) || isIgnored(config, slot)) return false;
   if (slot.type === 'physical') return !wantedPhysicalSlots(view).has(slot.name);
   return !matchesFilter(config.failoverSlots.synchronizeSlotNames ?? [], slot);

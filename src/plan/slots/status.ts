@@ -42,17 +42,16 @@ import { templateLsn } from './template-limit.ts';
  * differs from its declaration stays followed, because its consumer would miss it after a failover. `declaredSlotProblems`
  * reports the conflict.
  */
-export function followedOnPrimary(view: View, look: ServerLook): readonly LogicalSlot[] {
+export const followedOnPrimary = onceForEachPair((view: View, look: ServerLook): readonly LogicalSlot[] => {
   const { config } = view;
   return logicalSlots(look).filter((slot) => {
     if (isTransient(slot) || isTemplateName(slot.name)) return false;
     if (slot.confirmedFlushLsn === null) return false;
     // Without a configuration the followed slots stay the same. Otherwise standbys would drop them.
-    const wasFollowed = view.memory.lastStatus?.extras?.logical.has(slot.name) === true;
-    if (config === null) return wasFollowed || isMade(view, slot);
+    if (config === null) return view.memory.lastStatus?.extras?.logical.has(slot.name) === true || isMade(view, slot);
     return isWanted(view, config, look, slot) || retiringSlots(view).has(slot.name);
   });
-}
+});
 
 export function matchesDeclaration(
   slot: LogicalSlot,
