@@ -1,6 +1,6 @@
 import { agentCredentials } from './agent-credentials.ts';
 import { serviceReporter } from './act/service.ts';
-import type { AgentPorts, AgentSettings } from './agent.ts';
+import type { AgentPorts, AgentSettings } from './agent-ports.ts';
 import type { AgentConfig } from './config/agent.ts';
 import { decodeKeys } from './consul/codec.ts';
 import type { ServiceSpec } from './consul/port.ts';

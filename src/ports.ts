@@ -1,5 +1,5 @@
 import { asyncScheduler, NEVER } from 'rxjs';
-import type { AgentPorts, AgentSettings } from './agent.ts';
+import type { AgentPorts, AgentSettings } from './agent-ports.ts';
 import type { Clock } from './base/clock.ts';
 import { effectiveCommands } from './cluster/commands.ts';
 import type { AgentConfig } from './config/agent.ts';

@@ -54,27 +54,22 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
   /** S6: written only while the session still holds the leader key, checked by Consul in the same transaction. */
   const publish = (
     session: string,
-    writes: readonly { key: string; value: string }[],
+    writes: readonly { key: string; value: string; index?: number }[],
     signal: AbortSignal,
   ): Promise<Written> =>
     transact(
       [
         { verb: 'check-session', key: keys.leader, session },
-        ...writes.map(({ key, value }): TxnOperation => ({ verb: 'set', key, value })),
+        ...writes.map(({ key, value, index }): TxnOperation => {
+          return index === undefined ? { verb: 'set', key, value } : { verb: 'cas', key, value, index };
+        }),
       ],
       writes[0]?.key ?? '',
       signal,
     );
   /** The same for values that build on the present one. A late or repeated write must not overwrite a newer value. */
   const replace = (session: string, key: string, value: string, index: number, signal: AbortSignal): Promise<Written> =>
-    transact(
-      [
-        { verb: 'check-session', key: keys.leader, session },
-        { verb: 'cas', key, value, index },
-      ],
-      key,
-      signal,
-    );
+    publish(session, [{ key, value, index }], signal);
   const owned = (): ManagedServer => {
     if (managed === null) throw new Error('slotkeeper does not manage this server');
     return managed;
@@ -116,12 +111,15 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       await transact([...leaseReleased(keys, term), ...handBack(keys.leader, session)], keys.leader, signal);
       return null;
     },
-    publish_status: ({ session, status, legacyOptime }, signal) =>
+    publish_status: ({ session, status, legacyOptime, listed }, signal) =>
       publish(
         session,
         [
           { key: keys.status, value: encodeStatus(status) },
           ...(legacyOptime ? [{ key: keys.optimeLeader, value: encodeOptime(status.optime) }] : []),
+          ...(listed === undefined
+            ? []
+            : [{ key: keys.sync, value: encodeSync(listed.sync, null), index: listed.index }]),
         ],
         signal,
       ),

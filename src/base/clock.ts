@@ -40,6 +40,10 @@ export interface Moment {
   readonly wallMs: number;
 }
 
+export function momentOf(clock: Clock): Moment {
+  return { atMs: clock.monotonicMs(), wallMs: clock.wallMs() };
+}
+
 /** Smaller differences are normal: the clock was corrected, or the process was interrupted between the two readings. */
 const leastJumpMs = 500;
 

@@ -53,7 +53,11 @@ export interface ActionKinds {
   };
   /** Releases the key, so that no lock delay follows. `term`: also ends the extended lease, and only in that term. */
   release_leader: { fields: { session: string; term?: number }; result: null };
-  publish_status: { fields: { session: string; status: Status; legacyOptime: boolean }; result: Written };
+  publish_status: {
+    /** `listed`: new positions for that version of the key `sync`, in the same transaction. */
+    fields: { session: string; status: Status; legacyOptime: boolean; listed?: { sync: SyncState; index: number } };
+    result: Written;
+  };
   /** Writes the scope's system identifier if the key is missing. */
   publish_initialize: { fields: { session: string; systemIdentifier: string }; result: Written };
   publish_history: { fields: { session: string; history: readonly HistoryEntry[] }; result: Written };

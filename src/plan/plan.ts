@@ -4,15 +4,13 @@ import type { Action, ActionKind } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
 import type { Member } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
-import type { VerdictKind } from '../domain/slot.ts';
-import { partsOf, type Observation } from '../view/observation.ts';
 import { isAdvance } from '../view/slots/advances.ts';
-import { movedSlot } from '../view/slots/moved-slots.ts';
 import type { View } from '../view/view.ts';
 import { planEviction, planLease } from './lead/lease.ts';
 import { mayStart } from './may-start.ts';
 import type { Hold, Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
+import { withJointWrite } from './joint-write.ts';
 import { planFailsafe } from './lead/failsafe.ts';
 import { planLead } from './lead/lead.ts';
 import { planSavedConfig, planScopeRecord } from './lead/saved-config.ts';
@@ -82,37 +80,6 @@ export function plan(view: View): Plan {
   const begun = passed(view, intents);
   const stands = standsDespiteAdvances(view, begun.actions, begun.holds);
   return { ...begun, problems, member, lookAgain: lookAgain(view, stands), standsForMs: stands };
-}
-
-/**
- * The plan after one more observation, which `view` already contains. Most actions end as the plan expected, and then the old
- * plan goes on without them.
- */
-export function planAfter(before: Turn, view: View, learnt: Observation): Plan {
-  // After the start of an action there is nothing to plan until it ends or something else is learnt.
-  const parts = partsOf(learnt);
-  if (parts.every(({ kind }) => kind === 'started')) {
-    const stands = isInRound(view) ? standsDespiteAdvances(view, [], before.plan.holds) : 0;
-    return { ...before.plan, actions: [], standsForMs: stands };
-  }
-  if (!parts.every(isRoutine) || !isAsExpected(before, view)) return plan(view);
-  const stands = standsDespiteAdvances(view, [], before.plan.holds);
-  return { ...before.plan, lookAgain: lookAgain(view, stands), standsForMs: stands };
-}
-
-/** Whether an action only moved positions, as planned. */
-function isRoutine(learnt: Observation): boolean {
-  if (learnt.kind !== 'outcome' || learnt.outcome.kind === 'failed') return false;
-  const moved = movedSlot(learnt.outcome.done);
-  return moved === null ? learnt.outcome.done.action.kind === 'publish_status' : moved.now.position >= moved.target;
-}
-
-/** Whether no verdict has changed, and no action waited for the end of another. */
-function isAsExpected(before: Turn, view: View): boolean {
-  const { isComplete, actions } = before.plan;
-  if (!isComplete || actions.length > 0 || before.view.failures.size > 0) return false;
-  const kinds = ({ verdicts }: View): readonly VerdictKind[] => verdicts.map(({ verdict }) => verdict.kind);
-  return equal(kinds(before.view), kinds(view));
 }
 
 /** Plans who leads, and what the server must do for it. */
@@ -218,5 +185,5 @@ function passed(view: View, intents: readonly Intent[]): Pick<Plan, 'actions' | 
     else isComplete = false;
     if (answer.kind === 'wait') holds.push({ subject: keyOf(intent.action).replaceAll('_', ' '), why: answer.why });
   }
-  return { actions: [...actions.values()], holds, isComplete };
+  return { actions: withJointWrite(view, [...actions.values()]), holds, isComplete };
 }

@@ -1,5 +1,6 @@
 import { Subject, type Subscription } from 'rxjs';
-import { agent, type AgentPorts, type AgentSettings, type LearntTurn } from '../../src/agent.ts';
+import type { AgentPorts, AgentSettings } from '../../src/agent-ports.ts';
+import { agent, type LearntTurn } from '../../src/agent.ts';
 import type { Leaving } from '../../src/domain/lead.ts';
 import { decodeDynamicConfig } from '../../src/config/dynamic.ts';
 import { scopeKeys } from '../../src/consul/keys.ts';

@@ -1,4 +1,4 @@
-import type { AgentPorts } from '../../src/agent.ts';
+import type { AgentPorts } from '../../src/agent-ports.ts';
 import type { Ledger } from '../../src/domain/local.ts';
 import { formatLsn, type Lsn } from '../../src/domain/lsn.ts';
 import type { ServerLook } from '../../src/domain/server.ts';

@@ -60,7 +60,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   report: ['base', 'credentials', 'names', 'domain', 'cluster', 'view', 'plan', 'consul', 'config', 'peer'],
   page: [],
   connect: ['base', 'names', 'domain', 'cluster', 'view', 'config', 'consul', 'postgres', 'peer', 'watch'],
-  'agent.ts': ['base', 'domain', 'cluster', 'view', 'plan', 'rx', 'consul', 'postgres', 'peer', 'watch', 'act'],
+  'agent-ports.ts': ['base', 'domain', 'view', 'consul', 'postgres', 'peer', 'watch', 'act'],
+  'observe.ts': ['base', 'domain', 'view', 'plan', 'consul', 'watch', 'agent-ports.ts'],
+  'agent.ts': ['base', 'domain', 'view', 'plan', 'rx', 'watch', 'act', 'agent-ports.ts', 'observe.ts'],
   'ports.ts': [
     'base',
     'domain',
@@ -71,7 +73,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'postgres',
     'peer',
     'lifeline',
-    'agent.ts',
+    'agent-ports.ts',
   ],
   'agent-credentials.ts': ['config', 'credentials', 'postgres', 'lifeline', 'report', 'ports.ts'],
   'reload.ts': ['base', 'credentials', 'postgres', 'domain', 'config', 'report'],
@@ -88,6 +90,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'act',
     'report',
     'agent.ts',
+    'agent-ports.ts',
     'ports.ts',
     'reload.ts',
   ],
@@ -104,7 +107,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'consul',
     'postgres',
     'watch',
-    'agent.ts',
+    'agent-ports.ts',
     'ports.ts',
   ],
   cli: [
@@ -213,7 +216,7 @@ describe('time, chance and the end of the process', () => {
   });
 
   test('the agent has its time and chance from ports.ts', () => {
-    const wrong = inFolders('agent.ts', 'act', 'consul', 'rx', 'watch').filter(({ text }) =>
+    const wrong = inFolders('agent.ts', 'observe.ts', 'act', 'consul', 'rx', 'watch').filter(({ text }) =>
       /\bDate\.now\b|\bnew Date\(\s*\)|\bMath\.random\b|\bperformance\.now\b/.test(withoutComments(text)),
     );
     expect(wrong.map(({ name }) => name)).toEqual([]);
@@ -292,7 +295,7 @@ describe('files', () => {
 
   test('only cluster/ and the readers use the value of the key sync', () => {
     // The key's index may be used anywhere, and `file.sync()` is something else.
-    const raw = /\bsync[?!]?\.(?:value|problem)\b|\bkeys[?!]?\.sync\b(?![?!]?\.modifyIndex|, encodeSync)/;
+    const raw = /\bsync[?!]?\.(?:value|problem)\b|\bkeys[?!]?\.sync\b(?![?!]?\.modifyIndex|, (?:value: )?encodeSync)/;
     const users = source.filter(({ text }) => raw.test(withoutComments(text))).map(({ name }) => name);
     expect(users.filter((name) => !['config', 'consul'].includes(folderOf(name)))).toEqual(['src/cluster/sync.ts']);
   });

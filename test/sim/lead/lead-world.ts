@@ -1,6 +1,6 @@
 import { senderCounts } from '../../../src/domain/senders.ts';
 import { NEVER, Subject } from 'rxjs';
-import type { AgentPorts } from '../../../src/agent.ts';
+import type { AgentPorts } from '../../../src/agent-ports.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { noTags, type Tags } from '../../../src/domain/config.ts';
 import type { Ledger } from '../../../src/domain/local.ts';

@@ -9,6 +9,7 @@ import { healthyLink } from '../../sim/link.ts';
 import { Random } from '../../sim/random.ts';
 import { SimConsul } from '../../sim/sim-consul.ts';
 import { VirtualTime } from '../../sim/virtual-time.ts';
+import { aStatus } from '../../support/turns.ts';
 
 const { signal } = new AbortController();
 
@@ -49,6 +50,7 @@ function leader() {
     publish_sync,
     publish_terms,
     publish_slot_history,
+    publish_status: executors.publish_status,
     make: executors.bootstrap,
     acquire: executors.acquire_leader,
   };
@@ -66,6 +68,26 @@ test('what was asked of the key sync earlier, and comes late or twice, does not 
   await expect(write('beta', 0)).rejects.toThrow(RefusedError);
   await expect(write('beta', read)).rejects.toThrow(RefusedError);
   expect(state.keys.get(simKeys.sync)?.value).toContain('gamma');
+});
+
+test('positions that come late with status do not bring back a standby that has left the key sync', async () => {
+  const { session, state, indexOf, publish_sync, publish_status } = leader();
+  const sync: SyncState = { leader: 'alpha', standbys: ['beta'] };
+  const refresh = (index: number) =>
+    publish_status(
+      { kind: 'publish_status', session, status: aStatus(), legacyOptime: false, listed: { sync, index } },
+      signal,
+    );
+  await refresh(0);
+  expect(state.keys.get(simKeys.sync)?.value).toContain('beta');
+  const read = indexOf(simKeys.sync);
+  expect(indexOf(simKeys.status)).toBe(read);
+  await publish_sync(
+    { kind: 'publish_sync', session, sync: { ...sync, standbys: [] }, index: read, settles: false },
+    signal,
+  );
+  await expect(refresh(read)).rejects.toThrow(RefusedError);
+  expect(state.keys.get(simKeys.sync)?.value).not.toContain('beta');
 });
 
 test('the same for the list of terms and for what is on record of slots', async () => {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { plan, planAfter, type Turn } from '../../../src/plan/plan.ts';
+import { planAfter } from '../../../src/plan/next-turn.ts';
+import { plan, type Turn } from '../../../src/plan/plan.ts';
 import type { View } from '../../../src/view/view.ts';
 import { after, done, failed, type Undated, withLook } from '../../support/situations.ts';
 import { aLogicalSlot, aPosition, nowWallMs } from '../../support/turns.ts';

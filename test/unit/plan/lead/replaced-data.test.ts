@@ -137,12 +137,38 @@ describe('the leader', () => {
   }
 
   test('advances the listed positions once a second at most, and only to the end of a record', () => {
-    const positionOf = (view: View): bigint | undefined => written(polled(view))?.data?.get('beta')?.position;
-    expect(written(polled(alpha({})))).toBeUndefined();
+    const refreshed = (view: View): SyncState | undefined =>
+      written(view) ?? actionsOf(view, 'publish_status')[0]?.listed?.sync;
+    const positionOf = (view: View): bigint | undefined => refreshed(polled(view))?.data?.get('beta')?.position;
+    expect(refreshed(polled(alpha({})))).toBeUndefined();
     expect(positionOf(alpha({ flushLsn: 0x4200n }))).toBe(0x4200n);
     expect(positionOf(alpha({ flushLsn: 0x6000n, replayLsn: 0x4300n }))).toBe(0x4300n);
     const justWritten = { proof: null, isBreached: false, refresh: { index: 0, atMs: nowMs - 500 } };
     expect(positionOf(withLead(alpha({ flushLsn: 0x4200n }), { quorum: justWritten }))).toBeUndefined();
+  });
+
+  describe('when status is due too', () => {
+    const moved = polled(alpha({ flushLsn: 0x4200n }));
+
+    test('writes new positions in the same transaction', () => {
+      const listed = actionsOf(moved, 'publish_status')[0]?.listed;
+      expect(listed?.sync.data?.get('beta')?.position).toBe(0x4200n);
+      expect(listed?.index).toBe(moved.consul.keys?.sync?.modifyIndex);
+      expect(written(moved)).toBeUndefined();
+    });
+
+    test('writes other members first, in a transaction of their own', () => {
+      const view = polled(alpha({}, { dataId: 'a copy' }));
+      expect(written(view)?.standbys).toEqual([]);
+      expect(actionsOf(view, 'publish_status').map(({ listed }) => listed)).toEqual([undefined]);
+    });
+
+    test.each(['publish_status', 'publish_sync'])('writes the keys apart after %s has failed', (kind) => {
+      const failure = { count: 1, sinceMs: 0, lastAtMs: nowMs - 5_000, message: 'no', sqlstate: null, trouble: null };
+      const view = { ...moved, failures: new Map([[kind, failure]]) };
+      expect(written(view)?.data?.get('beta')?.position).toBe(0x4200n);
+      expect(actionsOf(view, 'publish_status').map(({ listed }) => listed)).toEqual([undefined]);
+    });
   });
 
   test.each([strict, quorum])('removes a standby with replaced data from the key, even the last one', (config) => {
