@@ -5,6 +5,7 @@ import { agentFileOf, configFileArgument } from './arguments/default-file.ts';
 import { jsonOption } from './arguments/display-options.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { UsageError } from './failure.ts';
+import { asksForOverview, withGroupedCommands } from './help.ts';
 import { withLookCommands } from './look-commands.ts';
 import { withOperatorCommands } from './operator-commands.ts';
 import { fromPatronictl } from './arguments/patronictl-words.ts';
@@ -229,7 +230,9 @@ export async function runCommandLine(
       if (error !== undefined && error.name !== 'YError') throw error;
       throw new UsageError(message ?? error?.message ?? 'could not parse the command line');
     });
-  await program.parseAsync();
+  // On the console, like the other help texts of yargs.
+  if (asksForOverview(words)) console.log(withGroupedCommands(await program.getHelp()));
+  else await program.parseAsync();
   return ended;
 }
 
