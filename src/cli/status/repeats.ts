@@ -3,6 +3,7 @@ import { assess } from '../../cluster/assessment.ts';
 import type { Concern } from '../../cluster/concern.ts';
 import { isHarmless } from '../../cluster/outlook.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
+import { codeOf } from '../../domain/reason.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
 
 /** Whether a member's concern about its slots names only slots whose loss is a concern of the cluster already. */
@@ -20,7 +21,9 @@ export function repeatsOutlook(keys: ClusterKeys, { member, subject, code, names
   // The leader's verdict on an unprotected slot has the same reason as the table.
   const inTable = outlook.slots.filter(
     (slot) =>
-      !isHarmless(slot) && (slot.on === member || (member === outlook.leader && slot.reason?.code === 'unprotected')),
+      !isHarmless(slot) &&
+      (slot.on === member ||
+        (member === outlook.leader && slot.reason !== null && codeOf(slot.reason) === 'unprotected')),
   );
   const shown = new Set(inTable.map(({ slot }) => slot));
   return names.every((slot) => shown.has(slot) || isLost(keys, slot));
