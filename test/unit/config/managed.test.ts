@@ -314,7 +314,7 @@ describe('a file for ha: manage', () => {
     ['postgresql', 'commands: {start: a, stop: b}', 'with ha: manage slotkeeper starts and stops the server itself'],
     ['postgresql', 'krbsrvname: pg', 'slotkeeper does not support Kerberos'],
     ['postgresql', 'config_base_name: main', 'postgresql.config_base_name (line 7) is "main"; allowed: postgresql'],
-    ['postgresql', 'pre_promote: "a \'b"', 'postgresql.pre_promote (line 7) is "a \'b"; allowed: a command'],
+    ['postgresql', 'pre_promote: "a \'b"', 'postgresql.pre_promote (line 7) is ***; allowed: a command'],
     ['postgresql', 'bin_name: {pg_ctl: /bin/x}', 'postgresql.bin_name.pg_ctl (line 7) is "/bin/x"'],
     ['postgresql', 'basebackup: [[a]]', 'postgresql.basebackup.0 (line 7) is a list of 1'],
     ['postgresql', 'create_replica_methods: basebackup', 'allowed: a list of replica methods'],
