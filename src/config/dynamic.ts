@@ -46,6 +46,7 @@ import { readPublications } from './publications.ts';
 import { excusedInCluster } from './releases/excuses.ts';
 import { withEarlierValues } from './releases/later-checks.ts';
 import { readTimes, timeSettings } from './times.ts';
+import { withoutMeaning } from './tolerance.ts';
 import { reportFalseStrings } from './truthy-switches.ts';
 
 /**
@@ -103,14 +104,15 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
   const { document } = read;
 
   const { config, misplaced, ...found } = examine(document, reader);
+  const tolerated = withoutMeaning(document, found.findings, lastGood);
   const { findings, invalid } = excusedInCluster(
     document,
-    found.findings,
+    tolerated.findings,
     reader === 'manage' ? reader : 'observe',
     lastGood,
   );
   const { advice } = found;
-  const excused = [...invalid, ...excusedInCluster(document, advice, 'manage').invalid];
+  const excused = [...tolerated.invalid, ...invalid, ...excusedInCluster(document, advice, 'manage').invalid];
   const warnings = problemsOf(advice, wording).map((problem): Problem => ({
     ...problem,
     severity: 'warning',

@@ -1,4 +1,7 @@
-import { described, integer, optional, readInteger, wrong, type Field, type Finding } from './field.ts';
+import { equal } from '../base/equal.ts';
+import { parseConfigDocument } from '../domain/config-document.ts';
+import { described, integer, optional, readInteger, valueAt, wrong, type Field, type Finding } from './field.ts';
+import type { Excused } from './releases/later-checks.ts';
 
 /**
  * Reads with `field`, but an invalid value is only a warning, and `instead` says what it means. This is for values that Patroni
@@ -25,6 +28,26 @@ export function within(min: number, max: number, fallback: number): (value: unkn
 /** An optional whole number that tolerates any value. */
 export function tolerantInteger(min: number, max: number, fallback: number): Field<number> {
   return tolerant(optional(integer(min, max), fallback), within(min, max, fallback));
+}
+
+/**
+ * Finds the tolerated values of a cluster configuration that are no numbers at all. Patroni takes the default for them. That would let
+ * a typo lower `max_replication_slots` below the slots in use, so they keep their last valid values.
+ */
+export function withoutMeaning(document: unknown, all: readonly Finding[], lastGood?: string): Excused {
+  const isMeaningless = ({ kind, path, used }: Finding): boolean =>
+    used !== undefined && kind === 'type' && looseInteger(valueAt(document, path) ?? 0) === undefined;
+  const hadOtherValue = (path: readonly string[]): boolean => {
+    const before = valueAt(parseConfigDocument(lastGood ?? null), path);
+    return before !== undefined && !equal(before, valueAt(document, path));
+  };
+  return {
+    findings: all.map((it) => (isMeaningless(it) ? { ...it, used: `its last valid value, or ${it.used ?? ''}` } : it)),
+    invalid: all
+      .filter(isMeaningless)
+      .map(({ path }) => path)
+      .filter(hadOtherValue),
+  };
 }
 
 /** Reads with `field`, whatever the case of the letters. */

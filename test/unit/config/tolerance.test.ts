@@ -139,6 +139,19 @@ describe('a cluster configuration that Patroni runs with', () => {
     expect(errorsOfChange(JSON.stringify(document), decode({ ...document, ttl: 40 }), 'manage')).toEqual([]);
   });
 
+  it('keeps the last valid value of a number with a typo, also through a further change', () => {
+    const text = (slots: unknown, timeout: unknown, ttl = 30): string =>
+      JSON.stringify({
+        ttl,
+        primary_start_timeout: timeout,
+        postgresql: { parameters: { max_replication_slots: slots } },
+      });
+    const lead = { primaryStartTimeout: 20, postgresql: { parameters: { max_replication_slots: '50' } } };
+    const first = decodeDynamicConfig(text('6O', '2O'), 'manage', text(50, 20));
+    expect(first).toMatchObject({ config: { lead }, problems: [{ severity: 'warning' }, { severity: 'warning' }] });
+    expect(decodeDynamicConfig(text('6O', '2O', 40), 'manage', first.text).config).toMatchObject({ ttl: 40, lead });
+  });
+
   it.each(['synchronous_mode', 'synchronous_mode_strict', 'synchronous_node_count', 'pause', 'check_timeline'])(
     'is refused with an invalid %s, whose default promises less',
     (name) => {
