@@ -28,11 +28,7 @@ function misspelled(word: string, random: Random): string {
 }
 
 function invalidConfig(world: LeadWorld, random: Random): string {
-  const error = random.pick<object>([
-    { check_timeline: 'perhaps' },
-    { synchronous_mode: 'majority' },
-    { ttl: 'soon' },
-  ]);
+  const error = random.pick<object>([{ check_timeline: 'perhaps' }, { synchronous_mode: 'majority' }, { ttl: 'soon' }]);
   return JSON.stringify({ ...goodConfig(world), ...error });
 }
 
