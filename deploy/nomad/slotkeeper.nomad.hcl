@@ -1,4 +1,4 @@
-# One task on each database host runs the agent, which runs PostgreSQL. See docs/containers.md.
+# One task on each database host runs the agent, which runs PostgreSQL. See docs/containers-and-nomad.md.
 
 variable "scope" {
   description = "The name of the cluster."

@@ -33,7 +33,7 @@ async function useSample(path: string, { agent }: SandboxMember): Promise<void> 
   await writeOwned(agent.configFile, sample.toString());
 }
 
-/** The declaration in the sample of docs/leading.md waits for this publication. */
+/** The declaration in the sample of docs/manage-a-cluster.md waits for this publication. */
 async function createPublication({ server }: SandboxMember): Promise<void> {
   const login = { user: 'postgres', password: 'change-me', database: 'postgres' };
   const client = new pg.Client({ host: '127.0.0.1', port: server.port, ...login });
@@ -42,7 +42,7 @@ async function createPublication({ server }: SandboxMember): Promise<void> {
 }
 
 describe.each([
-  { path: 'docs/leading.md', ha: 'manage', declaresSlot: true },
+  { path: 'docs/manage-a-cluster.md', ha: 'manage', declaresSlot: true },
   { path: 'compose/slotkeeper.yml', ha: 'manage', declaresSlot: false },
   { path: 'docs/install.md', ha: 'observe', declaresSlot: false },
 ] as const)('the sample in $path', ({ path, ha, declaresSlot }) => {

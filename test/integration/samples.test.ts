@@ -59,7 +59,7 @@ test.each([
   ['docs/security.md', 'consul'],
   ['docs/security.md', 'restapi'],
 ])("the fragment in %s fits into an agent's file", async (page, section) => {
-  const file = parseDocument(/^```yaml\n(.*?)^```$/ms.exec(await textOf('docs/leading.md'))?.[1] ?? '');
+  const file = parseDocument(/^```yaml\n(.*?)^```$/ms.exec(await textOf('docs/manage-a-cluster.md'))?.[1] ?? '');
   const fragment = parse(await blockOf(page, section)) as Record<string, object>;
   for (const [name, value] of Object.entries(fragment[section]!)) file.setIn([section, name], value);
   expect(decodeAgentConfig(file.toString(), {})).toMatchObject({ config: { unused: [] } });

@@ -14,7 +14,7 @@ import { fetchPatroni } from '../../support/patroni/fetch.ts';
 import { MixedCluster, type Kind } from '../../support/patroni/mixed.ts';
 import { refereeOf } from '../../support/verdict/referee.ts';
 
-/** What docs/from-patroni.md tells people to do, with a writer and a consumer all the time. */
+/** What docs/instead-of-patroni.md tells people to do, with a writer and a consumer all the time. */
 describe('instead of Patroni, and back', () => {
   let mixed: MixedCluster;
   let consumer: Consumer;

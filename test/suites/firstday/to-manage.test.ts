@@ -23,7 +23,7 @@ test('the manual leads from observe to manage without a restart, and a rolling r
   const before = await starts();
 
   const [share = '', pause = '', resume = '', restart = ''] = await commandsOfPage(
-    'observe.md',
+    'observe-a-cluster.md',
     /^slotkeeper (?:edit-config|pause|resume|restart)/,
   );
   await operator.type(

@@ -31,7 +31,7 @@ const asked = (process.env['SLOTKEEPER_TEST_PG_MAJORS'] ?? (isCiSelection ? '15'
 const older = asked.filter((major) => major < targetMajor);
 const binDir = await targetPrograms();
 
-/** What docs/upgrade.md tells people to do, with a writer and three kinds of consumers all the time. */
+/** What docs/upgrade-postgresql.md tells people to do, with a writer and three kinds of consumers all the time. */
 describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeout: 300_000 }, (major) => {
   const cluster = useCluster({
     verdict: { lostRows: 0, withoutWritesMs: 300_000 },

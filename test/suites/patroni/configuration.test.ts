@@ -25,7 +25,7 @@ const least: Readonly<Record<string, number>> = {
 function entriesOf({ parameters, ...others }: Meaning): ReadonlyMap<string, unknown> {
   const valueOf = (text: string): unknown => (/^-?\d+(?:\.0)?$/.test(text) ? text.replace('.0', '') : text);
   const settings = Object.entries(parameters)
-    // Always `logical` here: see docs/patroni-differences.md.
+    // Always `logical` here: see docs/differences-from-patroni.md.
     .filter(([name]) => name !== 'wal_level')
     .map(([name, text]) => [`parameters.${name}`, truthOf(text) ?? valueOf(text)] as const);
   const bounded = Object.entries(others).map(

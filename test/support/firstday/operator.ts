@@ -76,7 +76,7 @@ export class Operator {
 
   /** The checks that the manual's `consul watch` shows. */
   async watch(member: SandboxMember, token: string): Promise<readonly ServiceCheck[]> {
-    const [command = ''] = await commandsOfPage('observe.md', /^consul watch/);
+    const [command = ''] = await commandsOfPage('observe-a-cluster.md', /^consul watch/);
     const checks = JSON.parse(await this.type(member, command, token)) as readonly ServiceCheck[];
     // Beside Patroni the service also has a role check.
     return checks.filter(({ CheckID }) => CheckID.endsWith(':slots'));

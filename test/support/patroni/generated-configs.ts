@@ -1,4 +1,4 @@
-// Patroni configurations with the values and layouts that people and templates write. Forms that docs/patroni-differences.md lists
+// Patroni configurations with the values and layouts that people and templates write. Forms that docs/differences-from-patroni.md lists
 // as meaning something else are not generated.
 
 import fc from 'fast-check';

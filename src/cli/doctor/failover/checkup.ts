@@ -16,7 +16,7 @@ import { slotFindings, otherClientFindings } from './slots.ts';
 /** Before this version, `primary_conninfo` is in `recovery.conf`, where SQL cannot read it. */
 const conninfoSince = 12;
 
-/** The prerequisites of the failover in `docs/manual-failover.md`, with `ha: observe`. Never rejects. */
+/** The prerequisites of the failover in `docs/switchover-and-failover.md`, with `ha: observe`. Never rejects. */
 export async function failoverFindings(
   view: View,
   config: AgentConfig,
