@@ -10,8 +10,7 @@ export const played = [
   'docs/monitoring.md',
   'docs/consumers.md',
   'docs/guarantees.md',
-  'docs/beside-repmgr.md',
-  'docs/beside-autoctl.md',
+
   'docs/operate.md',
 ] as const;
 
@@ -24,12 +23,11 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/upgrade-postgresql.md': 'nothing leads, and there is no newer PostgreSQL: test/suites/majors/upgrade.test.ts',
   'docs/manage-a-cluster.md': 'nothing leads: test/integration/cli/operator.test.ts',
   'docs/lease.md': 'nothing leads: test/cluster/lease.test.ts',
-  'docs/switchover.md': 'nothing leads: test/cluster/handover.test.ts',
-  'docs/promotion.md': 'the primary stays up: test/cluster/promote.test.ts',
+
   'docs/drill.md': 'it needs a standby and traffic: test/suites/drill/broken.test.ts',
   'docs/systemd.md': 'nothing leads: test/suites/hosts/long/package.test.ts',
   'docs/ansible.md': 'for a clone of this repository: test/suites/hosts/long/role.test.ts',
-  'docs/name-servers.md': 'it has no commands',
+
   'docs/containers-and-nomad.md': 'there is no container engine: test/suites/containers',
   'docs/restart-postgresql.md': 'nothing leads: test/cluster/restart.test.ts',
   'docs/security.md': 'there are no certificates: test/cluster/rotation.test.ts',
@@ -39,7 +37,8 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/FACTS.md': 'it has no commands',
   'docs/development.md': 'for a clone of this repository',
   'docs/tutorial.md': 'it makes its own cluster: test/suites/network/tutorial.test.ts',
-  'docs/switchover-and-failover.md': 'the primary stays up: test/cluster/manual-failover.test.ts',
+  'docs/switchover-and-failover.md':
+    'the primary stays up: manual-failover.test.ts, promote.test.ts and handover.test.ts in test/cluster',
   'docs/standby-cluster.md': 'there is one site: test/cluster/long/lost-site.test.ts',
   'docs/glossary.md': 'it only names commands',
   'docs/benchmarks.md': 'for a clone of this repository',

@@ -73,7 +73,7 @@ describe("Patroni's pre_promote", () => {
 
   test.each([
     ['beside-patroni.md', ['ready'], [1]],
-    ['promotion.md', ['promote', '--prepare'], []],
+    ['switchover-and-failover.md', ['promote', '--prepare'], []],
   ])('in %s is harmless without slotkeeper, and is what doctor advises', (page, words, vetoes) => {
     const hook = documented(page);
     expect([null, 0, 1, 2, 3, 4].filter((status) => !promotes(hook, status))).toEqual(vetoes);
