@@ -17,6 +17,7 @@ const pages = [
   'compose/README.md',
   'consul/KEYS.md',
   'src/README.md',
+  'CHANGELOG.md',
   'CONTRIBUTING.md',
   'SECURITY.md',
 ].concat(readdirSync(join(root, 'docs')).flatMap((name) => (name.endsWith('.md') ? `docs/${name}` : [])));
@@ -49,11 +50,11 @@ describe.each(pages)('%s', (page) => {
   });
 });
 
-test('the packaged manual has the settings reference, and all its links work', async () => {
+test('the packaged manual has the settings reference and the changelog, and all its links work', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-test-'));
   onTestFinished(() => rm(folder, { recursive: true }));
   await copyManual(root, folder);
-  expect(existsSync(join(folder, 'src/config/SETTINGS.md'))).toBe(true);
+  expect(['src/config/SETTINGS.md', 'CHANGELOG.md'].filter((page) => !existsSync(join(folder, page)))).toEqual([]);
   expect(brokenLinksBelow(folder), 'packages have no source files: name them in backticks, without a link').toEqual([]);
 });
 
