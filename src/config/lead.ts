@@ -181,7 +181,7 @@ const leadFields = object(
       fallback: null,
     }),
     failover_timeout: setting(
-      "seconds from the loss of the leader's host to a new primary; by default 14 at `ttl: 30`",
+      "the intended seconds from the loss of the leader's host to a new primary; by default 14 at `ttl: 30`",
       optional(integer(5, 3_600), null),
     ),
     failsafe_mode: setting(
