@@ -35,6 +35,10 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/formats.md': 'there is no older release: test/suites/upgrade/rolling.test.ts',
   'docs/sizing-and-limits.md': 'there are few slots: test/cluster/many-slots.test.ts',
   'docs/FACTS.md': 'it has no commands',
+  'docs/README.md': 'it has no commands',
+  'docs/rest-api.md': 'it has no commands',
+  'docs/how-it-works.md': 'it only names commands',
+  'docs/faq.md': 'it only names commands',
   'docs/development.md': 'for a clone of this repository',
   'docs/tutorial.md': 'it makes its own cluster: test/suites/network/tutorial.test.ts',
   'docs/switchover-and-failover.md':
@@ -53,7 +57,7 @@ const notRun: readonly (readonly [command: RegExp, why: string])[] = [
   [/^dnf /, "for Red Hat's family; test:packages installs the .rpm"],
   [/^(?:check_patroni|patronictl|pg_autoctl) /, 'programs of others'],
   [/^slotkeeper restore-slots /, 'there is no restored backup: restore-slots.test.ts'],
-  [/^slotkeeper drill$/, 'commands are typed on the primary: suites/drill'],
+  [/^slotkeeper drill\b/, 'commands are typed on the primary: suites/drill'],
   [/^slotkeeper recreate-slot\b/, 'no slot is lost here: lost-changes.test.ts'],
   [/^slotkeeper remove /, 'agents run here: flush-remove.test.ts'],
   [/^slotkeeper promote(?: |$)/, 'the primary stays up: promote.test.ts'],
@@ -73,7 +77,7 @@ const notAnswers: readonly (readonly [text: RegExp, why: string])[] = [
   [/^\s*restapi:/, "a part of the agent's file"],
   [/^\s*scrape_configs:/, "a file of Prometheus'"],
   [/^\s*If the primary .*; slot\s+orders survives\.\s+Health: OK$/, 'an earlier page has removed that slot'],
-  [/^\s*\+- Consumers /, 'no consumer lags here, and nothing is cloned'],
+  [/^\s*Cloning node2 /, 'nothing is cloned'],
   [/^\s*\S+ \S+ UTC: \w+ took over /, 'the primary stays up'],
   [/^\s*CREATE SUBSCRIPTION/, 'SQL, which test:consumers runs'],
 ];
