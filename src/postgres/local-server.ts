@@ -75,9 +75,12 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   };
   const looker = createLooker((signal) => open({ onLost }, signal));
   const known: KnownServer = {};
+  let limitedDatabases: readonly string[] = [];
   const pool = createPool({
     clock,
     ...poolLimits,
+    // The connection would count against the limit of the database's own clients.
+    mayIdle: (database) => database === address.database || !limitedDatabases.includes(database),
     maxOpen: (settings.connectionLimit ?? defaultConnectionLimit) - connectionsOutsidePool,
     connect: (database, signal) => open({ statementTimeoutMs: timeouts.advanceMs, known }, signal, database),
   });
@@ -199,6 +202,9 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       advancer.saw(row);
       // A copy is advanced from its own database, and a login costs the server more than an advance.
       pool.keepOpen((settings.connectionLimit ?? row.connectionShare ?? 0) - connectionsOutsidePool);
+      limitedDatabases = row.limitedDatabases ?? [];
+      // On a primary they would block DROP DATABASE. A standby ends them by itself when it replays that command.
+      if (!row.inRecovery) pool.closeIdleOutside(address.database);
       const timeline = primaryTimeline(row);
       const found = timeline === null ? await timelineOfStandby(row, signal) : { timeline };
       const queried = { ...serverLook(row, found.timeline, seen), ...found };

@@ -14,6 +14,8 @@ export interface PoolOptions {
   readonly maxIdle: number;
   /** An idle connection keeps others from dropping its database, so it does not stay for long. */
   readonly idleMs: number;
+  /** False = a connection to that database is closed as soon as its work ends. */
+  readonly mayIdle?: (database: string) => boolean;
 }
 
 /**
@@ -36,6 +38,8 @@ export interface Pool {
   admit(duration: Duration, connect: () => Promise<Connection>, signal: AbortSignal): Promise<Connection>;
   /** Lets idle connections stay until this many are open, and closes those beyond. No more work runs at once for that. */
   keepOpen(most: number): void;
+  /** Closes the connections that are idle now, except those to this database. */
+  closeIdleOutside(database: string): void;
   close(): Promise<void>;
 }
 
@@ -135,7 +139,8 @@ export function createPool(options: PoolOptions): Pool {
   };
 
   const giveBack = (database: string, duration: Duration, connection: Connection): void => {
-    if (closed || !connection.isOpen() || idle.filter((entry) => entry.database === database).length >= maxIdle) {
+    const mostIdle = options.mayIdle?.(database) === false ? 0 : maxIdle;
+    if (closed || !connection.isOpen() || idle.filter((entry) => entry.database === database).length >= mostIdle) {
       void connection.close().finally(() => release(duration));
       return;
     }
@@ -182,6 +187,9 @@ export function createPool(options: PoolOptions): Pool {
     keepOpen: (most) => {
       maxKept = Math.max(maxOpen, most);
       for (const entry of idle.slice(0, Math.max(0, allBusy() + idle.length - maxKept))) void take(entry).close();
+    },
+    closeIdleOutside: (database) => {
+      for (const entry of idle.filter((each) => each.database !== database)) void take(entry).close();
     },
     close: async () => {
       closed = true;

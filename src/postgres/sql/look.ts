@@ -109,6 +109,8 @@ const lookRow = z.object({
     }),
   ),
   connectionShare: z.number().nullish(),
+  /** Those with a `CONNECTION LIMIT`. */
+  limitedDatabases: z.array(z.string()).nullish(),
   checkpointerListens: z.boolean(),
   replaysOwnWal: z.boolean().optional(),
   oldestTransaction: z
@@ -358,6 +360,7 @@ SELECT (pg_catalog.json_build_object(
     FROM pg_catalog.pg_stat_replication c
     LEFT JOIN pg_catalog.pg_replication_slots s ON s.active_pid = c.pid), '[]'),
   'connectionShare', ${connectionShare},
+  'limitedDatabases', (SELECT pg_catalog.json_agg(d.datname) FROM pg_catalog.pg_database d WHERE d.datconnlimit >= 0),
   'checkpointerListens', coalesce((
     SELECT ${checkpointerListens(major)} FROM pg_catalog.pg_stat_activity a WHERE a.backend_type = 'checkpointer'), true),
   'oldestTransaction', CASE WHEN NOT in_recovery THEN (

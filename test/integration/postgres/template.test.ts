@@ -208,16 +208,35 @@ describe.each(await eachPostgres())('template slots on PostgreSQL $version', (po
     },
   );
 
+  testWhere(since16)('keep no idle connection to a database with a connection limit', async () => {
+    await primary.query('create database scarce connection limit 1');
+    await standby.untilReplayed(primary);
+    await below.look(never);
+    const advance = { name: 'none', database: 'scarce', target: 1n };
+    await expect(below.advanceLogicalSlot(advance, never)).rejects.toThrow(/none/);
+    const open = () => standby.query(`select from pg_stat_activity where datname = 'scarce'`);
+    await expect.poll(open, { timeout: 5_000 }).toEqual([]);
+  });
+
   // The last one: it promotes.
-  testWhere(since16)('are left alone by a copy that comes after a promotion', async () => {
-    await standby.promote();
-    const names = await slotNames();
-    await expect(below.copyFromTemplate({ ...wanted, name: 'after', target: everything }, never)).rejects.toMatchObject(
-      {
+  testWhere(since16)(
+    'are left alone by a copy after a promotion, and no idle connection blocks DROP DATABASE',
+    async () => {
+      await primary.query('create database dropped_soon');
+      await standby.untilReplayed(primary);
+      const advance = { name: 'none', database: 'dropped_soon', target: 1n };
+      await expect(below.advanceLogicalSlot(advance, never)).rejects.toThrow(/none/);
+      await standby.promote();
+      await below.look(never);
+      await standby.query('drop database dropped_soon');
+      const names = await slotNames();
+      await expect(
+        below.copyFromTemplate({ ...wanted, name: 'after', target: everything }, never),
+      ).rejects.toMatchObject({
         sqlstate: '55000',
         message: expect.stringContaining('no longer a standby') as string,
-      },
-    );
-    expect(await slotNames()).toEqual(names);
-  });
+      });
+      expect(await slotNames()).toEqual(names);
+    },
+  );
 });
