@@ -57,7 +57,7 @@ const table = {
   onePrimary: { rule: 'two primaries', premise: 'the primary has changed', least: { lead: 15 } },
   noWriterEvicted: { rule: 'two primaries', premise: 'a leader is evicted', least: { lead: 3 } },
   noLostWrite: { rule: 'lost write', premise: 'writes begin after commits', least: { lead: 17 } },
-  quorumOverlaps: { rule: 'overlap', premise: 'quorum commit is in effect', least: { lead: 11 } },
+  quorumOverlaps: { rule: 'overlap', premise: 'a synchronous mode is in effect', least: { lead: 11 } },
   noDivergedStandby: { rule: 'divergence', premise: 'streaming after a promotion', least: { lead: 33 } },
   rewoundToOneLine: { rule: 'divergence', premise: 'a server is rewound', least: { lead: 18 } },
   termListed: { rule: 'term', premise: 'writes begin in a term', least: { lead: 34 } },

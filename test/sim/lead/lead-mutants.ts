@@ -321,7 +321,7 @@ export const leadMutants: readonly LeadMutant[] = [
   {
     name: 'L9: a standby is called synchronous before PostgreSQL waits for it',
     scene: 'leaderFrozenOnceListed',
-    finds: ['lost write'],
+    finds: ['overlap'],
     breaks: () => {
       replace(hasEveryCommit, () => () => true);
     },
@@ -329,7 +329,7 @@ export const leadMutants: readonly LeadMutant[] = [
   {
     name: 'L9: PostgreSQL stops to wait for a standby that is still called synchronous',
     scene: 'synchronousOneReplaced',
-    finds: ['lost write'],
+    finds: ['overlap'],
     breaks: () => {
       replace(
         synchronousNames,
@@ -340,7 +340,7 @@ export const leadMutants: readonly LeadMutant[] = [
   {
     name: 'L9: what slotkeeper wrote counts, not what PostgreSQL goes by',
     scene: 'synchronousModeSwitchedOff',
-    finds: ['lost write'],
+    finds: ['overlap'],
     breaks: () => {
       replace(
         hasEveryCommit,
@@ -353,7 +353,7 @@ export const leadMutants: readonly LeadMutant[] = [
   {
     name: 'L9.2: a write of the key whose answer is lost is taken for none',
     scene: 'listedWithoutAnAnswer',
-    finds: ['lost write'],
+    finds: ['overlap'],
     breaks: () => {
       replace(synchronousNames, (real) => (view, config) => real(withLead(view, { syncAttempted: null }), config));
     },
