@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.ts';
+import { mostInFirstFormat } from '../cluster/status-format.ts';
 import { memberKey, type ScopeKeys } from '../consul/keys.ts';
 import { leaseReleased } from '../consul/lease-writes.ts';
 import type { ConsulPort } from '../consul/port.ts';
@@ -57,8 +58,10 @@ export async function shutDown(
 ): Promise<ServerLeft> {
   const session = sessionId(view.session);
   const never = new AbortController().signal;
-  const isCompact = view.consul.contact.kind === 'good' && view.consul.keys?.status?.value?.extras?.isCompact === true;
-  if (session !== null && holdsLeader(view) && isCompact) {
+  // The View may not show this agent's last write yet.
+  const mayBeCompact =
+    view.consul.keys?.status?.value?.extras?.isCompact === true || view.verdicts.length > mostInFirstFormat;
+  if (session !== null && holdsLeader(view) && view.consul.contact.kind === 'good' && mayBeCompact) {
     const rewrite = (signal: AbortSignal): Promise<void> => leaveStatusInFirstFormat(consul, keys, session, signal);
     await answerWithin(clock, rewriteMs, never, rewrite).catch(() => undefined);
   }

@@ -2,7 +2,7 @@ import type { ClusterKeys } from '../domain/cluster.ts';
 import { missingMembersIn } from './roster.ts';
 
 /** Up to this many logical slots, `status` is small enough in the version that every release reads. */
-const mostInFirstFormat = 100;
+export const mostInFirstFormat = 100;
 
 /**
  * Whether the leader writes `status` in format version 2. Every member must be known to read it, and a missing one may return

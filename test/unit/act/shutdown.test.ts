@@ -114,3 +114,16 @@ test('an agent that has never read the keys does not take itself for a lone memb
   });
   expect(statuses).toEqual(['critical']);
 });
+
+test('a leader with many slots reads status again, because its last write may have changed the format', async () => {
+  const readWith = async (count: number): Promise<readonly string[]> => {
+    const read: string[] = [];
+    const readPrefix: ConsulPort['readPrefix'] = (prefix) => Promise.resolve({ index: read.push(prefix), entries: [] });
+    const verdict = { type: 'logical', verdict: { kind: 'ready' }, position: 1n } as const;
+    const verdicts = Array.from({ length: count }, (_, index) => ({ ...verdict, slot: `slot_${index}` }));
+    await leaving({ ...managed('alpha'), verdicts }, true, 'for_successor', { readPrefix });
+    return read;
+  };
+  expect(await readWith(100)).toEqual([]);
+  expect(await readWith(101)).toEqual(['service/main/status']);
+});
