@@ -53,9 +53,15 @@ export function observe(
   const views$ = turns$.pipe(map(({ view }) => view));
   return merge(
     watchPrefix({
-      ...{ consul, keys, decodeConfig: settings.decodeConfig, clock, random },
+      consul,
+      keys,
+      decodeConfig: settings.decodeConfig,
+      clock,
+      random,
+      recovered$,
       // A Consul server can also die without any other request noticing it.
-      ...{ recovered$, waitMs: 10_000, overdueMs: 1_000 },
+      waitMs: 10_000,
+      overdueMs: 1_000,
       isUrgent: () => isJustInterrupted(latest()) && (latest().memory.lead.vacant !== null || holdsLeader(latest())),
       doubt$: merge(
         silenceToConfirm(views$),

@@ -31,7 +31,7 @@ export function nextTurn(last: TimedTurn, learnt: Observation, decodeConfig: Con
 
 /**
  * The plan after one more observation, which `view` already contains. Most actions end as the plan expected, and then the old
- * plan goes on without them.
+ * plan remains valid without them.
  */
 export function planAfter(before: Turn, view: View, learnt: Observation): Plan {
   // After the start of an action there is nothing to plan until it ends or something else is learnt.
