@@ -26,6 +26,7 @@ export class Writer {
   #next: number;
   readonly #stop = new AbortController();
   #done: Promise<void> = Promise.resolve();
+  #busy: Promise<unknown> = Promise.resolve();
 
   constructor(options: WriterOptions) {
     this.#options = options;
@@ -42,6 +43,13 @@ export class Writer {
     this.#log.stoppedAtMs ??= performance.now();
     this.#stop.abort();
     await this.#done;
+  }
+
+  /** Runs `action` after the current row is finished. The next row waits for it. */
+  betweenRows<T>(action: () => Promise<T>): Promise<T> {
+    const result = this.#busy.then(action);
+    this.#busy = result.catch(() => undefined);
+    return result;
   }
 
   /** Row number → when its COMMIT returned, monotonic milliseconds. */
@@ -84,7 +92,7 @@ export class Writer {
       while (!signal.aborted) {
         const row = this.#next;
         this.#next += 1;
-        this.#log.acknowledge(client, [await this.#log.insert(client, row)]);
+        this.#log.acknowledge(client, [await this.betweenRows(() => this.#log.insert(client, row))]);
         const atMs = performance.now();
         connection.firstAckMs ??= atMs;
         this.#acknowledged.set(row, atMs);

@@ -103,11 +103,13 @@ describe.each(isCiSelection ? [15] : [15, 18])('the first day beside Patroni on 
   test('Patroni fails over, and the consumer misses nothing', async () => {
     await traffic?.untilMore(80);
     await refereeOf(cluster()).takePromise();
-    await Promise.all([
-      agents.get('alpha')?.kill(),
-      patronis.get('alpha')?.kill(),
-      cluster().member('alpha').server.kill(),
-    ]);
+    await traffic?.whenReplicatedTo(cluster().member('beta').server, () =>
+      Promise.all([
+        agents.get('alpha')?.kill(),
+        patronis.get('alpha')?.kill(),
+        cluster().member('alpha').server.kill(),
+      ]),
+    );
     const ownText = async () => (await checks()).find(({ CheckID }) => CheckID.includes('beta'))?.Output;
     await expect
       .poll(ownText, waiting)

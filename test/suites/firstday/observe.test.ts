@@ -87,7 +87,9 @@ describe.each([15, 18])('the first day with ha: observe on PostgreSQL %i', (majo
     const [alpha, beta] = [cluster().member('alpha'), cluster().member('beta')];
     await traffic?.untilMore(80);
     await refereeOf(cluster()).takePromise();
-    await Promise.all([agents.get('alpha')?.kill(), alpha.server.kill(), alpha.consul.kill()]);
+    await traffic?.whenReplicatedTo(beta.server, () =>
+      Promise.all([agents.get('alpha')?.kill(), alpha.server.kill(), alpha.consul.kill()]),
+    );
     const ownText = async () => (await checks()).find(({ CheckID }) => CheckID.includes('beta'));
     await expect.poll(ownText, waiting).toMatchObject({
       Status: 'critical',

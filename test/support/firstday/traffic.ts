@@ -5,6 +5,11 @@ import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import { rowsThrough, type RowsThrough } from '../rows-through.ts';
 
 export interface Traffic extends RowsThrough {
+  /**
+   * Runs `fault` at a moment when `standby` has every row. The standby is asynchronous, so at any other moment the loss of the
+   * primary may also lose its last commit.
+   */
+  whenReplicatedTo(standby: PostgresServer, fault: () => Promise<unknown>): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -23,6 +28,11 @@ export async function startTraffic(
   await expect.poll(() => consumer.distinct, { timeout: 60_000 }).toBeGreaterThan(0);
   return {
     ...rowsThrough(writer, consumer),
+    whenReplicatedTo: (standby, fault) =>
+      writer.betweenRows(async () => {
+        await standby.untilReplayed(primary);
+        await fault();
+      }),
     stop: async () => {
       await writer.stop();
       await consumer.stop();
