@@ -1,6 +1,7 @@
 import { currentStatus } from '../cluster/members.ts';
 import type { Action } from '../domain/action.ts';
 import { hasPatroni, leaderName } from '../domain/cluster.ts';
+import { parseCommitRule } from '../domain/commit-rule.ts';
 import { maxLsn } from '../domain/lsn.ts';
 import { isExcluded, type SlotVerdict } from '../domain/slot.ts';
 import { writingPollMs } from '../domain/status-pace.ts';
@@ -99,11 +100,19 @@ function nextLook(view: View): number | Pick<LookAgain, 'afterMs' | 'glance'> {
   if (view.nowMs - (view.memory.lead.request?.rollCall?.atMs ?? -Infinity) < quickForMs) return quickMs;
   // Standbys wait for proof that every link protects their slots. The next look gives it.
   if (membersIndex.proven !== membersIndex.next) return quickMs;
+  if (awaitsNewStandby(view)) return quickMs;
   if (awaitsReply(replies)) return settlingMs;
   if (movedAtMs !== null && view.nowMs - movedAtMs < quickForMs) return whileWriting(view, quickMs);
   if (membersWaiting(view).length > 0) return Math.min(snapshotEveryMs(view), quietMs);
   if (walMovedAtMs !== null && view.nowMs - walMovedAtMs < loadedForMs) return whileWriting(view, loadedMs);
   return (currentStatus(view.consul.keys)?.extras?.logical.size ?? 0) > 0 ? quietMs : emptyMs;
+}
+
+/** A standby that replaces a silent one is listed after three looks, and commits wait until then. */
+function awaitsNewStandby({ memory: { lead }, nowMs }: View): boolean {
+  const { plan, atMs } = lead.configured;
+  if (plan?.synchronousStandbyNames == null || nowMs - atMs >= quickForMs) return false;
+  return parseCommitRule(plan.synchronousStandbyNames).names.some((name) => lead.synchronous?.get(name) !== 0n);
 }
 
 /** `movedMs`: how late a full look notices a consumer's movement while it can be published at once. */
@@ -151,7 +160,9 @@ function standbyMs(view: View): number {
   if (missing.names !== '') begunAtMs.push(missing.sinceMs);
   if (native.waiting.slots.size > 0) begunAtMs.push(native.waiting.sinceMs);
   if (begunAtMs.some((atMs) => view.nowMs - atMs < settlingForMs)) return settlingMs;
-  return reportsPromptly(view) || !isFollowingClosely(view) ? emptyMs : longestRestMs;
+  // Without a Raft index, it takes a look to free the lane of an action.
+  const holdsLane = [...view.unconfirmed.values()].some(({ index }) => index === null);
+  return holdsLane || reportsPromptly(view) || !isFollowingClosely(view) ? emptyMs : longestRestMs;
 }
 
 /** An election needs the end of the old stream, and so does the reconnection to a restarted leader. */

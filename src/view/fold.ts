@@ -437,7 +437,12 @@ function failureAfter(view: View, outcome: Extract<Outcome, { kind: 'failed' }>)
 }
 
 /** No observation here shows the effect of these actions, so there is nothing to wait for. */
-const leavesNoTrace: ReadonlySet<ActionKind> = new Set(['ask_failsafe', 'read_remote_slots', 'report_check']);
+const leavesNoTrace: ReadonlySet<ActionKind> = new Set([
+  'ask_failsafe',
+  'read_remote_slots',
+  'register_service',
+  'report_check',
+]);
 
 /** What must be observed before the action's lane is free again; null = nothing, or it was observed already. */
 function effectOf(view: View, outcome: Outcome): Unconfirmed | null {

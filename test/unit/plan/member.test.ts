@@ -79,11 +79,7 @@ describe('the member key', () => {
 describe('the service', () => {
   const registered = (view: View): View => {
     const action = actionsOf(view, 'register_service')[0]!;
-    return after(view, [
-      { kind: 'started', action },
-      done(action, null),
-      { kind: 'look', startedAtMs: view.nowMs + 200, look: view.local.look! },
-    ]);
+    return after(view, [{ kind: 'started', action }, done(action, null)]);
   };
 
   test('says who is the primary', () => {
@@ -130,6 +126,12 @@ describe('the service', () => {
     const worse = withLook('beta', { slots: [aLogicalSlot({ walOnDisk: false })] }).local.look!;
     const seen = after(view, [{ kind: 'look', startedAtMs: view.nowMs + 1, look: worse }]);
     expect(actionsOf(seen, 'report_check')[0]?.check.status).toBe('critical');
+  });
+
+  test('reports a new status right after its registration, without waiting for a look', () => {
+    const roster = aKey(new Map([['gamma', { connUrl: null, lastSeenWallMs: null }]]));
+    const view = after(registered(aView('beta')), [{ kind: 'keys', keys: someKeys({ roster }) }]);
+    expect(actionsOf(view, 'report_check')[0]?.check.status).toBe('warning');
   });
 
   test('reports a new subject within seconds, and a figure that drifts only with the regular report', () => {

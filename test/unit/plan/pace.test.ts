@@ -1,9 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import type { ServerPlan } from '../../../src/domain/managed.ts';
 import { lookAgain, standsForMs } from '../../../src/plan/pace.ts';
 import type { View } from '../../../src/view/view.ts';
 import { unknownSlot } from '../../../src/view/slots/slot-memory.ts';
 import { leadConfig, managed, managedKeys } from '../../support/lead.ts';
-import { after, failed, withKeys, withLook, withSettings } from '../../support/situations.ts';
+import { after, done, failed, withKeys, withLook, withSettings } from '../../support/situations.ts';
 import { aKey, aMember, aStandbyLook, aStatus, aView, because, nowMs, someKeys } from '../../support/turns.ts';
 
 test('what waits for time is planned again within a second', () => {
@@ -81,6 +82,11 @@ test('a standby that is where it should be is looked at seldom, also while it re
   expect(at(optime, { slots: new Map([['orders', { ...unknownSlot, lastAdvance: short }]]) })).toBe(1_000);
 });
 
+test('a standby at rest is looked at within a second if an action waits for that', () => {
+  const atRest = withLook('beta', { replayedLsn: 0x5000n });
+  expect(lookAgain(after(atRest, [done({ kind: 'give_turn', session: 's' }, null)]), 0).afterMs).toBe(1_000);
+});
+
 describe('a primary whose commits wait for a standby', () => {
   const primary = withSettings('alpha', { synchronousStandbyNames: 'beta' });
   const writing = { ...primary, memory: { ...primary.memory, walMovedAtMs: primary.nowMs } };
@@ -104,6 +110,19 @@ describe('a primary whose commits wait for a standby', () => {
   test('is looked at often while a standby catches up', () => {
     const synchronous = new Map([['beta', 0x5000n]]);
     expect(lookAgain(withLead({ synchronous }), 0)).toMatchObject({ afterMs: 250, glance: null });
+  });
+
+  test('is looked at quickly after a standby was added to the setting, until it has caught up', () => {
+    const afterMs = (agoMs: number, synchronous: Map<string, bigint>): number => {
+      const plan = { synchronousStandbyNames: '2 ("beta","gamma")' } as ServerPlan;
+      const configured = { ...writing.memory.lead.configured, plan, atMs: nowMs - agoMs };
+      return lookAgain(withLead({ configured, synchronous }), 0).afterMs;
+    };
+    const onlyBeta = new Map([['beta', 0n]]);
+    expect(afterMs(100, onlyBeta)).toBe(50);
+    expect(afterMs(100, new Map(onlyBeta).set('gamma', 0x5000n))).toBe(50);
+    expect(afterMs(100, new Map(onlyBeta).set('gamma', 0n))).toBe(2_000);
+    expect(afterMs(2_000, onlyBeta)).toBe(2_000);
   });
 
   test('is looked at often while a standby has no walsender, until it counts as silent', () => {
