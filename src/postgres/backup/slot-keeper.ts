@@ -31,6 +31,8 @@ const failedMs = 10_000;
 const longestFailures = 6;
 /** Reported only then: a slot that has just been dropped, or a server that stops, is no trouble. */
 const toldAfter = 3;
+/** Read one by one, each file would wake the agent four times. */
+const readTogether = 32;
 
 export interface SlotKeeper {
   /**
@@ -65,16 +67,22 @@ export function createSlotKeeper({ directory, clock, ask, report }: SlotKeeperAc
     const lost: UnrestorableSlot[] = [];
     const troubles: string[] = [];
     reader.forgetAllBut(slots);
-    for (const slot of slots) {
+    const read = async (slot: SlotRow): Promise<SavedSlot | UnrestorableSlot> => {
       const { name } = slot;
       const position = positionOf(slot.confirmedFlushLsn);
+      if (isInvalid(slot)) return { name, position, why: 'PostgreSQL had invalidated it' };
       try {
-        if (isInvalid(slot)) lost.push({ name, position, why: 'PostgreSQL had invalidated it' });
-        else saved.push(await reader.read(slot, major));
+        return await reader.read(slot, major);
       } catch (error) {
-        // A slot that is left out here would silently be missing after a restore.
-        lost.push({ name, position, why: 'its files could not be read' });
         troubles.push(`could not read the files of slot ${name}: ${describeError(error)}`);
+        // A slot that is left out here would silently be missing after a restore.
+        return { name, position, why: 'its files could not be read' };
+      }
+    };
+    for (let from = 0; from < slots.length; from += readTogether) {
+      for (const found of await Promise.all(slots.slice(from, from + readTogether).map(read))) {
+        if ('why' in found) lost.push(found);
+        else saved.push(found);
       }
     }
     const inWal = row.privileges.superuser;

@@ -1,5 +1,6 @@
-import { readFile } from 'node:fs/promises';
+import { readFile as readWithCallback } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { Lsn } from '../../domain/lsn.ts';
 import { type DataDirectory, slotDirectory, snapshotPath } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
@@ -9,6 +10,8 @@ import { positionOf } from './note-pace.ts';
 import type { SavedSlot } from './slot-backup.ts';
 
 const attempts = 5;
+/** For small files, this takes half the CPU time of `node:fs/promises`. */
+const readFile = promisify(readWithCallback);
 
 export interface SlotReader {
   /** The slot's state file at the position of `row`, and the matching snapshot. */

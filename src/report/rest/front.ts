@@ -101,7 +101,7 @@ export function openFront(port: MessagePort, { thread, listen, tls }: FrontSetti
         return;
       case 'seen':
       case 'sample':
-      case 'line':
+      case 'lines':
         void page.then((ready) => ready?.take(message));
         return;
       case 'close':

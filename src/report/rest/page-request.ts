@@ -10,7 +10,7 @@ export type ForPage =
       readonly extraHeaders: Readonly<Record<string, string>>;
     }
   | { readonly kind: 'sample'; readonly sample: Sample }
-  | { readonly kind: 'line'; readonly line: Line };
+  | { readonly kind: 'lines'; readonly lines: readonly Line[] };
 
 /** Whether the request comes from a browser that wants the page, or from the page itself. Other requests for `/` are health checks. */
 export function isForPage({ method = '', url = '', headers }: IncomingMessage): boolean {

@@ -45,7 +45,7 @@ export class PageServer {
   readonly #agent: AgentOfPage;
   readonly #files = readPageFiles();
   readonly #samples: Sample[] = [];
-  readonly #lines: Line[] = [];
+  #lines: Line[] = [];
   readonly #waiting = new Set<(seen: Seen | null) => void>();
   readonly #readers = new Set<ServerResponse>();
   /** Readers that get every section next, because they have missed changes: since their page was made, or while they were too slow. */
@@ -79,9 +79,8 @@ export class PageServer {
         this.#samples.push(message.sample);
         if (this.#samples.length > mostSamples) this.#samples.shift();
         return;
-      case 'line':
-        this.#lines.push(message.line);
-        if (this.#lines.length > mostLines) this.#lines.shift();
+      case 'lines':
+        this.#lines = [...this.#lines, ...message.lines].slice(-mostLines);
         return;
       case 'seen':
         this.#headers = message.extraHeaders;

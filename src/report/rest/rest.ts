@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { CommandTools } from './command.ts';
 import type { Turn } from '../../plan/plan.ts';
 import type { AgentEvent } from '../event/event.ts';
-import { currentKeys, sampleOf, seenOf } from '../page/seen.ts';
+import { type Line, currentKeys, sampleOf, seenOf } from '../page/seen.ts';
 import { redact } from '../../base/redact.ts';
 import type { AnswerContext } from '../http/answer.ts';
 import { isOpenToAll } from './access.ts';
@@ -121,6 +121,8 @@ export async function openRest(options: RestOptions, startFront: StartFront = st
   };
   reportIfOpen();
   let sampledAtMs = -Infinity;
+  /** One turn can log a line for every slot. They share a message. */
+  const lines: Line[] = [];
   return {
     url,
     show: (turn) => {
@@ -133,8 +135,9 @@ export async function openRest(options: RestOptions, startFront: StartFront = st
     },
     tell: (event, member) => {
       const { level, text } = wordsOf(event, member);
-      if (level !== 'debug')
-        front.send({ kind: 'line', line: { atWallMs: clock.wallMs(), level, text, code: event.kind } });
+      if (level === 'debug') return;
+      if (lines.length === 0) queueMicrotask(() => front.send({ kind: 'lines', lines: lines.splice(0) }));
+      lines.push({ atWallMs: clock.wallMs(), level, text, code: event.kind });
     },
     adopt: (wanted) => {
       policy = wanted;

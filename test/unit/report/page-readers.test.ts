@@ -35,7 +35,10 @@ test('who takes nothing gets nothing more, and the whole page once he takes agai
     look: () => {
       looks += 1;
       // Something is new each time.
-      server.take({ kind: 'line', line: { atWallMs: nowWallMs, level: 'info', code: 'held', text: `look ${looks}` } });
+      server.take({
+        kind: 'lines',
+        lines: [{ atWallMs: nowWallMs, level: 'info', code: 'held', text: `look ${looks}` }],
+      });
       const seen = seenOf({ turn: aTurn('alpha'), turnAtMs: nowMs, nowMs, nowWallMs }, null);
       server.take({ kind: 'seen', seen, extraHeaders: {} });
     },
