@@ -61,6 +61,11 @@ export interface Ledger {
   readonly clusterSlots?: readonly string[];
   /** The slots that have a slot key, sorted; absent = none. The file hides from older agents that these are `made`. */
   readonly keyedSlots?: readonly string[];
+  /**
+   * The logical slots that `status` lists as present or lost and that are not on this server, each with the position from which
+   * its changes would be lost. Absent = none.
+   */
+  readonly missingSlots?: ReadonlyMap<string, Lsn>;
   /** slotkeeper switched hot_standby_feedback on here. */
   readonly feedbackSet: boolean;
   /** The settings that slotkeeper changed here. Only those are ever reset. */

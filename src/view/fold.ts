@@ -41,7 +41,7 @@ import { findSlot, sessionId } from './select.ts';
 import { isAdvance, withFinishedAdvances, withStartedAdvances } from './slots/advances.ts';
 import { asPrimaryAfterDisk } from './slots/as-primary.ts';
 import { rememberClusterSlots } from './slots/cluster-slots.ts';
-import { ledgerAfterLook, ledgerAfterOutcome, withKeyedSlots } from './slots/ledger.ts';
+import { ledgerAfterLook, ledgerAfterOutcome, withKeyedSlots, withMissingSlots } from './slots/ledger.ts';
 import { nativeAfterOutcome, rememberNative } from './slots/native-memory.ts';
 import { withLaterMoves } from './slots/moved-slots.ts';
 import { rememberForeignGate } from './slots/foreign-gate.ts';
@@ -101,7 +101,7 @@ export function fold(view: View, observation: Observation, decodeConfig: ConfigD
   // The start of an advance says nothing new about any slot.
   if (partsOf(observation).every((part) => part.kind === 'started' && isAdvance(part.action))) return led;
   // None of these six needs another's new result. `remember` reads `native.cascadeUntilMs` as of the previous observation.
-  const known = rememberClusterSlots(view, led);
+  const known = withMissingSlots(rememberClusterSlots(view, led));
   const learnt = rememberRequests(rememberForeignGate(rememberGate(rememberNative(remember(known)))));
   // Verdicts read `clusterSlots`, the slots' memory and the native memory: from older ones, a slot could be ready after it has lost
   // its protection. `withStanding` stores the verdicts.
@@ -247,9 +247,9 @@ function withLook(view: View, seen: ServerLook, startedAtMs: number): View {
     [`slot:${name}`, 'server'].some((lane) => startedAtMs < (view.unconfirmed.get(lane)?.sinceMs ?? -Infinity));
   const memory = { ...memoryAfterLook(view, look, startedAtMs), lead: leadAfterLook(view, look, startedAtMs) };
   const isUntold = (name: string): boolean => {
-    // If this run ends before it has read anything from Consul, the next one still needs the ledger. Where the keys were deleted,
+    // If this run ends before it has read anything from Consul, the next one still needs the ledger. Where `status` was deleted or damaged,
     // nothing else knows which slots the cluster had.
-    if (view.consul.keys?.status == null && memory.lastStatus === null) return true;
+    if (view.consul.keys?.status?.value == null && memory.lastStatus === null) return true;
     if (look.role !== 'primary') return false;
     const told = memory.lastStatus?.extras?.logical.get(name)?.incarnation;
     return told !== undefined && told !== memory.firstPositions.get(name);

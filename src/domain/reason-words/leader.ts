@@ -86,7 +86,7 @@ export const leaderReasons = {
   former_may_miss_resume: ({ leader }: Leader) =>
     `the former leader ${leader} may not know yet that the cluster was resumed`,
   former_awaited: ({ leader }: Leader) =>
-    `waiting for ${leader}: this server started after ${leader} was lost, and may lack its last commits`,
+    `waiting for ${leader}: this agent did not see its server stream from ${leader}, so it may lack its last commits`,
 
   // What a candidate lacks.
   server_down: () => 'its server is not running',
@@ -99,8 +99,8 @@ export const leaderReasons = {
   lacks_data: ({ cause, member }: { readonly cause: Cause; readonly member: string }, say: Say) =>
     `${say(cause)} (${shell`slotkeeper failover --candidate ${member}`.text} promotes it anyway, and loses the data that it lacks)`,
   slots_required: ({ unready }: Unready) => `${unready} of its slots are not ready, and promotion_guard is require`,
-  lags: ({ bytes, allowed }: { readonly bytes: bigint; readonly allowed: number }) =>
-    `it is ${sizeText(bytes)} behind, and maximum_lag_on_failover allows ${sizeText(allowed)}`,
+  lags: ({ bytes, allowed }: { readonly bytes: bigint | null; readonly allowed: number }) =>
+    `${bytes === null ? 'its lag is unknown, because the key status is missing or invalid' : `it is ${sizeText(bytes)} behind`}, and maximum_lag_on_failover allows ${sizeText(allowed)}`,
   old_timeline: ({ timeline, newest }: { readonly timeline: number; readonly newest: number }) =>
     `it is on timeline ${timeline}, the newest is ${newest}`,
   quorum_commit: ({ leader, missing }: { readonly leader: string; readonly missing: readonly string[] }) =>

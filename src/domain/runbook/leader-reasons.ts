@@ -195,7 +195,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
     toDo: 'Wait until the slots are ready. If no member is eligible, run `slotkeeper edit-config --set promotion_guard=prefer`.',
   },
   lags: {
-    means: 'This member is further behind than `maximum_lag_on_failover` allows.',
+    means: 'This member is further behind than `maximum_lag_on_failover` allows, or its lag is unknown.',
     byItself: noNeed,
     toDo: 'If no member is eligible, start the former leader. Or run `slotkeeper failover --candidate <member>`, which loses the missing data.',
   },

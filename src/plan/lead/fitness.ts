@@ -13,6 +13,7 @@ import { mayWrite } from '../../view/lead/lease.ts';
 import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { unprovenWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
+import { isStatusLost } from '../../view/lost-status.ts';
 import { configOf, freshLook, isPaused, logicalSlots } from '../../view/select.ts';
 import { declaredUnderPatroni } from '../../view/slots/declared-under-patroni.ts';
 import { drillFailureOf } from '../../view/slots/last-drill.ts';
@@ -176,6 +177,7 @@ export function lacksBecause(view: View, look: ServerLook): Reason | null {
   const lag = (view.memory.lastStatus?.optime ?? 0n) - position;
   // Commits that a synchronous standby lacks were never acknowledged.
   const mayBeLost = synchronyIn(view.consul.keys, view.config).kind === 'off';
+  if (mayBeLost && isStatusLost(view)) return { code: 'lags', bytes: null, allowed: maximumLagOnFailoverBytes };
   if (mayBeLost && Number(lag) > maximumLagOnFailoverBytes) {
     return { code: 'lags', bytes: lag, allowed: maximumLagOnFailoverBytes };
   }

@@ -4,6 +4,7 @@ import { memberSlotIn, serviceNamesReport } from '../../cluster/names.ts';
 import { isCompactStatusWanted } from '../../cluster/status-format.ts';
 import type { LogicalSlotReport, LostSlot, PhysicalSlotReport, Status, StatusExtras } from '../../domain/cluster.ts';
 import { lackedOfSite, otherSiteOf } from '../../domain/cluster.ts';
+import { remainsOf } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { RemoteReport } from '../../domain/remote-slots.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -179,7 +180,7 @@ export const wantedLost = onceForEachPair(lostSlots);
 
 function lostSlots(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> {
   const before = view.memory.lastStatus;
-  if (before === null) return view.consul.keys?.status == null ? lostSinceLedger(view, look) : new Map();
+  if (before === null) return view.consul.keys?.status?.value == null ? lostSinceLedger(view, look) : new Map();
   const lost = new Map<string, LostSlot>();
   const beginning = beginningOf(view.local, look);
   const { config } = view;
@@ -244,7 +245,7 @@ function usableSlots(view: View, look: ServerLook): ReadonlySet<string> {
 }
 
 /**
- * Consul has no `status`: its keys were deleted, for example before a restore from a backup, which contains no slots. The ledger
+ * Consul has no readable `status`: its keys were deleted, for example before a restore from a backup, which contains no slots. The ledger
  * next to the data shows which slots existed. The consumers' positions are unknown, so everything since each slot's creation
  * counts as lost.
  */
@@ -253,8 +254,8 @@ function lostSinceLedger(view: View, look: ServerLook): ReadonlyMap<string, Lost
   if (look.role === 'standby') return lost;
   const ignoreSlots = configOf(view)?.ignoreSlots ?? [];
   const isIgnoredName = (name: string): boolean => ignoreSlots.some((matcher) => matcher.name === name);
-  for (const [name, slot] of view.ledger?.slots ?? []) {
-    const from = slot.incarnation ?? slot.firstRestartLsn;
+  const had = [...(view.ledger?.slots ?? [])].map(([name, slot]) => [name, remainsOf(slot).incarnation] as const);
+  for (const [name, from] of [...had, ...(view.ledger?.missingSlots ?? [])]) {
     if (from === null || findSlot(look, name) !== undefined || isTemplateName(name)) continue;
     if (tableSyncSlotPattern.test(name) || isIgnoredName(name)) continue;
     lost.set(name, { from, why: "it was not included in this server's data", atWallMs: view.nowWallMs });

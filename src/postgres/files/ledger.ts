@@ -36,6 +36,10 @@ const ledgerFile = z.object({
   settingsSet: z.array(z.enum(alterable)).default([]),
   clusterSlots: z.array(z.string()).exactOptional(),
   keyedSlots: z.array(z.string()).exactOptional(),
+  missingSlots: z
+    .array(z.tuple([z.string(), lsn]))
+    .transform((entries) => new Map(entries))
+    .exactOptional(),
   slots: z.array(
     z.object({
       name: z.string(),
@@ -82,6 +86,7 @@ export function ledgerOf(file: Ledger, owner: LedgerOwner): Ledger {
   return {
     ...emptyLedger(owner),
     slots: new Map(remains.filter(([, { incarnation }]) => incarnation !== null)),
+    ...(file.missingSlots === undefined ? {} : { missingSlots: file.missingSlots }),
     settingsSet: file.settingsSet.filter((name) => name !== 'primary_slot_name'),
   };
 }
@@ -129,7 +134,8 @@ export function encodeLedger(ledger: Ledger): string {
     incarnation: textOf(slot.incarnation),
     identity: slot.identity,
   }));
-  return `${JSON.stringify(stamped('ledger', { ...ledger, slots }), null, 2)}\n`;
+  const missingSlots = ledger.missingSlots && [...ledger.missingSlots].map(([name, from]) => [name, formatLsn(from)]);
+  return `${JSON.stringify(stamped('ledger', { ...ledger, slots, missingSlots }), null, 2)}\n`;
 }
 
 /** Throws when the text is not a ledger; the message names the first place that is wrong. */

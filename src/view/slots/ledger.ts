@@ -1,9 +1,10 @@
 import { equal } from '../../base/equal.ts';
+import { onceForEachPair } from '../../base/once.ts';
 import { withFields } from '../../base/with-fields.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { slotsWithKeys } from '../../cluster/slot-keys.ts';
 import type { Outcome } from '../../domain/action.ts';
-import type { LogicalSlotReport } from '../../domain/cluster.ts';
+import type { LogicalSlotReport, StatusExtras } from '../../domain/cluster.ts';
 import type { Ledger, LedgerSlot } from '../../domain/local.ts';
 import { remainsOf } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -124,6 +125,27 @@ export function withKeyedSlots(view: View): View {
   if (equal(before, keyedSlots)) return view;
   return { ...view, ledger: keyedSlots.length === 0 ? rest : { ...rest, keyedSlots } };
 }
+
+/** Keeps `Ledger.missingSlots` equal to what `status` says. Without a `status`, that list is the only record of these slots. */
+export function withMissingSlots(view: View): View {
+  const extras = view.memory.lastStatus?.extras ?? null;
+  if (view.ledger === null || extras === null) return view;
+  const { missingSlots: before = noSlots, ...rest } = view.ledger;
+  const missingSlots = missingFrom(rest.slots, extras);
+  if (equal(before, missingSlots)) return view;
+  return { ...view, ledger: missingSlots.size === 0 ? rest : { ...rest, missingSlots } };
+}
+
+const noSlots: ReadonlyMap<string, Lsn> = new Map();
+
+const missingFrom = onceForEachPair(
+  (here: Ledger['slots'], { logical, lost }: StatusExtras): ReadonlyMap<string, Lsn> => {
+    const missing = new Map<string, Lsn>();
+    for (const [name, { incarnation }] of logical) if (!here.has(name)) missing.set(name, incarnation);
+    for (const [name, { from }] of lost) missing.set(name, from);
+    return missing;
+  },
+);
 
 /** The ledger after a successful action. */
 export function ledgerAfterOutcome(view: View, outcome: Extract<Outcome, { kind: 'done' }>): Ledger | null {

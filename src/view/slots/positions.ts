@@ -11,6 +11,7 @@ import type { SkipTarget } from '../../domain/skip-target.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { leastAheadBytes, mostAheadBytes } from '../../domain/wal-skip.ts';
 import { leaseMs, longestLeaseMs } from '../lead/lease.ts';
+import { isStatusLost } from '../lost-status.ts';
 import { freshLook, logicalSlots } from '../select.ts';
 import type { Promotion, View, Failure } from '../view.ts';
 import { claimedPositions } from './arrivals.ts';
@@ -37,12 +38,15 @@ export const noPositions: PositionMemory = { pace: null, ahead: new Map(), skipp
 
 /** The value of `StatusExtras.ceiling`: how far this leader can get, at its present pace, until its lease is over. */
 export function wantedCeiling(view: View, look: ServerLook, end: Lsn): Lsn | null {
-  const isRead = look.role === 'primary' && logicalSlots(look).some(({ name }) => !isTemplateName(name));
-  if (!isRead) return null;
+  if (look.role !== 'primary' || !hasConsumerSlots(look)) return null;
   const { pace } = view.memory.positions;
   const forMs = view.session.kind === 'held' ? longestLeaseMs(view) : leaseMs(usualTtlSeconds);
   const bytes = BigInt(Math.ceil(((pace?.bytesPerSecond ?? 0) * forMs) / 1_000));
   return end + minLsn(mostAheadBytes, maxLsn(leastAheadBytes, bytes));
+}
+
+function hasConsumerSlots(look: ServerLook): boolean {
+  return logicalSlots(look).some(({ name }) => !isTemplateName(name));
 }
 
 /** How far consumers of the leader that wrote this status may have read; null = it had no logical slots. */
@@ -62,7 +66,10 @@ export function readOfLeader({ memory }: View, status: Status | null): Lsn | nul
 
 /** The position that a standby must pass if it is promoted now, before clients may write. Null = none, or it is too far ahead. */
 export function dueAtPromotion(view: View): Lsn | null {
-  const timeline = freshLook(view.local)?.timeline;
+  const look = freshLook(view.local);
+  if (look !== null && isStatusLost(view) && hasConsumerSlots(look))
+    return maxLsn((furthestOf(look) ?? 0n) + mostAheadBytes, readHere(view).read);
+  const timeline = look?.timeline;
   return dueHere(view, (status, read, lsn) =>
     readBefore(status, read, presentSuccession(view, status), timeline === undefined ? null : { timeline, lsn }),
   );

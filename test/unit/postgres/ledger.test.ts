@@ -25,6 +25,7 @@ const aSlot: LedgerSlot = {
 };
 const ledger: Ledger = {
   ...owner,
+  missingSlots: new Map([['absent', 0x1234n]]),
   feedbackSet: true,
   settingsSet: ['synchronized_standby_slots'],
   slots: new Map([
@@ -85,6 +86,7 @@ describe('the ledger', () => {
     await writeLedgerFile(directory, { ...ledger, settingsSet: ['primary_slot_name', 'synchronized_standby_slots'] });
     const member = 'two';
     expect(await readLedgerFile(directory, { ...owner, member })).toEqual({
+      missingSlots: ledger.missingSlots,
       ...owner,
       member,
       slots: new Map([

@@ -5,6 +5,7 @@ import { sentenceOf } from '../../../../src/domain/reason.ts';
 import { unfitBecause } from '../../../../src/plan/lead/fitness.ts';
 import { ownBid } from '../../../../src/plan/lead/race.ts';
 import { plan } from '../../../../src/plan/plan.ts';
+import { dueAtPromotion } from '../../../../src/view/slots/positions.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
   aRequest,
@@ -160,7 +161,9 @@ describe('L8: the former leader may still live', () => {
   test('a standby that was started after it had gone leaves it the time of ttl to come back', () => {
     const late = (agoMs: number, over: Partial<ClusterKeys> = {}): View =>
       beta(over, agoMs, { lead: { streamedRun: null } });
-    expect(holdOf(late(29_900), 'leader key')).toMatch(/^waiting for alpha: this server started after alpha was lost/);
+    expect(holdOf(late(29_900), 'leader key')).toMatch(
+      /^waiting for alpha: this agent did not see its server stream from alpha/,
+    );
     expect(acquires(late(30_000))).toBe(true);
     // The key sync says who has everything that was acknowledged, and an operator decides for himself.
     const config = leadConfig({ synchronousMode: true });
@@ -229,6 +232,14 @@ describe('L2: who can not lead', () => {
   test('whoever is further behind than maximum_lag_on_failover', () => {
     const view = beta(behind);
     expect(unfit({ ...view, memory: { ...view.memory, lastStatus: behind.status.value } })).toMatch(/behind/);
+  });
+
+  test('a standby whose lag is unknown, because the status of another leader is lost', () => {
+    const ledBy = (leader: string): View => beta({ status: null, terms: aKey([aTerm({ leader })]) });
+    expect(unfit(ledBy('alpha'))).toMatch(/its lag is unknown.*slotkeeper failover --candidate beta/);
+    expect(unfit(ledBy('beta'))).toBeNull();
+    expect(dueAtPromotion(ledBy('alpha'))).toBe(0x5000n + 512n * 1024n * 1024n);
+    expect(dueAtPromotion(ledBy('beta'))).toBeNull();
   });
 
   test('whoever is in the key sync can, however much it lacks of what was never acknowledged', () => {

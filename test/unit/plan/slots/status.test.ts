@@ -186,6 +186,37 @@ describe('which slots are lost', () => {
     ]);
   });
 
+  describe.each([
+    ['deleted', null],
+    ['damaged', { ...aKey(aStatus()), value: null, problem: 'not JSON' }],
+  ])('after a restart of the agent, where status was %s', (_, status) => {
+    /** `alpha` as a primary without the slot, with nothing but this ledger. */
+    const restartedWith = ({ ledger }: View): View => {
+      const consul = { contact: { kind: 'good', atMs: 0 } as const, keys: someKeys({ status }) };
+      const view = withLook('alpha', gone, { config: aConfig(), consul, ledger: { ...ledger!, slots: new Map() } });
+      return after(view, [{ kind: 'look', startedAtMs: view.nowMs, look: aPrimaryLook(gone) }]);
+    };
+
+    test('a slot that this server never got as a standby is lost, and is not recreated', () => {
+      const lacking = withLook('beta', { slots: [] });
+      const standby = after(lacking, [
+        { kind: 'keys', keys: someKeys() },
+        { kind: 'look', startedAtMs: lacking.nowMs, look: aStandbyLook({ slots: [] }) },
+      ]);
+      expect(lostIn(restartedWith(standby))).toMatchObject({ orders: { from: aLogicalReport().incarnation } });
+      expect(actionsOf(restartedWith(standby), 'create_logical_slot')).toEqual([]);
+    });
+
+    test('a slot that was reported as lost stays lost from the same position', () => {
+      const lost = new Map([['orders', { from: 0x1234n, why: 'it was dropped on the primary', atWallMs: 0 }]]);
+      const keys = someKeys({ status: aKey(aStatusWith({ logical: new Map(), lost })) });
+      const reported = after(withLook('alpha', gone), [{ kind: 'keys', keys }]);
+      expect(lostIn(restartedWith(reported))).toMatchObject({ orders: { from: 0x1234n } });
+      expect(actionsOf(restartedWith(reported), 'create_logical_slot')).toEqual([]);
+      expect(after(reported, [{ kind: 'keys', keys: someKeys() }]).ledger?.missingSlots).toBeUndefined();
+    });
+  });
+
   test('without a configuration nothing is known to be dropped on purpose', () => {
     const keys = someKeys({ config: null });
     const view = withLook('alpha', gone, { config: null, consul: { contact: { kind: 'good', atMs: 0 }, keys } });
