@@ -57,10 +57,10 @@ function oidsOf(slot: string): { readonly subscription: number; readonly table: 
   return { subscription: Number(subscription), table: Number(table) };
 }
 
-/** For the subscriber: the table that still needs this slot, if there is one. */
+/** For the subscriber: the table that still needs this slot, or will after its copy. */
 export function tableOfSlot(slot: string): Command {
   const { subscription, table } = oidsOf(slot);
-  return sql`SELECT srrelid::regclass FROM pg_subscription_rel WHERE (srsubid, srrelid, srsubstate) = (${subscription}, ${table}, 'f');`;
+  return sql`SELECT srrelid::regclass FROM pg_subscription_rel WHERE (srsubid, srrelid) = (${subscription}, ${table}) AND srsubstate NOT IN ('s', 'r');`;
 }
 
 /**

@@ -71,8 +71,8 @@ function tableSyncProblems(view: View, look: ServerLook, slot: LogicalSlot): rea
     const check = `in the subscription's database on the subscriber, run ${typed(tableOfSlot(name))}`;
     return stage === 'overdue'
       ? problem(
-          'no subscription is connected to it',
-          `${check}; if that shows a table, enable or repair the subscription; otherwise ${drop}`,
+          'no subscription is connected under its name',
+          `${check}; if that shows a table, let its copy finish, or enable or repair the subscription; otherwise ${drop}`,
         )
       : [];
   }

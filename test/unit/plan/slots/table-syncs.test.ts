@@ -87,7 +87,9 @@ describe('the primary', () => {
 
   test('reports a slot that no subscription comes for, and keeps it', () => {
     const view = situation('alpha', aSync('overdue'), [aSlot()]);
-    expect(problemsIn(view)).toMatchObject([{ code: 'slot_left_behind' }]);
+    // A worker with an application_name of its own may still be copying the table.
+    const fix = expect.stringContaining("srsubstate NOT IN ('s', 'r')") as string;
+    expect(problemsIn(view)).toMatchObject([{ code: 'slot_left_behind', fix }]);
     expect(dropsIn(view)).toEqual([]);
     expect(problemsIn(situation('alpha', aSync('catching_up'), [aSlot()]))).toEqual([]);
   });
