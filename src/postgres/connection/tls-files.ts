@@ -50,7 +50,7 @@ export function roleTls(prefix: string, ssl: SslSettings): Source<RoleTls> {
         texts,
         inUse,
       );
-      const crl = ca === null || ssl.rootCert === 'system' ? [] : revocationLists(lists, texts);
+      const crl = (ca === null && !lacksRoot) || ssl.rootCert === 'system' ? [] : revocationLists(lists, texts);
       const warning = `${prefix}sslrootcert is not set, so sslmode ${ssl.mode} trusts the CAs of Node.js; PostgreSQL's own programs cannot connect that way`;
       return { value: { ...value, crl, missing, ...(lacksRoot ? { warning } : {}) }, certificates };
     },

@@ -15,3 +15,8 @@ test('a root certificate that is configured or in use is never replaced by them'
   expect(() => roleTls('', ssl).parse(new Map(), inUse)).toThrow('needs a root certificate file');
   expect(() => roleTls('', { ...ssl, rootCert: '/absent' }).parse(new Map(), null)).toThrow('/absent');
 });
+
+test('the fallback does not ignore a revocation list', () => {
+  const source = roleTls('', { ...ssl, crl: '/revoked.crl' });
+  expect(() => source.parse(new Map([['/revoked.crl', 'text']]), null)).toThrow('no PEM revocation list in sslcrl');
+});
