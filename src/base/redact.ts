@@ -31,7 +31,8 @@ const secrets: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   [/((?:radiussecrets?|ldapbindpasswd)=)(?:\\"(?:\\[^"]|[^"\\])*\\"|\\[^"nrt]|[^\s"\\])+/gi, `$1${hidden}`],
   // A field of JSON that is itself a text in JSON.
   [new RegExp(String.raw`(\\"[\w-]*(?:${names})\\"\s*:\s*\\")(?:\\[^"]|[^"\\])*`, 'gi'), `$1${hidden}`],
-  [new RegExp(String.raw`((?:${names})\s*=\s*)(?:${valuePattern()})`, 'gi'), `$1${hidden}`],
+  // In a hint, `slots.auth_token=` names a slot.
+  [new RegExp(String.raw`((?:${names})(?<!\bslots\.\w{1,63})\s*=\s*)(?:${valuePattern()})`, 'gi'), `$1${hidden}`],
   [/(x-consul-token\s*:\s*)(?:\\[^"nrt]|[^\s"\\])+/gi, `$1${hidden}`],
   [/(\b(?:Basic|Bearer) )(?!authentication)[a-z0-9+/_=-]{8,}/gi, `$1${hidden}`],
 ];

@@ -23,6 +23,11 @@ test('the manual contains nothing that is taken for a secret', () => {
   for (const text of [runbookDocument(), 'Basic authentication for changes']) expect(redactOutput(text)).toBe(text);
 });
 
+test('a slot whose name ends like that of a secret keeps its hint', () => {
+  const hint = 'slotkeeper edit-config --set slots.auth_token=null';
+  expect(redactOutput(`${hint} --set consul.token=HUSH`)).toBe(`${hint} --set consul.token=***`);
+});
+
 test('settings that can hold a secret in any form are hidden whole', () => {
   const shown = { work_mem: '4MB', password_encryption: 'md5', 'pg_stat_statements.max': '100', restore_command: '' };
   const secret = { archive_command: 'push x', 'app.signing': 'x', on_start: 'x', 'repo1-s3-key': 'x', token: 1 };
