@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import {
   ConsulError,
@@ -22,8 +23,15 @@ interface KvItem {
   readonly Flags?: number;
 }
 
-/** `Flags` holds an origin plus this offset, so that the small numbers that other tools put there are not taken for one. */
-const originOffset = 2 ** 52;
+const originLimit = 2 ** 40;
+
+/**
+ * `Flags` holds an origin plus this offset, so that the small numbers that other tools put there are not taken for one. It depends
+ * on the value, because Consul's web page keeps the flags when a value is edited.
+ */
+function originOffset(value: string): number {
+  return 2 ** 52 + (createHash('sha256').update(value).digest().readUInt16BE() >> 4) * originLimit;
+}
 
 /**
  * The answer to a recursed read. Whatever is not Consul's own "here they are" or "there are none" is an error: taken for
@@ -92,13 +100,14 @@ function secondsOf(duration: string): number {
 
 function kvEntry(item: KvItem): KvEntry {
   const { Flags: flags = 0 } = item;
+  const origin = flags === 0 ? 0 : flags - originOffset(item.Value ?? '');
   return {
     key: item.Key,
     value: item.Value ?? null,
     createIndex: item.CreateIndex,
     modifyIndex: item.ModifyIndex,
     session: item.Session ?? null,
-    ...(Number.isSafeInteger(flags) && flags > originOffset ? { origin: flags - originOffset } : {}),
+    ...(origin > 0 && origin < originLimit ? { origin } : {}),
   };
 }
 
@@ -110,7 +119,7 @@ export function txnOperation(operation: TxnOperation): { readonly verb: string; 
     ...('value' in operation ? { Value: Buffer.from(operation.value, 'utf8').toString('base64') } : {}),
     ...('session' in operation ? { Session: operation.session } : {}),
     ...('index' in operation ? { Index: operation.index } : {}),
-    ...('origin' in operation ? { Flags: originOffset + operation.origin } : {}),
+    ...('origin' in operation ? { Flags: originOffset(operation.value) + operation.origin } : {}),
   };
   return { KV: kv } as unknown as { readonly verb: string; readonly key: string };
 }
