@@ -1,3 +1,4 @@
+import type { Lsn } from '../../domain/lsn.ts';
 import type { Connection } from '../connection/client.ts';
 import { hasState, unless } from '../connection/expected-error.ts';
 import { type LocalServer, ServerError } from '../port.ts';
@@ -7,6 +8,7 @@ import { changesWait, idleSlotEnd, moveIdleSlot } from '../sql/idle-slot.ts';
 import { slotDatabase } from '../sql/slot-database.ts';
 import { syncSlots } from '../sql/sync-slots.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
+import { limitPeeks } from '../sql/temp-files.ts';
 
 export type NativeActions = Pick<LocalServer, 'setFailover' | 'moveIdleSlot' | 'isDrained' | 'syncSlots'>;
 
@@ -44,7 +46,7 @@ export function nativeActions({ ask, patient, replicationConnection }: NativeCon
       const connection = await patient(database, signal);
       try {
         const end = await connection.run(idleSlotEnd(name), signal);
-        if (end === null || (await connection.run(changesWait(name, end), signal))) return null;
+        if (end === null || (await hasChanges(connection, name, end, signal))) return null;
         const move = (): Promise<bigint | null> =>
           connection.run(moveIdleSlot(name, end, from ?? null), signal).catch(unless(sqlstate.objectInUse, null));
         return await move().catch((error: unknown) => {
@@ -60,7 +62,7 @@ export function nativeActions({ ask, patient, replicationConnection }: NativeCon
       const connection = await patient(database, signal);
       try {
         const end = await connection.run(idleSlotEnd(name), signal);
-        return end !== null && !(await connection.run(changesWait(name, end), signal));
+        return end !== null && !(await hasChanges(connection, name, end, signal));
       } catch (error) {
         // For example, no slot is free for the copy, test_decoding is not installed, or the slot is invalidated.
         if (error instanceof ServerError && error.sqlstate !== null) return false;
@@ -76,4 +78,9 @@ export function nativeActions({ ask, patient, replicationConnection }: NativeCon
       await ask(syncSlots(), signal).catch(unless(sqlstate.queryCanceled, null));
     },
   };
+}
+
+async function hasChanges(connection: Connection, name: string, end: Lsn, signal: AbortSignal): Promise<boolean> {
+  await connection.run(limitPeeks(), signal).catch(unless(sqlstate.insufficientPrivilege, null));
+  return connection.run(changesWait(name, end), signal);
 }
