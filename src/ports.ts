@@ -15,9 +15,10 @@ import { combined, type Credential } from './credentials/credential.ts';
 import type { LeadConfig } from './domain/config.ts';
 import { formerServiceName } from './domain/former-names.ts';
 import { serviceName } from './domain/service.ts';
-import { dismissHolder, holdData, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts';
+import { dismissHolder, holdData, otherHolder, refuseSharedDataUnlessHung } from './lifeline/data-holder.ts';
 import { createLifeline, type LifelineProcess } from './lifeline/lifeline.ts';
 import { machineMs, type NoticeFacts } from './lifeline/message.ts';
+import { watchdogObstacle } from './lifeline/watchdog.ts';
 import { setDebianStart } from './postgres/control/debian-cluster.ts';
 import { localAddress } from './postgres/connection/local-address.ts';
 import { serverUserOf, type ServerUser } from './postgres/files/server-user.ts';
@@ -165,10 +166,21 @@ export function setStartAtBoot({ ha, postgresql }: AgentConfig): Promise<readonl
   return setDebianStart(postgresql.dataDir, ha);
 }
 
-/** Makes the running agent of this member exit, unless this one could not manage its server. */
-export async function dismissPredecessor(config: AgentConfig, stop: AbortSignal): Promise<void> {
-  await expectOwnServer(config);
-  await dismissHolder(config.postgresql.dataDir, config.name, stop);
+/** The member whose running agent manages the configured data directory; null = none. */
+export async function managingMember({ postgresql }: AgentConfig): Promise<string | null> {
+  return (await otherHolder(postgresql.dataDir))?.member ?? null;
+}
+
+/** Throws when the lease requires a watchdog that this agent could not use. Does not open the device. */
+export async function expectWatchdog({ managed }: AgentConfig): Promise<void> {
+  if (managed?.watchdog.mode !== 'required') return;
+  const obstacle = await watchdogObstacle(managed.watchdog.device, Infinity);
+  if (obstacle !== null) throw new Error(obstacle);
+}
+
+/** Makes the running agent of this member exit. Its lease is not renewed from then on, so `checkReplacement` comes first. */
+export function dismissPredecessor({ name, postgresql }: AgentConfig, stop: AbortSignal): Promise<void> {
+  return dismissHolder(postgresql.dataDir, name, stop);
 }
 
 /** Throws when this agent could not manage its server: it is not the one at the configured address, or has no programs. */

@@ -141,11 +141,7 @@ export async function runAgent(
   );
   const settings = agentSettings(config, agentVersion);
   const own = async (): Promise<void> => {
-    if (replaces) {
-      // A leader's lease is not renewed between the two agents, so what can fail or take time comes first.
-      await rotating(() => restTls(config.restapi.tls)).get();
-      await dismissPredecessor(config, stop);
-    }
+    if (replaces) await dismissPredecessor(config, stop);
     await refuseTakenName(settings.self, settings.keys, outside);
     await expectOwnServer(config);
     await holdManagedData(config);

@@ -1,4 +1,4 @@
-// validate-running.js PID: checks the configuration of that running agent with the installed release. A drop-in of the unit may
+// validate-running.js PID: checks that the installed release could take over from that running agent. A drop-in of the unit may
 // have changed the user, the arguments and the environment, so they are taken from the process.
 
 import { spawnSync } from 'node:child_process';
@@ -22,7 +22,12 @@ if (program < 0) {
   process.setgroups(idsOf('Groups'));
   process.setgid(idsOf('Gid')[0]);
   process.setuid(idsOf('Uid')[0]);
-  const args = [join(import.meta.dirname, 'dist', 'bin.js'), ...words.slice(program + 1), '--validate-config'];
+  const args = [
+    join(import.meta.dirname, 'dist', 'bin.js'),
+    ...words.slice(program + 1),
+    '--validate-config',
+    '--replace',
+  ];
   const stdio = ['ignore', 'ignore', 'inherit'];
   process.exitCode = spawnSync(process.execPath, args, { env, stdio, timeout: 60_000 }).status ?? 1;
 }

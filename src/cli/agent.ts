@@ -29,18 +29,23 @@ export async function agent(
 ): Promise<ExitCode> {
   const hadFile = existsSync(options.configFile);
   let given = await configAsGiven(options, terminal);
+  const replaces = options.replace === true;
   if (options.validateConfig === true) {
-    await (await import('./config/start-files.ts')).checkStartFiles(given);
-    for (const note of given.notes) terminal.err(`warning: ${note}`);
+    if (replaces) {
+      const config = await agentConfig(options, terminal);
+      await (await import('./replacement.ts')).checkReplacement(config, terminal.stop);
+    }
+    const awaited = await (await import('./config/start-files.ts')).checkStartFiles(given);
+    for (const note of [...given.notes, ...awaited]) terminal.err(`warning: ${note}`);
     terminal.out(`${options.configFile} is valid`);
     return exitCodes.ok;
   }
-  const replaces = options.replace === true;
   if (replaces && given.ha !== 'manage')
     throw new UsageError('--replace needs ha: manage; in the other modes, stop the agent and start the new one');
   // Loaded late, so that a wrong configuration is reported at once.
   const { runAgent } = await loadRunner();
   const { env, stop, onHangup } = terminal;
+  if (replaces) await (await import('./replacement.ts')).checkBeforeReplacing(given, stop);
   for (;;) {
     const beside = await besideNow(given, stop);
     const config = inMode(given, beside);

@@ -52,7 +52,7 @@ export async function runCommandLine(
           .option('validate-config', {
             type: 'boolean',
             default: false,
-            describe: "Only check the agent's file and the certificates that a start needs",
+            describe: "Only check the agent's file and its certificates; with --replace, all that a takeover needs",
           })
           .example('$0 agent', 'The file uses the setting names of patroni.yml'),
       run(async ({ config, ha, replace, validateConfig }) =>

@@ -55,7 +55,8 @@ export async function dismissHolder(dataDir: string, member: string, stop: Abort
   while (isAlive(holder.agent)) await delay(10, undefined, { signal: stop });
 }
 
-async function otherHolder(dataDir: string): Promise<Holder | null> {
+/** The live agent, other than this process, that works on the data directory; null = none. */
+export async function otherHolder(dataDir: string): Promise<Holder | null> {
   const root = await rootOf(dataDir);
   const self = processWith(process.pid);
   for (const path of [...(await existingSidePaths(root, storedFiles.holder, null)), innerPath(root)]) {

@@ -1,11 +1,14 @@
-import { rm, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
+import { parseDocument } from 'yaml';
 import { Consumer } from '../demo/consumer.ts';
 import { longestGapMs, Writer } from '../demo/writer.ts';
 import { leaderName } from '../../src/domain/cluster.ts';
 import { nativeSince } from '../../src/view/slots/method.ts';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
+import { freePort } from '../sandbox/ports.ts';
+import { run } from '../sandbox/run.ts';
 import { timeoutMs } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
@@ -204,6 +207,37 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
     expect((await cluster().read()).leader?.modifyIndex).toBe(term);
     await rows.untilMore(100);
     await rows.untilAllArrived();
+  });
+
+  test('--replace: an agent that could not take over leaves the running one alone', async () => {
+    const leader = await untilWhole();
+    const { agent, server } = cluster().member(leader);
+    const other = [...cluster().members.keys()].find((name) => name !== leader)!;
+    const changed = `${agent.configFile}.changed`;
+    const runWith = async (setting: string, value: unknown, ...flags: readonly string[]): Promise<string> => {
+      const document = parseDocument(await readFile(agent.configFile, 'utf8'));
+      document.setIn(setting.split('.'), value);
+      await writeFile(changed, document.toString());
+      return run(process.execPath, [slotkeeperScript(), 'agent', changed, ...flags]);
+    };
+    const check = ['--replace', '--validate-config'];
+    const taken = `127.0.0.1:${server.port}`;
+    const refusals: readonly (readonly [string, unknown, string])[] = [
+      ['consul.token_file', `${changed}.token`, 'consul.token_file cannot be read'],
+      ['consul.host', `127.0.0.1:${await freePort()}`, 'ECONNREFUSED'],
+      ['postgresql.data_dir', `${server.dataDir}x`, 'no running agent manages'],
+      ['postgresql.authentication.superuser.username', 'nobody', '"nobody"'],
+      ['ha', 'observe', 'the running agent has ha: manage'],
+      ['name', other, `the agent of ${leader}`],
+      ['scope', 'another', 'no running agent of this server holds'],
+      ['restapi', { listen: taken, connect_address: taken }, 'restapi.listen cannot be used'],
+      ['watchdog', { mode: 'required', device: `${changed}.watchdog` }, '.watchdog'],
+    ];
+    for (const [setting, value, why] of refusals) await expect(runWith(setting, value, ...check)).rejects.toThrow(why);
+    await expect(runWith('scope', 'another', '--replace')).rejects.toThrow('exit code 3');
+    expect(await runWith('consul.token_file', `${changed}.token`, '--validate-config')).toContain('is valid');
+    expect(await runWith('tags.nosync', true, ...check)).toContain('is valid');
+    expect((await fetch(`${agent.restUrl}/primary`)).ok).toBe(true);
   });
 
   test('--replace: the running agent of the leader leaves for one that has loaded', async () => {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
+import { freePort } from '../sandbox/ports.ts';
 
 const execute = promisify(execFile);
 const mountIsAllowed = await execute('unshare', ['--mount', 'true']).then(
@@ -13,8 +14,11 @@ const mountIsAllowed = await execute('unshare', ['--mount', 'true']).then(
   () => false,
 );
 
-/** The scope comes from the running agent's environment. */
-const validFile = 'name: alpha\nconsul: {}\npostgresql: {data_dir: /srv/data}\n';
+/** The scope comes from the running agent's environment. Neither Consul nor the server runs. */
+const validFile = `name: alpha
+consul: {host: '127.0.0.1:${await freePort()}'}
+postgresql: {data_dir: /srv/data, listen: '127.0.0.1:${await freePort()}'}
+`;
 
 /**
  * What the package's hook prints after an upgrade to `program`, while an agent runs with the text `file`. Its `systemctl` only
@@ -36,7 +40,10 @@ async function upgradeTo(program: string, file = validFile): Promise<string> {
   const bin = join(home, 'dist', 'bin.js');
   await writeFile(bin, 'console.log("running"); process.stdin.resume();');
   await writeFile(join(home, 'own.yml'), file);
-  const running = spawn(process.execPath, [bin, 'agent', 'own.yml'], { cwd: home, env: { PATRONI_SCOPE: 'shop' } });
+  const running = spawn(process.execPath, [bin, 'agent', 'own.yml'], {
+    cwd: home,
+    env: { PATRONI_SCOPE: 'shop', PATRONI_RESTAPI_LISTEN: `127.0.0.1:${await freePort()}` },
+  });
   onTestFinished(() => void running.kill());
   await once(running.stdout, 'data');
   await rm(bin);
@@ -57,9 +64,11 @@ test.runIf(mountIsAllowed)('an upgrade replaces the running agent only once the 
 
 test.runIf(mountIsAllowed).each([
   [`${validFile}tags: 7`, 'tags (line 4)'],
-  [validFile.replace('{}', '{scheme: https, cacert: absent.crt}'), 'absent.crt'],
+  [validFile.replace('{host', '{scheme: https, cacert: absent.crt, host'), 'absent.crt'],
+  [validFile.replace('{host', '{token_file: absent.token, host'), 'absent.token'],
+  [`${validFile}ha: manage`, 'no running agent manages /srv/data'],
   [`${validFile}restapi: {certfile: absent.pem}`, 'absent.pem'],
-])('an upgrade leaves the running agent alone if the new one would not start with %j', async (file, named) => {
+])('an upgrade leaves the running agent alone if the new one could not take over with %j', async (file, named) => {
   const printed = await upgradeTo('null', file);
   expect(printed).toContain(named);
   expect(printed).toContain('the running agent was not replaced');
