@@ -13,7 +13,7 @@ import type { Ask, Terminal } from '../terminal/terminal.ts';
 import type { Answers } from './config-file.ts';
 import { isTaken, type Found, type FoundServer } from './found.ts';
 import { freePort, passfileOf } from './host.ts';
-import { knownPassword, logsIn, type ServerOptions } from './server.ts';
+import { knownPassword, type LoginResult, logsIn, type ServerOptions } from './server.ts';
 import { byAutoctl, byUnit, mayStart, unitOf } from './server-commands.ts';
 import { isLocal, haBeside, suggestedHost, suggestedName, suggestedScope } from './suggestions.ts';
 
@@ -147,6 +147,7 @@ export async function answersFor(
     notes: [
       ...(isLocal(address.host) ? [notReachable] : []),
       ...(login.isMissing && keptPassfile === null ? [noPassword] : []),
+      ...(login.isUntested === true ? [untestedPassword] : []),
       ...(unit !== null && !isStartable ? [noRule(unit)] : []),
     ],
   };
@@ -191,6 +192,8 @@ interface Login {
   readonly passfile: string | null;
   /** Other members will ask for a password, and there is none. */
   readonly isMissing: boolean;
+  /** The server has neither accepted nor refused the password. */
+  readonly isUntested?: boolean;
 }
 
 /** From this version on, the agent needs no connection to the primary to bring slots onto a standby. */
@@ -206,21 +209,36 @@ async function loginElsewhere(
 ): Promise<Login> {
   const { username, password } = server;
   const isNeeded = ha === 'manage' || majorOf(server.says.versionNum) < firstWithTemplates;
-  const enters = (word: string | null) => logsIn(address, { username, password: word }, terminal.stop);
-  if (!isNeeded || (await enters(password)) !== false) return { password, passfile: null, isMissing: false };
+  if (!isNeeded) return { password, passfile: null, isMissing: false };
+  const tryWith = (word: string | null): Promise<LoginResult> =>
+    logsIn(address, { username, password: word }, terminal.stop);
+  const kept = (word: string | null, result: LoginResult): Login => ({
+    password: word,
+    passfile: null,
+    isMissing: result === 'wrong' || (word === null && result === 'barred'),
+    isUntested: word !== null && (result === 'barred' || result === 'unreachable'),
+  });
+  const first = await tryWith(password);
+  const present = kept(password, first);
+  if (first === 'accepted') return present;
   const passfile = await passfileOf(server, address);
-  if (passfile !== null) return { password, passfile, isMissing: false };
+  if (passfile !== null) return { ...present, passfile, isMissing: false };
   const known = knownPassword(terminal);
-  if (known !== null && (await enters(known)) === true) return { password: known, passfile: null, isMissing: false };
-  if (ask === undefined) return { password, passfile: null, isMissing: true };
+  const second = known === null ? 'wrong' : await tryWith(known);
+  if (second !== 'wrong') return kept(known, second);
+  if (ask === undefined || first === 'unreachable') return present;
   terminal.out(`The agent also connects to the other members, which require the password of ${username}.`);
   terminal.out(
     `If the role has no password yet, set one on the primary: ${shell`psql -c ${`\\password ${sqlIdentifier(username)}`}`.text}`,
   );
   for (;;) {
-    const typed = await ask('Password (empty: none for now): ', 'secret');
-    if (typed === '') return { password, passfile: null, isMissing: true };
-    if ((await enters(typed)) !== false) return { password: typed, passfile: null, isMissing: false };
+    const typed = await ask(
+      `Password (empty: ${present.isMissing ? 'none for now' : 'keep the present one'}): `,
+      'secret',
+    );
+    if (typed === '') return present;
+    const result = await tryWith(typed);
+    if (result !== 'wrong') return kept(typed, result);
     terminal.err('  the server does not accept it');
   }
 }
@@ -229,5 +247,7 @@ const notReachable =
   "the server listens on this host only; for standbys on other hosts, set listen_addresses = '*', restart it, and rerun this command with --force";
 const noPassword =
   'other members will require a password from the agent; rerun this command with --force and enter it, or use trust in pg_hba.conf';
+const untestedPassword =
+  'the password was saved but could not be tested, because the server admits no login from this host over the network; run slotkeeper doctor on another member';
 const noRule = (unit: string): string =>
   `the agent may not restart ${unit}, so systemd would lose track of the server when a slot needs a restart; install polkitd and rerun this command with --force`;

@@ -44,18 +44,26 @@ export async function findServer(options: ServerOptions, terminal: Terminal): Pr
   throw new Error(`${describeError(refusal.why)}${adviceFor(refusal.why)}`);
 }
 
-/** Whether other members, and the agent on them, can log in with these credentials; null = that host can't be reached at all. */
+/**
+ * The result of a login over the network. `wrong`: the password is wrong or missing. `barred`: the server refused for another
+ * reason, as when pg_hba.conf admits only the other hosts. `unreachable`: it did not answer.
+ */
+export type LoginResult = 'accepted' | 'wrong' | 'barred' | 'unreachable';
+
+/** Tries the login that the agent needs on other members. */
 export async function logsIn(
   address: Omit<Address, 'database'>,
   { username, password }: Pick<FoundServer, 'username' | 'password'>,
   signal: AbortSignal,
-): Promise<boolean | null> {
+): Promise<LoginResult> {
   try {
     const credentials = credentialsOf(username, password);
     await (await connect({ ...address, database: 'postgres' }, credentials, timeouts, signal)).close();
-    return true;
+    return 'accepted';
   } catch (error) {
-    return isRefusal(error) || wantsPassword(error) ? false : null;
+    const state = error instanceof ServerError ? error.sqlstate : null;
+    if (state === sqlstate.invalidPassword || wantsPassword(error)) return 'wrong';
+    return state === null ? 'unreachable' : 'barred';
   }
 }
 

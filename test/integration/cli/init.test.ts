@@ -257,5 +257,20 @@ describe('init on real servers', () => {
       expect(postgresql.credentials).toMatchObject({ user: 'keeper', password: 'hush hush' });
       expect(said.join('\n')).not.toContain('hush');
     });
+
+    it.each([false, true])('keeps a password that pg_hba.conf does not let it test (--yes: %s)', async (yes) => {
+      await letIn(primary, 'reject');
+      const hba = join(primary.configDir, 'pg_hba.conf');
+      await writeOwned(hba, `local all keeper trust\n${await readFile(hba, 'utf8')}`);
+      await primary.query('select pg_reload_conf()');
+      const { terminal, said } = person([['Password', 'hush hush']]);
+      const configFile = file(`untested-${yes}`);
+      const over = { ha: 'manage', username: 'keeper', name: 'fifth', configFile, yes };
+      const env = yes ? { PGPASSWORD: 'hush hush' } : {};
+      expect(await init(options(over), { ...terminal, env })).toBe(exitCodes.ok);
+      const { postgresql } = await agentConfig({ configFile, ha: null }, { env: {}, stop: never });
+      expect(postgresql.credentials.password).toBe('hush hush');
+      expect(said.join('\n')).toContain('the password was saved but could not be tested');
+    });
   });
 });
