@@ -1,7 +1,7 @@
 import { describeError } from '../base/errors.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Action, ActionFailure, ActionKind, ActionOf, Outcome, ResultOf } from '../domain/action.ts';
-import { ServerError } from '../postgres/port.ts';
+import { CopyNotBegunError, ServerError } from '../postgres/port.ts';
 import type { Observation } from '../view/observation.ts';
 import type { Executors } from './executors.ts';
 import { RefusedError } from './executors.ts';
@@ -49,5 +49,6 @@ function failureOf(error: unknown): ActionFailure {
     trouble: error instanceof ServerError ? error.trouble : null,
     sessionDead: error instanceof RefusedError && error.sessionDead,
     refused: error instanceof RefusedError,
+    ...(error instanceof CopyNotBegunError ? { isBeforeRestart: true } : {}),
   };
 }

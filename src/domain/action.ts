@@ -284,6 +284,8 @@ export interface ActionFailure {
   readonly sessionDead: boolean;
   /** A transaction was refused because something has changed since the view. Nothing is wrong: the next view decides again. */
   readonly refused: boolean;
+  /** A file copy has failed before it stopped the server. */
+  readonly isBeforeRestart?: true;
 }
 
 /** What an action occupies while it runs. Actions of one lane never run at the same time, and no lane waits for another (S5). */

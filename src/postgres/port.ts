@@ -133,6 +133,13 @@ export class ServerError extends Error {
   }
 }
 
+/** A file copy has failed before it could interrupt the server, for example at the login to the primary. */
+export class CopyNotBegunError extends ServerError {
+  constructor({ message, trouble, sqlstate, cause }: ServerError) {
+    super(message, trouble, sqlstate, { cause });
+  }
+}
+
 /** The ledger cannot be read; `empty` is the ledger to continue with. */
 export class LedgerError extends Error {
   override readonly name = 'LedgerError';

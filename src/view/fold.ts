@@ -213,10 +213,26 @@ function withoutRefusedSlots(failures: ReadonlyMap<string, Failure>): ReadonlyMa
   return new Map([...failures].filter(([key]) => !key.startsWith('create_')));
 }
 
+/** The actions with a long back-off that fail on a wrong setting, or on the login to another member. */
+const correctable: ReadonlySet<string> = new Set<ActionKind>([
+  'configure_server',
+  'follow',
+  'clone',
+  'rewind',
+  'compare_wal',
+  'read_line',
+  'bring_slots',
+  'sync_slots',
+]);
+
 /** New settings may have corrected the error, so the back-off starts again. The failure stays until an attempt succeeds. */
 function withPromptRetry(failures: ReadonlyMap<string, Failure>): ReadonlyMap<string, Failure> {
-  const failure = failures.get('configure_server');
-  return failure === undefined ? failures : new Map(failures).set('configure_server', { ...failure, count: 1 });
+  return new Map(
+    [...failures].map(([key, failure]) => [
+      key,
+      correctable.has(key) || failure.isBeforeRestart === true ? { ...failure, count: 1 } : failure,
+    ]),
+  );
 }
 
 function withTrouble(view: View, failed: Extract<Observation, { kind: 'server_trouble' }>): View {
@@ -351,9 +367,10 @@ function withReloaded(view: View, self: Self | null, problems: readonly Problem[
   const others = [...view.reported].filter(([code]) => !reloadProblems.includes(code));
   const reported = new Map([...others, ...problems.map((problem) => [problem.code, problem] as const)]);
   const told = { ...view, reported };
-  return self === null
-    ? told
-    : withRequests({ ...told, self, failures: withPromptRetry(view.failures) }, requestsAfterReload(view));
+  if (self === null) return told;
+  // The wait between copies prevents restarts in a loop, so it stays only after an attempt that cost one.
+  const memory = { ...view.memory, copies: filtered(view.memory.copies, ({ triedFrom }) => triedFrom === null) };
+  return withRequests({ ...told, self, memory, failures: withPromptRetry(view.failures) }, requestsAfterReload(view));
 }
 
 /** All problem codes that a reload of the agent's file can report. */
@@ -433,6 +450,7 @@ function failureAfter(view: View, outcome: Extract<Outcome, { kind: 'failed' }>)
     message: outcome.failure.message,
     sqlstate: outcome.failure.sqlstate,
     trouble: outcome.failure.trouble,
+    ...(outcome.failure.isBeforeRestart === true ? { isBeforeRestart: true } : {}),
   };
 }
 

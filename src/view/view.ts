@@ -98,6 +98,8 @@ export interface Failure {
   readonly message: string;
   readonly sqlstate: string | null;
   readonly trouble: ServerTrouble | null;
+  /** Of a file copy: the last attempt did not stop the server. */
+  readonly isBeforeRestart?: true;
 }
 
 export interface Running {

@@ -5,7 +5,7 @@ import { type CopyPreparation, prepareCopy } from './copy-preparation.ts';
 import { clearStaging, placedSlots, readIntent } from './copy-staging.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { createLooker } from '../look/looker.ts';
-import { type LocalServer, ServerError } from '../port.ts';
+import { CopyNotBegunError, type LocalServer, ServerError } from '../port.ts';
 import type { LocalServerSettings } from '../settings.ts';
 import type { LookRow } from '../sql/look.ts';
 import { serverError } from '../connection/trouble.ts';
@@ -83,7 +83,9 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
     copySlots: (request, signal) =>
       exclusively('copy slots', async (where) => {
         const preparation = { settings, directory: where.directory, look, ask: access.ask };
-        const { work, skipped } = await prepareCopy(preparation, request, signal);
+        const { work, skipped } = await prepareCopy(preparation, request, signal).catch((error: unknown) => {
+          throw new CopyNotBegunError(serverError('copy slots', error));
+        });
         // Without a slot to put in place, the restart is not worth it.
         if (work.slots.length === 0) return { copied: [], skipped, downMs: 0 };
         const result = await runCopy(where, work, signal);

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { snapshotFileName } from '../../../src/domain/lsn.ts';
 import { runCopy } from '../../../src/postgres/copy/copy.ts';
 import { walFileSuffix } from '../../../src/postgres/files/data-directory.ts';
-import type { LocalServer } from '../../../src/postgres/port.ts';
+import { CopyNotBegunError, type LocalServer } from '../../../src/postgres/port.ts';
 import { startEnvironmentOf } from '../../../src/postgres/control/start-environment.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
@@ -235,6 +235,7 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
       /URL is invalid/,
     );
     await expect(source.copySlots(request('a'), never)).rejects.toThrow(/this server is a primary/);
+    await expect(source.copySlots(request('a'), never)).rejects.toBeInstanceOf(CopyNotBegunError);
     const elsewhere = localServer(standby, { dataDir: primary.dataDir });
     await expect(elsewhere.copySlots(request('a'), never)).rejects.toThrow(/data directory is/);
     await elsewhere.close();

@@ -320,6 +320,20 @@ describe('a slot that was copied', () => {
     expect(kindsOf(later(times(copied, 9), 3_600_000))).toContain('copy_slots');
   });
 
+  test('a reload ends the wait after attempts that restarted nothing, and only that', () => {
+    const reloaded = (view: View): View => after(view, [{ kind: 'reloaded', self: view.self, problems: [] }]);
+    const failing = (failure: Parameters<typeof failed>[1]): View =>
+      later(
+        Array.from({ length: 5 }).reduce<View>((view) => missingAgain(after(view, [failed(copy, failure)])), ready()),
+        6_000,
+      );
+    for (const view of [times(skipped, 4), failing({ isBeforeRestart: true })]) {
+      expect(kindsOf(view)).not.toContain('copy_slots');
+      expect(kindsOf(reloaded(view))).toContain('copy_slots');
+    }
+    for (const view of [times(copied, 4), failing({})]) expect(kindsOf(reloaded(view))).not.toContain('copy_slots');
+  });
+
   test('is copied again at once into data that was brought anew', () => {
     const source = { member: 'alpha', host: 'alpha.test', port: 5432, slot: 'beta' };
     const url = 'postgres://alpha.test:5432/postgres';
