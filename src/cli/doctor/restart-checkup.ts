@@ -5,7 +5,8 @@ import { dataDirectory } from '../../postgres/files/data-directory.ts';
 import { majorOnDisk } from '../../postgres/files/recovery-signal.ts';
 import { findServer, hiddenServerFix, hiddenServerText } from '../../postgres/files/server-processes.ts';
 import { templatesSince } from '../../view/slots/method.ts';
-import { byUnit, unitOf } from '../init/server-commands.ts';
+import { unitOf } from '../../postgres/control/server-unit.ts';
+import { byUnit } from '../init/server-commands.ts';
 import type { Finding } from './checkup.ts';
 
 /** Whether the agent can stop and start its server, before a slot or a failover needs that. */

@@ -8,13 +8,14 @@ import { mistakeIn } from '../../config/check-setting.ts';
 import type { ConsulConfig } from '../../config/sections/consul.ts';
 import { parseUrl, restAddressOf } from '../../domain/url.ts';
 import { majorOf } from '../../domain/version.ts';
+import { unitOf } from '../../postgres/control/server-unit.ts';
 import { UsageError } from '../failure.ts';
 import type { Ask, Terminal } from '../terminal/terminal.ts';
 import type { Answers } from './config-file.ts';
 import { isTaken, type Found, type FoundServer } from './found.ts';
 import { freePort, passfileOf } from './host.ts';
 import { knownPassword, type LoginResult, logsIn, type ServerOptions } from './server.ts';
-import { byAutoctl, byUnit, mayStart, unitOf } from './server-commands.ts';
+import { byAutoctl, byUnit, mayStart } from './server-commands.ts';
 import { isLocal, haBeside, suggestedHost, suggestedName, suggestedScope } from './suggestions.ts';
 
 /** The values from the command line; null = not given. */

@@ -1,11 +1,9 @@
 import { execFile } from 'node:child_process';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { shell } from '../../base/command.ts';
 import { shellWord } from '../../base/quote.ts';
 import { onlyPath } from '../../postgres/files/durable-file.ts';
-import { unitIn } from '../../postgres/control/server-unit.ts';
 import type { Account } from '../../postgres/files/server-user.ts';
 
 /** How the agent starts and stops a server that another program manages, so that this program knows what happens to it. */
@@ -26,14 +24,6 @@ export function byAutoctl(dataDir: string, binDir: string | null): ServerCommand
     start: `pg_autoctl disable maintenance --pgdata ${data}`,
     stop: `pg_autoctl enable maintenance --pgdata ${data} && ${pgCtl} stop -m fast -D ${data}`,
   };
-}
-
-/** The distribution's systemd unit that the server on this data directory runs in; null = none, or the directory is private. */
-export async function unitOf(dataDir: string, proc = '/proc'): Promise<string | null> {
-  const textOf = (...path: readonly string[]): Promise<string> => readFile(join(...path), 'utf8').catch(() => '');
-  const [pid = ''] = (await textOf(dataDir, 'postmaster.pid')).split('\n', 1);
-  const groups = pid === '' ? '' : await textOf(proc, pid, 'cgroup');
-  return unitIn(groups);
 }
 
 /** Whether the server's own user may start and stop it by systemd: tries it on a unit that runs, which changes nothing. */

@@ -1,4 +1,6 @@
 import { execFile } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import { pause } from './pause.ts';
@@ -8,8 +10,16 @@ export function unitIn(controlGroups: string): string | null {
   return /\/(postgresql[^/\n]*\.service)$/m.exec(controlGroups)?.[1] ?? null;
 }
 
+/** The distribution's systemd unit that the server on this data directory runs in; null = none, or the directory is private. */
+export async function unitOf(dataDir: string, proc = '/proc'): Promise<string | null> {
+  const textOf = (...path: readonly string[]): Promise<string> => readFile(join(...path), 'utf8').catch(() => '');
+  const [pid = ''] = (await textOf(dataDir, 'postmaster.pid')).split('\n', 1);
+  const groups = pid === '' ? '' : await textOf(proc, pid, 'cgroup');
+  return unitIn(groups);
+}
+
 const pollMs = 50;
-/** More than a unit needs to stop when its server has already ended. */
+/** More than a unit needs to finish a start or a stop that its server has already completed. */
 const timeoutMs = 10_000;
 
 /**
@@ -17,14 +27,23 @@ const timeoutMs = 10_000;
  * stop command as well (systemd.service(5), `ExecStop=`). That would stop the server that was just started in its
  * place.
  */
-export async function untilUnitHasEnded(unit: string, clock: Clock, systemctl = 'systemctl'): Promise<void> {
+export function untilUnitHasEnded(unit: string, clock: Clock, systemctl = 'systemctl'): Promise<void> {
+  return whileUnitIs(['active', 'deactivating'], unit, clock, systemctl);
+}
+
+/** A server answers before the start job of its unit ends. A stop would cancel that job, and `systemctl start` would fail. */
+export function untilUnitHasStarted(unit: string, clock: Clock, systemctl = 'systemctl'): Promise<void> {
+  return whileUnitIs(['activating'], unit, clock, systemctl);
+}
+
+async function whileUnitIs(states: readonly string[], unit: string, clock: Clock, systemctl: string): Promise<void> {
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   while (clock.monotonicMs() < deadlineMs) {
     const state = await promisify(execFile)(systemctl, ['show', '--property=ActiveState', unit], { timeout: timeoutMs })
       .then(({ stdout }) => stdout.trim())
       // Without systemctl, systemd does not manage this server.
       .catch(() => '');
-    if (state !== 'ActiveState=active' && state !== 'ActiveState=deactivating') return;
+    if (!states.some((one) => state === `ActiveState=${one}`)) return;
     await pause(clock, pollMs);
   }
 }

@@ -1,5 +1,6 @@
 import type { Connection } from '../connection/client.ts';
 import { serverControl } from '../control/control.ts';
+import { unitOf, untilUnitHasStarted } from '../control/server-unit.ts';
 import { type CopyPlace, finishInterrupted, releasePins, runCopy } from './copy.ts';
 import { type CopyPreparation, prepareCopy } from './copy-preparation.ts';
 import { clearStaging, placedSlots, readIntent } from './copy-staging.ts';
@@ -82,6 +83,8 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
   return {
     copySlots: (request, signal) =>
       exclusively('copy slots', async (where) => {
+        const unit = await unitOf(where.directory.root);
+        if (unit !== null) await untilUnitHasStarted(unit, settings.clock);
         const preparation = { settings, directory: where.directory, look, ask: access.ask };
         const { work, skipped } = await prepareCopy(preparation, request, signal).catch((error: unknown) => {
           throw new CopyNotBegunError(serverError('copy slots', error));

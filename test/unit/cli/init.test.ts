@@ -6,7 +6,8 @@ import { configFileText, settingsFor, type Answers } from '../../../src/cli/init
 import type { Found } from '../../../src/cli/init/found.ts';
 import { haBeside, suggestedHost, suggestedName, suggestedScope } from '../../../src/cli/init/suggestions.ts';
 import { summaryLines } from '../../../src/cli/init/summary.ts';
-import { byAutoctl, byUnit, unitOf } from '../../../src/cli/init/server-commands.ts';
+import { byAutoctl, byUnit } from '../../../src/cli/init/server-commands.ts';
+import { unitOf } from '../../../src/postgres/control/server-unit.ts';
 import { decodeAgentConfig, type AgentConfig } from '../../../src/config/agent.ts';
 import { mistakeIn } from '../../../src/config/check-setting.ts';
 import { noKeys, type ClusterKeys } from '../../../src/domain/cluster.ts';

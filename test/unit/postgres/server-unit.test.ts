@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { unitIn, untilUnitHasEnded } from '../../../src/postgres/control/server-unit.ts';
+import { unitIn, untilUnitHasEnded, untilUnitHasStarted } from '../../../src/postgres/control/server-unit.ts';
 import { systemClock } from '../../support/system-clock.ts';
 
 let folder = '';
@@ -11,13 +11,24 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-test('a server is started when systemd has done with the unit that it ran in', async () => {
+test.each([
+  [
+    'started when systemd has done with the unit that it ran in',
+    untilUnitHasEnded,
+    ['active', 'deactivating', 'inactive'],
+  ],
+  [
+    'stopped for a copy when the start job of its unit has ended',
+    untilUnitHasStarted,
+    ['activating', 'activating', 'active'],
+  ],
+])('a server is %s', async (_when, until, states) => {
   const systemctl = join(folder, 'systemctl');
-  const asked = join(folder, 'asked');
-  const answers = ['active', 'deactivating', 'inactive'].map((state, at) => `${at + 1}) echo ActiveState=${state};;`);
+  const asked = join(folder, until.name);
+  const answers = states.map((state, at) => `${at + 1}) echo ActiveState=${state};;`);
   const script = `#!/bin/sh\necho "$@" >> ${asked}\ncase $(wc -l < ${asked}) in ${answers.join(' ')} esac\n`;
   await writeFile(systemctl, script, { mode: 0o755 });
-  await untilUnitHasEnded('postgresql@15-main.service', systemClock, systemctl);
+  await until('postgresql@15-main.service', systemClock, systemctl);
   const lines = (await readFile(asked, 'utf8')).trim().split('\n');
   expect(lines).toEqual(Array<string>(3).fill('show --property=ActiveState postgresql@15-main.service'));
 });
