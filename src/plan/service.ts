@@ -29,10 +29,12 @@ export function planService(view: View, problems: readonly Problem[]): readonly 
     return [act({ kind: 'register_service', service: { ...wanted, slots: wantedCheck(view, problems) } })];
   const sinceMs = view.nowMs - (checkReportedAtMs ?? -Infinity);
   const { status, gist } = service.state.slots;
+  // An operator chooses the standby to promote by this text, and the standbys publish their last verdicts a moment after the loss.
+  const pauseMs = view.self.ha === 'observe' && leaderName(keys) === null ? 0 : rewordEveryMs;
   const isDue =
     sinceMs >= checkEveryMs ||
     status !== checkStatus(view, problems) ||
-    (sinceMs >= rewordEveryMs && gist !== checkGist(view, problems));
+    (sinceMs >= pauseMs && gist !== checkGist(view, problems));
   return isDue ? [act({ kind: 'report_check', check: wantedCheck(view, problems) })] : [];
 }
 

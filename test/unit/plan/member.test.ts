@@ -151,6 +151,16 @@ describe('the service', () => {
     });
   });
 
+  test("without a leader, reports the standby's last verdicts as soon as they are published", () => {
+    const leaderless = (member: Member): ClusterKeys =>
+      someKeys({ leader: null, members: new Map([['beta', aKey(member, { session: sessionOf('beta') })]]) });
+    const { member } = plan(aView('beta'));
+    const view = registered(withKeys('beta', leaderless(member)));
+    expect(view.memory.service?.state.slots.output).toContain('the state of the slots is unknown');
+    const published = after(view, [{ kind: 'keys', keys: leaderless({ ...member, lastSlots: member.slots }) }]);
+    expect(actionsOf(published, 'report_check')[0]?.check.output).toContain('slot orders is ready there');
+  });
+
   test('is registered again when Consul has forgotten it', () => {
     const view = registered(aView('beta'));
     const check = { status: 'passing', output: '' } as const;
