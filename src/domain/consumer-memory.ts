@@ -35,4 +35,6 @@ export interface AsPrimary extends FormerPrimaryReport {
   readonly polled: { readonly look: ServerLook; readonly atMs: number } | null;
   /** The slots were read after the server stopped. Later positions may be the agent's own advances. */
   readonly isFinal: boolean;
+  /** If this server was the primary of the preceding timeline too: the furthest that it had written or sent when it stopped. */
+  readonly resumedFrom?: Lsn;
 }

@@ -33,12 +33,17 @@ export function unverifiedAt(
 }
 
 /**
- * The position at which the last primary before this one shut down; null = it published none, or another may have followed it.
- * Any other ceiling is only an estimate.
+ * The position at which the last primary before this one stopped; null = it published none and is not this server, or another
+ * may have followed it. Any other ceiling is only an estimate.
  */
 export function finalPosition(view: View, look: ServerLook, status: Status): Lsn | null {
   const isNext = look.timeline === (status.extras?.timeline ?? 0) + 1;
   if (!isNext || ownSuccession(view, status).earlier.length > 0) return null;
+  const own = view.memory.asPrimary?.resumedFrom;
+  const author = view.consul.keys?.terms?.value?.findLast(({ term }) => term <= (status.extras?.term ?? 0))?.leader;
+  // Data that was restored meanwhile can end before what was published.
+  if (own !== undefined && author === view.self.name)
+    return [own, ...status.slots.values()].reduce(maxLsn, status.optime);
   const ceiling = status.extras?.ceiling ?? null;
   return ceiling !== null && ceiling <= status.optime ? furthestRead(status) : null;
 }

@@ -50,7 +50,17 @@ function whileRunning({ memory, nowMs }: View, look: ServerLook): AsPrimary {
     if (slotName !== null && sentLsn !== null) raise(slotName, sentLsn);
   if (memory.asPrimary?.timeline === look.timeline)
     for (const [slot, position] of memory.asPrimary.read) raise(slot, position);
-  return { timeline: look.timeline, end: null, read, idle: [], polled: { look, atMs: nowMs }, isFinal: false };
+  const polled = { look, atMs: nowMs };
+  const running = { timeline: look.timeline, end: null, read, idle: [], polled, isFinal: false };
+  const resumedFrom = resumedFromOf(memory.asPrimary, look.timeline);
+  return resumedFrom === undefined ? running : { ...running, resumedFrom };
+}
+
+/** A primary that is promoted again publishes no report about its former timeline, so the next record keeps the result. */
+function resumedFromOf(known: AsPrimary | null, timeline: number): Lsn | undefined {
+  if (known?.timeline === timeline) return known.resumedFrom;
+  if (known?.timeline !== timeline - 1 || known.end === null) return undefined;
+  return [...known.read.values()].reduce((most, read) => maxLsn(most, read), known.end);
 }
 
 function afterStop(

@@ -173,6 +173,20 @@ describe('a former primary that returns', () => {
     expect(formerPrimaryReport(former)).toBeNull();
   });
 
+  test.each<[string, string, Undated, SlotHistoryEntry['unverified']]>([
+    ['has lost nothing if it kept all its WAL', 'alpha', stopped(branch), undefined],
+    ['is unverified if its WAL went beyond the branch point', 'alpha', stopped(0x7000n), entry.unverified],
+    ['is unverified if the end of its WAL is unknown', 'alpha', stopped(null), entry.unverified],
+    ['is unverified if another member led on that timeline', 'beta', stopped(branch), entry.unverified],
+  ])('and is promoted again %s', (_name, leader, disk, unverified) => {
+    const status = statusKey({ ceiling: 0x8000n });
+    const terms = aKey([{ term: status.value!.extras!.term, leader, timeline: 1, from: null }]);
+    const keys = someKeys({ status, terms });
+    const promoted = later(seen(aPrimaryLook({ timeline: 2 })));
+    const view = after(aView('alpha'), [{ kind: 'keys', keys }, disk, promoted, history, promoted]);
+    expect(wantedSlotHistory(view)?.at(-1)?.unverified).toEqual(unverified);
+  });
+
   test('is logged although the entry is not new', () => {
     const before = after(aView('alpha'), [recorded(entry)]);
     expect(slotEventsBetween(before, after(before, [recorded({ ...settled, ...undone(0x7000n) })]))).toMatchObject([
