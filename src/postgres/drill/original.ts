@@ -1,19 +1,22 @@
 import { randomBytes } from 'node:crypto';
+import { inProse } from '../../base/command.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Connection } from '../connection/client.ts';
+import { hbaLine } from '../connection/hba-line.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
 import { twoPhaseAtIn } from '../files/slot-file.ts';
 import { ServerError } from '../port.ts';
 import type { Decoder } from '../sql/decode-digests.ts';
 import type { DrilledSlot } from '../sql/drill-facts.ts';
 import { copyForDrill, limitTempFiles, type TemporaryCopy } from '../sql/drill-steps.ts';
+import { failoverFacts } from '../sql/failover-facts.ts';
 import { publicationsHere } from '../sql/publications.ts';
 import { readBinaryFile } from '../sql/read-binary-file.ts';
 import { slotSpan } from '../sql/slot-span.ts';
 import { tempFileBytes } from './decoding-bounds.ts';
 import { decodingSettings } from './digests.ts';
 import { asLimit, DrillLimit, runAgain } from './limit.ts';
-import { connectTo, type DrillRequest } from './request.ts';
+import { connectTo, type DrillRequest, type Endpoint, using } from './request.ts';
 import { statePath } from './slot-watch.ts';
 
 /** A temporary copy of the primary's slot. Each has its own connection, because an error drops all those of a session. */
@@ -83,8 +86,21 @@ export async function openOriginal(
   } catch (error) {
     await connection?.close();
     signal.throwIfAborted();
-    return { slot, decoder, reference: limitOnPrimary(error) };
+    const limit = limitOnPrimary(error);
+    const isBarred = error instanceof ServerError && error.sqlstate === sqlstate.invalidAuthorization;
+    const fix = isBarred ? await hbaFix(request.primary, slot.database, signal) : null;
+    return { slot, decoder, reference: fix === null ? limit : new DrillLimit(limit.message, fix) };
   }
+}
+
+/** The drill has logged in to the agent's database, where the primary tells which address it sees. Null = it does not. */
+async function hbaFix(primary: Endpoint, database: string, signal: AbortSignal): Promise<string | null> {
+  const facts = await using(connectTo(primary, primary.address.database, signal), (connection) =>
+    connection.run(failoverFacts(), signal),
+  ).catch(() => null);
+  if (facts?.clientAddress == null) return null;
+  const line = hbaLine(database, primary.credentials.user, facts.clientAddress, facts.settings.password_encryption);
+  return `on the primary, add "${inProse(line)}" to pg_hba.conf (the line must precede any that rejects this login), then \`SELECT pg_reload_conf();\``;
 }
 
 function limitOnPrimary(error: unknown): DrillLimit {

@@ -1,4 +1,4 @@
-import { readdir, readFile, rename, stat, symlink } from 'node:fs/promises';
+import { readdir, readFile, rename, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import pg from 'pg';
@@ -182,6 +182,18 @@ describe('the drill beside running agents, with a tablespace, a linked pg_wal an
     await Promise.all([writers.stop(), consumer.stop()]);
     for (const { agent } of cluster().members.values())
       expect(await agent.log()).not.toMatch(/slotkeeper[_-]drill[_-]/);
+  });
+
+  test("the hint gives the line of pg_hba.conf that the slot's database lacks", async () => {
+    const file = join(primary.configDir, 'pg_hba.conf');
+    const usual = await readFile(file, 'utf8');
+    const use = async (text: string): Promise<void> => {
+      await writeFile(file, text);
+      await primary.query('select pg_reload_conf()');
+    };
+    await use(`host shop all 127.0.0.1/32 reject\n${usual}`);
+    const { slots } = await drill(place, '--slot', 'audit').finally(() => use(usual));
+    expect(slots[0]?.remedy).toContain('add "host shop postgres 127.0.0.1/32 scram-sha-256" to pg_hba.conf');
   });
 
   test('a failover during a drill succeeds, and the drill does not call the slot broken', async () => {

@@ -1,8 +1,8 @@
-import { isIP } from 'node:net';
 import { inProse, shell, typed } from '../../../base/command.ts';
 import { describeError } from '../../../base/errors.ts';
 import { isSameHost } from '../../../domain/url.ts';
 import { NoPasswordError } from '../../../postgres/connection/client.ts';
+import { hbaLine } from '../../../postgres/connection/hba-line.ts';
 import type { Account } from '../../../postgres/files/server-user.ts';
 import type { ServerError } from '../../../postgres/port.ts';
 import type { Finding } from '../checkup.ts';
@@ -28,9 +28,8 @@ export function loginFix({ from, to, user, database, passwordFix }: Attempt, fai
   if (failure.sqlstate === invalidPassword || lacksPassword(failure)) return passwordFix;
   if (failure.sqlstate === invalidAuthorization) {
     const host = to.facts?.clientAddress ?? from.address.host;
-    const source = host + (isIP(host) === 0 ? '' : isIP(host) === 4 ? '/32' : '/128');
     const { hba_file: file, password_encryption: encryption } = to.facts?.settings ?? {};
-    const line = `host ${hbaWord(database)} ${hbaWord(user)} ${source} ${encryption === 'md5' ? 'md5' : 'scram-sha-256'}`;
+    const line = hbaLine(database, user, host, encryption);
     const add = file === undefined ? `add "${inProse(line)}" to pg_hba.conf` : typed(shell`echo ${line} >> ${file}`);
     return `${there}: ${add} (the line must precede any that rejects this login), then \`SELECT pg_reload_conf();\``;
   }
@@ -41,10 +40,6 @@ export function loginFix({ from, to, user, database, passwordFix }: Attempt, fai
 
 function lacksPassword(error: unknown): boolean {
   return error instanceof NoPasswordError || (error instanceof Error && lacksPassword(error.cause));
-}
-
-function hbaWord(name: string): string {
-  return /^\w+$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
 }
 
 /** Servers that this host cannot query. `pg_rewind` and the copying of slots need such a connection. */
