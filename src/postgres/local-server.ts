@@ -12,7 +12,7 @@ import { keepOwnerRecorded } from './data/volumes.ts';
 import { emptyLedger, readLedgerFile, withPlacedSlots, writeLedgerFile, type PlacedSlot } from './files/ledger.ts';
 import { newerFilesOf } from './files/newer-files.ts';
 import { boundLog } from './files/server-log.ts';
-import { type SeenOnDisk, logicalSlotNames, primaryTimeline, restartPositions, serverLook } from './look/look.ts';
+import { type SeenOnDisk, primaryTimeline, restartPositions, serverLook } from './look/look.ts';
 import { createLooker } from './look/looker.ts';
 import { watchTwoPhase } from './look/two-phase.ts';
 import { watchWalFiles } from './look/wal-facts.ts';
@@ -32,7 +32,7 @@ import { settingActions } from './setting-actions.ts';
 import { defaultConnectionLimit, type LocalServerSettings } from './settings.ts';
 import { slotActions } from './slots/slot-actions.ts';
 import { unseenFiles, watchFilesOnDisk } from './look/slot-files-on-disk.ts';
-import { watchSlotIdentities } from './look/slot-identity.ts';
+import { lookWithIdentities, watchSlotIdentities } from './look/slot-identity.ts';
 import type { LookRow } from './sql/look.ts';
 import { readBinaryFile } from './sql/read-binary-file.ts';
 import { switchesIn, timelineHistory } from './sql/timeline-history.ts';
@@ -173,19 +173,13 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   const fileCopy = createFileCopy({ settings, directory, ask, remember, connect: (signal) => open({}, signal) });
 
   const lookWithFiles = async (signal: AbortSignal): Promise<{ row: LookRow; seen: SeenOnDisk }> => {
-    let row = await looker.look(signal);
+    const { row, identities } = await lookWithIdentities(() => looker.look(signal), slotIdentities);
     known.major = majorOf(row.versionNum);
-    let identities = await slotIdentities?.(logicalSlotNames(row));
-    if (identities?.anyUnsure === true) {
-      // A slot may have been replaced since the look. The second look keeps the new slot from getting the old slot's positions.
-      row = await looker.look(signal);
-      identities = await slotIdentities?.(logicalSlotNames(row));
-    }
     const format = { major: majorOf(row.versionNum), segmentBytes: row.walSegmentBytes };
     const filesAt = (await filesOnDisk?.(format, restartPositions(row))) ?? (() => unseenFiles);
     const plugins = row.slots.flatMap(({ plugin }) => plugin ?? []);
     const lacking = await missingAmong(plugins, signal);
-    return { row, seen: { filesAt, identities: identities?.sure ?? new Map(), missingPlugins: lacking } };
+    return { row, seen: { filesAt, identities, missingPlugins: lacking } };
   };
 
   return {

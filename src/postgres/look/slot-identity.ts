@@ -1,6 +1,9 @@
 import type { BigIntStats } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { hasCode } from '../../base/errors.ts';
 import { type DataDirectory, slotDirectory } from '../files/data-directory.ts';
+import type { LookRow } from '../sql/look.ts';
+import { logicalSlotNames } from './look.ts';
 
 const coarsestTimestampMs = 2_000;
 
@@ -12,6 +15,26 @@ export interface SlotIdentities {
    * whose name another slot has now.
    */
   readonly anyUnsure: boolean;
+  /** Those of them that were created since the previous call, and did not just become readable. */
+  readonly created: ReadonlySet<string>;
+}
+
+type ReadIdentities = (names: readonly string[]) => Promise<SlotIdentities>;
+
+/**
+ * A look at the server in which no slot has the identity of another one of its name. A slot that was created during the second
+ * attempt is left out, as it would have been a moment earlier. Without an identity, it would pass for its predecessor.
+ */
+export async function lookWithIdentities(
+  look: () => Promise<LookRow>,
+  readIdentities: ReadIdentities | null,
+): Promise<{ readonly row: LookRow; readonly identities: ReadonlyMap<string, string> }> {
+  const first = await look();
+  const found = await readIdentities?.(logicalSlotNames(first));
+  if (readIdentities === null || found?.anyUnsure !== true) return { row: first, identities: found?.sure ?? new Map() };
+  const row = await look();
+  const { sure, created } = await readIdentities(logicalSlotNames(row));
+  return { row: { ...row, slots: row.slots.filter(({ name }) => !created.has(name)) }, identities: sure };
 }
 
 /**
@@ -19,8 +42,9 @@ export interface SlotIdentities {
  * every save, never the directory. Inode numbers are used again, so the directory's birth time is part of the identity.
  * Where the file system keeps no birth times, the inode number alone has to do.
  */
-export function watchSlotIdentities(directory: DataDirectory): (names: readonly string[]) => Promise<SlotIdentities> {
+export function watchSlotIdentities(directory: DataDirectory): ReadIdentities {
   let last: ReadonlyMap<string, string> = new Map();
+  let unreadable: ReadonlySet<string> = new Set();
   let change: { readonly atNs: bigint | undefined; readonly seenAtMs: number } | null = null;
   /** Whether `last` was read so long after `change` that a later change must have another timestamp. */
   let isSettled = false;
@@ -31,20 +55,26 @@ export function watchSlotIdentities(directory: DataDirectory): (names: readonly 
     if (change === null || parent === null || parent.ctimeNs !== change.atNs)
       change = { atNs: parent?.ctimeNs, seenAtMs: performance.now() };
     else if (isSettled && names.length === last.size && names.every((name) => last.has(name)))
-      return { sure: last, anyUnsure: false };
+      return { sure: last, anyUnsure: false, created: new Set() };
     const isLate = performance.now() - change.seenAtMs > coarsestTimestampMs;
     isSettled = false;
     const withBirth = keepsBirthTimes(parent);
     const found = await Promise.all(
       names.map(async (name) => {
-        const seen = await stat(slotDirectory(directory, name), { bigint: true }).catch(() => null);
-        return seen === null ? [] : [[name, withBirth ? `${seen.ino}-${seen.birthtimeNs}` : `${seen.ino}`] as const];
+        const identity = await stat(slotDirectory(directory, name), { bigint: true }).then(
+          (seen) => (withBirth ? `${seen.ino}-${seen.birthtimeNs}` : `${seen.ino}`),
+          // PostgreSQL lists a slot that it drops until after its directory is gone, and a new one only once it has a directory.
+          (error: unknown) => (hasCode(error, 'ENOENT') ? before.get(name) : undefined),
+        );
+        return identity === undefined ? [] : [[name, identity] as const];
       }),
     );
     last = new Map(found.flat());
     isSettled = isLate;
     const sure = new Map([...last].filter(([name, identity]) => before.get(name) === identity));
-    return { sure, anyUnsure: sure.size < last.size };
+    const created = new Set([...last.keys()].filter((name) => !sure.has(name) && !unreadable.has(name)));
+    unreadable = new Set(names.filter((name) => !last.has(name)));
+    return { sure, anyUnsure: sure.size < last.size, created };
   };
 }
 

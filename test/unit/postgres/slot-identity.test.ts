@@ -1,9 +1,10 @@
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type DataDirectory, dataDirectory, slotDirectory } from '../../../src/postgres/files/data-directory.ts';
-import { watchSlotIdentities } from '../../../src/postgres/look/slot-identity.ts';
+import { lookWithIdentities, watchSlotIdentities } from '../../../src/postgres/look/slot-identity.ts';
+import type { LookRow } from '../../../src/postgres/sql/look.ts';
 
 describe('the identity of a slot', () => {
   let folder: string;
@@ -12,12 +13,19 @@ describe('the identity of a slot', () => {
     folder = await mkdtemp(join(tmpdir(), 'slotkeeper-'));
     directory = dataDirectory(folder);
     await mkdir(slotDirectory(directory, 'a'), { recursive: true });
+    // As on a server, the directory of all slots has changed since its birth.
+    const changedAt = async () => (await stat(directory.slots, { bigint: true })).ctimeNs;
+    const born = await changedAt();
+    await vi.waitFor(async () => {
+      await chmod(directory.slots, 0o700);
+      expect(await changedAt()).not.toBe(born);
+    });
   });
   afterEach(() => rm(folder, { recursive: true }));
 
   test('is sure once it has been found twice', async () => {
     const look = watchSlotIdentities(directory);
-    expect(await look(['a'])).toEqual({ sure: new Map(), anyUnsure: true });
+    expect(await look(['a'])).toEqual({ sure: new Map(), anyUnsure: true, created: new Set(['a']) });
     const { sure, anyUnsure } = await look(['a']);
     expect([...sure.keys()]).toEqual(['a']);
     expect(anyUnsure).toBe(false);
@@ -37,12 +45,60 @@ describe('the identity of a slot', () => {
     const before = (await look(['a'])).sure.get('a');
     await rm(slotDirectory(directory, 'a'), { recursive: true });
     await mkdir(slotDirectory(directory, 'a'));
-    expect(await look(['a'])).toEqual({ sure: new Map(), anyUnsure: true });
+    expect(await look(['a'])).toEqual({ sure: new Map(), anyUnsure: true, created: new Set(['a']) });
     expect((await look(['a'])).sure.get('a')).not.toBe(before);
+  });
+
+  const drop = (name: string) => rm(slotDirectory(directory, name), { recursive: true });
+  const create = (name: string) => mkdir(slotDirectory(directory, name));
+  /** Each step stands for one query: what happens before its result arrives, and the slots that it lists. */
+  function poller() {
+    const identities = watchSlotIdentities(directory);
+    return async (...steps: (() => Promise<string[]> | string[])[]) => {
+      const look = async () => {
+        const names = await (steps.length > 1 ? steps.shift()! : steps[0]!)();
+        return { slots: names.map((name) => ({ name, type: 'logical' })) } as unknown as LookRow;
+      };
+      const seen = await lookWithIdentities(look, identities);
+      return new Map(seen.row.slots.map(({ name }) => [name, seen.identities.get(name)]));
+    };
+  }
+
+  test('stays while PostgreSQL still lists a slot that it drops, so that its successor is recognized', async () => {
+    const poll = poller();
+    const before = await poll(() => ['a']);
+    expect(before.get('a')).toBeDefined();
+    await drop('a');
+    expect(await poll(() => ['a'])).toEqual(before);
+    await create('a');
+    const after = await poll(() => ['a']);
+    expect(after.get('a')).toBeDefined();
+    expect(after).not.toEqual(before);
+  });
+
+  test('is never missing from a slot that was replaced during a poll: that slot is left out', async () => {
+    const poll = poller();
+    await poll(() => ['a']);
+    await create('b');
+    const replace = async () => {
+      await drop('a');
+      await create('a');
+      return ['a', 'b'];
+    };
+    expect([...(await poll(() => ['a', 'b'], replace)).keys()]).toEqual(['b']);
+    expect((await poll(() => ['a', 'b'])).get('a')).toBeDefined();
+  });
+
+  test('that becomes readable during a poll does not make its slot disappear', async () => {
+    const reveal = async () => {
+      await create('b');
+      return ['a', 'b'];
+    };
+    expect([...(await poller()(() => ['a', 'b'], reveal)).keys()]).toEqual(['a', 'b']);
   });
 
   test('is not known without a data directory', async () => {
     const look = watchSlotIdentities(dataDirectory(join(folder, 'absent')));
-    expect(await look(['a'])).toEqual({ sure: new Map(), anyUnsure: false });
+    expect(await look(['a'])).toEqual({ sure: new Map(), anyUnsure: false, created: new Set() });
   });
 });
