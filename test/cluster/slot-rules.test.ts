@@ -148,18 +148,19 @@ describe.each(clusterMajors())('what is done with slots and what is not, Postgre
     }
     await serverOf('beta').untilReplayed(serverOf('alpha'));
     // second has not moved: it needs the oldest of them, and it alone once the copy of orders has gone on
-    await eventually(
-      async () => {
-        const slots = await slotsOn(serverOf('beta'));
-        return slots.get('orders')?.restart !== slots.get('second')?.restart;
-      },
-      { what: 'the copy of orders to go on' },
-    );
-    const restart = (await slotsOn(serverOf('beta'))).get('second')?.restart ?? '';
-    const [row] = await serverOf('alpha').query<{ file: string }>('select pg_walfile_name($1) as file', [restart]);
+    const firstFileOf = async (slot: string): Promise<string> => {
+      const { restart } = (await slotsOn(serverOf('beta'))).get(slot)!;
+      const [row] = await serverOf('alpha').query<{ file: string }>('select pg_walfile_name($1) as file', [restart]);
+      return row!.file;
+    };
+    await eventually(async () => (await firstFileOf('orders')) > (await firstFileOf('second')), {
+      what: 'the copy of orders to go on to a later WAL file',
+      timeoutMs,
+    });
+    const file = await firstFileOf('second');
     const wal = join(serverOf('beta').dataDir, 'pg_wal');
-    expect(await readdir(wal)).toContain(row?.file);
-    await rm(join(wal, row?.file ?? ''));
+    expect(await readdir(wal)).toContain(file);
+    await rm(join(wal, file));
     await untilVerdict(cluster(), 'beta', 'second', 'lost', /WAL at its restart position/);
     expect((await cluster().read()).members.get('beta')?.value?.slots.get('orders')?.verdict.kind).not.toBe('lost');
 
