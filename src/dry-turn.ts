@@ -7,6 +7,7 @@ import type { ServiceSpec } from './consul/port.ts';
 import { credentialProblems } from './credentials/problems.ts';
 import type { ClusterKeys } from './domain/cluster.ts';
 import type { Problem } from './domain/problem.ts';
+import type { ServerTrouble } from './domain/server.ts';
 import type { SlotVerdict } from './domain/slot.ts';
 import type { Turn } from './plan/plan.ts';
 import { plan } from './plan/plan.ts';
@@ -79,7 +80,7 @@ export async function dryTurn(
       const obstacle = (await managed?.startObstacle(signal)) ?? null;
       if (obstacle !== null) learn({ kind: 'problem', problem: wouldNotStart(obstacle), present: true });
     } catch (error) {
-      const trouble = error instanceof ServerError ? error.trouble : 'other';
+      const trouble = await troubleOf(server, error);
       const copyInterrupted = await server.copyWasInterrupted().catch(() => false);
       learn({ kind: 'server_trouble', trouble, why: describeError(error), copyInterrupted });
       if (managed !== null && trouble === 'not_running') {
@@ -106,6 +107,13 @@ export async function dryTurn(
   } finally {
     await server.close();
   }
+}
+
+/** PostgreSQL refuses with the same code while it starts and while it shuts down. */
+async function troubleOf({ monitor }: RealPorts['server'], error: unknown): Promise<ServerTrouble> {
+  if (!(error instanceof ServerError)) return 'other';
+  const probed = error.trouble === 'starting' ? await monitor?.probe(error).catch(() => null) : null;
+  return probed?.trouble === 'stopping' ? 'stopping' : error.trouble;
 }
 
 function isPastPublished({ verdict }: SlotVerdict): boolean {

@@ -21,7 +21,39 @@ export interface Concern {
   readonly isReported?: true;
 }
 
-export function ofCluster(subject: string, state: Concern['state'], found: string, fix: string | null = null): Concern {
+/** Reports show a concern's subject where they show a problem's code, so each subject leads to an entry of the runbook. */
+export const subjectEntries = {
+  agent: 'member_missing',
+  consumer: 'consumer_behind',
+  'declared slot': 'not_created',
+  failover: 'cluster_unhealthy',
+  gate: 'cluster_unhealthy',
+  key: 'key_unreadable',
+  lag: 'cluster_unhealthy',
+  leader: 'no_leader',
+  'lost slot': 'changes_lost',
+  'member names': 'cluster_unhealthy',
+  missing: 'member_missing',
+  name: 'member_name_taken',
+  pause: 'paused',
+  primaries: 'two_primaries',
+  release: 'known_fault',
+  server: 'server_silent',
+  slots: 'slot_without_standby',
+  'slots at risk': 'slot_without_standby',
+  status: 'primary_status_unknown',
+  stream: 'no_stream',
+  streams: 'no_stream',
+} as const;
+
+export type Subject = keyof typeof subjectEntries;
+
+export function ofCluster(
+  subject: Subject,
+  state: Concern['state'],
+  found: string,
+  fix: string | null = null,
+): Concern {
   return { member: null, subject, state, found, fix };
 }
 

@@ -2,10 +2,10 @@ import { inProse } from '../base/command.ts';
 import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
-import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
+import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 import { type Concern, mostNames, ofCluster } from './concern.ts';
-import { promotionHint } from './manual-promotion.ts';
+import { isBesidePatroni, promotionHint } from './manual-promotion.ts';
 import { currentStatus } from './members.ts';
 import { fixInRunbook } from './outlook-fixes.ts';
 import { fateOf, isHarmless, type Outlook, type SlotOutlook } from './outlook.ts';
@@ -37,32 +37,51 @@ function leaderConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[]
     return [{ ...concern, code: 'failsafe_agreed', isCritical: true }];
   }
   if (leader === null) {
-    const concern = ofCluster('leader', 'error', 'no member holds the leader lock', leaderFix(outlook));
+    // Patroni has a lock of its own, which it keeps while it stops its primary.
+    const found = isBesidePatroni(keys)
+      ? 'no agent publishes the slots of a running primary'
+      : 'no member holds the leader lock';
+    const concern = ofCluster('leader', 'error', found, leaderFix(keys, outlook));
     return [{ ...concern, code: 'no_leader', isCritical: true }];
   }
   if (currentStatus(keys) !== null) return [];
   return [{ ...ofCluster('status', 'error', `${leader} has not published its slots`), code: 'primary_status_unknown' }];
 }
 
-function leaderFix({ promotes, successor, promotion }: Outlook): string | null {
+function leaderFix(keys: ClusterKeys, { promotes, successor, promotion }: Outlook): string | null {
   if (promotes === 'slotkeeper')
     return successor === null ? fixInRunbook('no_leader') : `wait: ${inProse(successor)} is about to take over`;
-  const ifRunning = 'if the primary is running, start its agent';
-  return successor === null || promotion === undefined
-    ? ifRunning
-    : `${ifRunning}; ${promotionHint(promotion, successor)}`;
+  const hasAgent = [...keys.members.values()].some(
+    ({ session, value }) => session !== null && value?.role === 'primary',
+  );
+  const fixes = [
+    ...(hasAgent ? [] : ['if the primary is running, start its agent']),
+    ...(successor === null || promotion === undefined ? [] : [promotionHint(promotion, successor)]),
+  ];
+  return fixes.length === 0 ? "see the logs of the primary's server and agent" : fixes.join('; ');
 }
 
 /** A dead leader's key still says `running` until its lease is over. Its standbys notice it sooner. */
 export function abandonedLeader(keys: ClusterKeys): readonly Concern[] {
   const leader = leaderName(keys);
   if (leader === null || keys.members.get(leader)?.value?.state !== 'running') return [];
-  const standbys = [...keys.members.values()]
-    .flatMap(({ value }) => value ?? [])
-    .filter(({ state, tags, extras }) => state === 'running' && !tags.nostream && extras?.upstream === leader);
-  if (standbys.length === 0 || standbys.some(({ replicationState }) => replicationState === 'streaming')) return [];
+  const standbys = [...keys.members.values()].filter(
+    ({ value }) => value?.state === 'running' && !value.tags.nostream && value.extras?.upstream === leader,
+  );
+  if (standbys.some(({ value }) => value?.replicationState === 'streaming')) return [];
+  if (standbys.every((standby) => hasOutlivedStream(keys, leader, standby))) return [];
   const found = `no standby streams from the leader, ${leader}; it may be down or unreachable`;
   return [ofCluster('streams', 'warning', found, "check its host, and the standbys' logs")];
+}
+
+/** Whether the leader was alive after this standby's stream had ended: it has published since, or one of the two has seen that. */
+function hasOutlivedStream(keys: ClusterKeys, leader: string, { modifyIndex, value }: Key<Member>): boolean {
+  const own = keys.members.get(leader);
+  return (
+    Math.max(own?.modifyIndex ?? 0, keys.status?.modifyIndex ?? 0) > modifyIndex ||
+    own?.value?.extras?.physical.get(value?.extras?.primarySlotName ?? '')?.active === false ||
+    value?.extras?.problems.includes('no_stream') === true
+  );
 }
 
 function successorConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[] {

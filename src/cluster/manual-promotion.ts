@@ -1,11 +1,11 @@
-import { inProse, typed } from '../base/command.ts';
+import { inProse, shell, typed } from '../base/command.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
 import { primariesIn } from './members.ts';
 
-/** `ha: observe` without a primary: an operator or another tool has to promote a standby. */
+/** There is no primary, and an operator or another tool has to promote a standby. */
 export interface ManualPromotion {
-  /** To be run on the host of that standby. */
-  readonly command: string;
+  /** `slotkeeper promote` is to be run on the host of that standby. */
+  readonly command: 'slotkeeper promote' | 'patronictl failover';
   /** The standbys that still report a stream from outside the present members, so that the primary may be running; sorted. */
   readonly stillStreaming: readonly string[];
 }
@@ -21,10 +21,16 @@ export function manualPromotionIn(keys: ClusterKeys): ManualPromotion | null {
     })
     .map(([name]) => name)
     .sort();
-  return { command: 'slotkeeper promote', stillStreaming };
+  return { command: isBesidePatroni(keys) ? 'patronictl failover' : 'slotkeeper promote', stillStreaming };
+}
+
+export function isBesidePatroni({ patroniCandidates }: ClusterKeys): boolean {
+  return patroniCandidates !== undefined;
 }
 
 export function promotionHint({ command }: ManualPromotion, standby: string): string {
+  if (command === 'patronictl failover')
+    return `Patroni promotes once the primary has stopped; if it does not, run ${typed(shell`patronictl failover --candidate ${standby}`)}`;
   const run = `run ${typed({ text: command })} on ${inProse(standby)}`;
   return `unless another tool manages failover, make sure that the primary is stopped, then ${run}`;
 }

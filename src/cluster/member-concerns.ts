@@ -5,7 +5,7 @@ import { checkStateOf } from '../domain/check.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
 import { isExcluded, slotNameFromMemberName, type SlotVerdict } from '../domain/slot.ts';
 import { writeMinute } from '../domain/timestamp.ts';
-import { type Concern, ofCluster } from './concern.ts';
+import { type Concern, ofCluster, type Subject } from './concern.ts';
 import { abandonedLeader } from './failover-concerns.ts';
 import { slotFix } from './outlook-fixes.ts';
 import { isRebuilding } from './progress.ts';
@@ -84,7 +84,7 @@ function namesakeConcerns({ members, namesakes = [] }: ClusterKeys): readonly Co
 
 function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }: Key<Member>): readonly Concern[] {
   const concerns: Concern[] = [];
-  const add = (subject: string, state: Concern['state'], found: string, fix: string | null = null): void => {
+  const add = (subject: Subject, state: Concern['state'], found: string, fix: string | null = null): void => {
     concerns.push({ member: name, subject, state, found, fix });
   };
   if (problem !== null || value === null) add('key', 'error', problem ?? 'the key cannot be read');
@@ -94,8 +94,12 @@ function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }
     const fix = 'start slotkeeper there; until then its slots are not kept';
     add('agent', 'warning', 'no slotkeeper agent: another tool wrote its key', fix);
   } else if (session === null) add('agent', 'error', 'its Consul session has ended', 'start the agent there');
-  if (state !== 'running' && !isRebuilding({ session, value }))
-    add('server', 'error', `PostgreSQL is not running (${state})`, `check the PostgreSQL log on ${inProse(name)}`);
+  if (state !== 'running' && !isRebuilding({ session, value })) {
+    // A managed member without data has never started its server.
+    const isEmpty = value.role === 'uninitialized' && extras !== null && extras.observes !== true;
+    const fix = `check the ${isEmpty ? "agent's" : 'PostgreSQL'} log on ${inProse(name)}`;
+    add('server', 'error', `PostgreSQL is not running (${state})`, fix);
+  }
   const problems = extras?.problems ?? [];
   return [
     ...concerns,

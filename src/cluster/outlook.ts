@@ -1,7 +1,7 @@
 import { onceForEach } from '../base/once.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
 import type { Bid, ReplayDelay } from '../domain/lead.ts';
-import type { Lsn } from '../domain/lsn.ts';
+import { type Lsn, maxLsn, minLsn } from '../domain/lsn.ts';
 import { codeOf, type Reason } from '../domain/reason.ts';
 import { isExcluded, type SlotVerdict } from '../domain/slot.ts';
 import type { TableSync } from '../domain/table-sync.ts';
@@ -271,11 +271,8 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
   const status = currentStatus(keys);
   const member = keys.members.get(name)?.value ?? null;
   if (status === null || member === null) return null;
-  const slot = member.extras?.primarySlotName ?? memberSlotIn(keys, name);
-  const positions = [status.slots.get(slot), member.receiveLsn, member.xlogLocation].map((lsn) => lsn ?? 0n);
-  const furthest = positions.reduce((most, lsn) => (lsn > most ? lsn : most));
   const lead = configIn(keys)?.lead;
-  const lacks = status.optime - furthest;
+  const lacks = status.optime - receivedBy(keys, name, member);
   const unconfirmed = silentStandbysIn(keys).get(name);
   if (unconfirmed !== undefined && !isSyncStandby(keys, name)) return lacks > unconfirmed ? lacks : unconfirmed;
   // Commits that a synchronous standby lacks were never acknowledged. A standby that lacks more than is allowed does not take
@@ -286,6 +283,13 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
       : lacks;
   const lost = lacks < most ? lacks : most;
   return lost > muchBytes ? lost : null;
+}
+
+/** How far this standby has received, by its own key or by its slot on the primary. */
+function receivedBy(keys: ClusterKeys, name: string, member: Member): Lsn {
+  const slot = member.extras?.primarySlotName ?? memberSlotIn(keys, name);
+  const positions = [currentStatus(keys)?.slots.get(slot), member.receiveLsn, member.xlogLocation];
+  return positions.reduce<Lsn>((most, lsn) => maxLsn(most, lsn ?? 0n), 0n);
 }
 
 function rivalOf(keys: ClusterKeys, name: string, member: Member): Rival {
@@ -319,10 +323,12 @@ function slotsOn(keys: ClusterKeys, name: string): readonly SlotOutlook[] {
   const unprotected = [...(status?.extras?.unprotected.keys() ?? [])].map((slot) =>
     outlookFor(slot, name, primary?.slots.get(slot), null),
   );
+  // A standby cannot resend WAL that it lacks.
+  const received = receivedBy(keys, name, member);
   // A slot that PostgreSQL has invalidated is already lost.
   const followed = [...(status?.extras?.logical ?? [])]
     .filter(([, { invalidation }]) => invalidation === null)
-    .map(([slot]) => outlookFor(slot, name, verdicts.get(slot), status?.slots.get(slot) ?? null));
+    .map(([slot]) => outlookFor(slot, name, verdicts.get(slot), minLsn(status?.slots.get(slot) ?? 0n, received)));
   const tableSyncs = runningTableSyncs(status).map(([slot, sync]) => tableSyncOutlook(slot, name, sync, member));
   const problems = member.extras?.problems ?? [];
   return [...unprotected, ...followed, ...tableSyncs]
@@ -343,7 +349,7 @@ function lastSlotsOf(keys: ClusterKeys, { lastSlots }: Member): Member['slots'] 
   return leaderName(keys) === null ? (lastSlots ?? null) : null;
 }
 
-/** `confirmed`: the consumer's position on the primary. */
+/** `confirmed`: the consumer's position on the primary, as far as the standby has that WAL. */
 function outlookFor(slot: string, on: string, found: SlotVerdict | undefined, confirmed: Lsn | null): SlotOutlook {
   const as = (outcome: SlotOutcome, reason: Reason | null): SlotOutlook => ({ slot, outcome, on, reason, fix: null });
   if (found === undefined) return as('lost', { code: 'not_here', cause: null });

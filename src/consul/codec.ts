@@ -64,7 +64,7 @@ export function decodeKeys(
   const patroniCandidates = patroniCandidatesIn(names, read);
   const namesakes = namesakesIn(names, read);
   const optional = {
-    ...(patroniCandidates.size === 0 ? {} : { patroniCandidates }),
+    ...(names.patroniMembersPrefix === undefined ? {} : { patroniCandidates }),
     ...(namesakes.length === 0 ? {} : { namesakes }),
   };
   return { keys: { ...keys, ...optional }, parts };

@@ -321,7 +321,7 @@ export interface ClusterKeys {
   readonly configStatus: Key<ConfigStatus> | null;
   readonly leader: Key<string> | null;
   readonly members: ReadonlyMap<string, Key<Member>>;
-  /** Beside Patroni: the members that it may promote, with their connection URLs. Absent = none. */
+  /** Beside Patroni: the members that it may promote, with their connection URLs. Absent = these keys are not beside Patroni. */
   readonly patroniCandidates?: ReadonlyMap<string, string | null>;
   /** Absent = none. */
   readonly namesakes?: readonly Namesake[];

@@ -23,7 +23,13 @@ export type ParameterValue = string | number | readonly string[];
  * Advice to set a parameter of PostgreSQL. Where Patroni or slotkeeper manages the server, it belongs in the cluster
  * configuration: `ALTER SYSTEM` would reach one member only, and would either have no effect or override that configuration.
  */
-export function setParameter(view: View, name: string, value: ParameterValue, needs: 'reload' | 'restart'): string {
+export function setParameter(
+  view: View,
+  name: string,
+  value: ParameterValue,
+  needs: 'reload' | 'restart',
+  which: 'all' | 'pending' = 'all',
+): string {
   const { scope, managed } = view.self;
   const text = typeof value === 'object' ? listOfNames(value) : String(value);
   // The value of an assignment is YAML.
@@ -37,7 +43,7 @@ export function setParameter(view: View, name: string, value: ParameterValue, ne
       managed?.parameters[name] === undefined
         ? typed(shell`slotkeeper edit-config --set postgresql.parameters.${name}=${yaml}`)
         : `${setting} under postgresql.parameters in the agent's file and run \`slotkeeper reload\``;
-    return change + then(restartCommand(view, 'all'));
+    return change + then(restartCommand(view, which));
   }
   if (mode === 'beside')
     return (

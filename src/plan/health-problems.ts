@@ -1,9 +1,11 @@
 import { shell, typed } from '../base/command.ts';
+import { listed } from '../base/listed.ts';
+import { mostNames } from '../cluster/concern.ts';
 import { outlookOf } from '../cluster/outlook.ts';
 import type { Problem } from '../domain/problem.ts';
-import type { ServerTrouble } from '../domain/server.ts';
+import { positionOf, type ServerTrouble } from '../domain/server.ts';
 import { confirmedFault, lockedOutAfterMs, lockedOutMs } from '../view/health.ts';
-import { holdsLeader } from '../view/select.ts';
+import { holdsLeader, logicalSlots } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import { modeOf } from './advice.ts';
 import { lockedOutSyncProblems } from './lead/locked-out-sync.ts';
@@ -18,7 +20,7 @@ export function healthProblems(view: View): readonly Problem[] {
     ];
   }
   const { contact } = view.local;
-  if (contact.kind !== 'broken' || lockedOutMs(view) < lockedOutAfterMs) return [];
+  if (contact.kind !== 'broken' || lockedOutMs(view) < lockedOutAfterMs) return shutdownProblems(view);
   return [
     {
       code: 'login_refused',
@@ -27,6 +29,35 @@ export function healthProblems(view: View): readonly Problem[] {
       fix: loginFix(view.local.trouble),
     },
     ...lockedOutSyncProblems(view),
+  ];
+}
+
+const longShutdownMs = 10_000;
+
+/**
+ * A shutdown waits until each logical consumer has confirmed all that it was sent. The server refuses queries by then, so the last
+ * poll is all that is known. When slotkeeper stops a server that it manages, it ends those connections itself.
+ */
+function shutdownProblems({ self, running, local: { look, health } }: View): readonly Problem[] {
+  const isLong = health.fault?.kind === 'closed' && health.checkedAtMs - health.fault.sinceMs >= longShutdownMs;
+  const isOurs = self.ha === 'manage' && (running.has('server') || running.has('fence'));
+  if (!isLong || isOurs || look === null) return [];
+  const streamed = new Set(look.replication.map(({ slotName }) => slotName));
+  const active = logicalSlots(look)
+    .filter(({ name }) => streamed.has(name))
+    .toSorted((a, b) => Number((a.confirmedFlushLsn ?? 0n) - (b.confirmedFlushLsn ?? 0n)));
+  if (active.length === 0) return [];
+  const behind = active.filter(({ confirmedFlushLsn }) => (confirmedFlushLsn ?? 0n) < (positionOf(look) ?? 0n));
+  const names = (behind.length > 0 ? behind : active).map(({ name }) => name);
+  const slots = `slots that were last active${behind.length > 0 ? ' and behind' : ''}: ${listed(names, 'and', mostNames)}`;
+  return [
+    {
+      code: 'server_stop_failed',
+      subject: 'consumers',
+      severity: 'warning',
+      what: `PostgreSQL is still shutting down, and a shutdown waits for logical consumers to confirm all changes; ${slots}`,
+      fix: 'stop each consumer that is still connected, or make it confirm; if none is, see the PostgreSQL log',
+    },
   ];
 }
 

@@ -50,6 +50,7 @@ import { retainedWalProblems } from './slots/retained-wal.ts';
 import { waitProblems } from './slots/slot-waits.ts';
 import { gateProblems } from './slots/standby-gate-problems.ts';
 import { unprotectedProblems } from './slots/unprotected-problems.ts';
+import { streamProblems } from './stream-problems.ts';
 
 /** Everything that is wrong and that an operator can fix, each with the command or setting that fixes it (S7). */
 export function problemsOf(view: View): readonly Problem[] {
@@ -65,6 +66,7 @@ export function problemsOf(view: View): readonly Problem[] {
     ...gateProblems(view),
     ...nativeProblems(view),
     ...leadProblems(view),
+    ...streamProblems(view),
     ...positionProblems(view),
   ];
 }

@@ -71,14 +71,21 @@ function patroniLeaderFindings(keys: ClusterKeys, ofPatroni: ClusterKeys): reado
   const led = about('leader', 'ok', `${leader} (Patroni)`);
   // A cluster without any agent is only being previewed.
   if (keys.members.size === 0 || leaderName(keys) !== null) return [led];
+  const agent = keys.members.get(leader);
+  const state = agent?.session == null ? null : (agent.value?.state ?? 'unknown');
+  if (state !== null && state !== 'running') {
+    const found = `${leader} holds Patroni's leader lock, but its server is not running (${state})`;
+    return [about('leader', 'error', found, `check the logs of Patroni and PostgreSQL on ${inProse(leader)}`)];
+  }
   const found = "no slotkeeper agent publishes the primary's slots, so standbys cannot follow them";
-  return [led, about('status', 'error', found, `start the agent on ${inProse(leader)}`)];
+  const fix = `${state === null ? 'start the agent' : "check the agent's log"} on ${inProse(leader)}`;
+  return [led, about('status', 'error', found, fix)];
 }
 
 const troubleFixes: Readonly<Record<ServerTrouble, string | null>> = {
   not_running: 'start the server',
   starting: 'wait until the server has started',
-  stopping: null,
+  stopping: 'wait until the server has stopped; a shutdown waits for logical consumers to confirm all changes',
   refused: 'correct postgresql.authentication in the configuration file, or pg_hba.conf on the server',
   timeout: 'check whether the server hangs, and whether postgresql.listen is correct',
   other: null,

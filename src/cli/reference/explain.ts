@@ -1,13 +1,16 @@
 import { printable } from '../../base/printable.ts';
 import { nearest } from '../../base/nearest.ts';
+import { subjectEntries } from '../../cluster/concern.ts';
 import { leadingDocument, leadingTables } from '../../report/manual/leading-tables.ts';
-import { entryOf, runbookCodes, runbookDocument } from '../../report/manual/runbook.ts';
+import { entryOf, type RunbookCode, runbookCodes, runbookDocument } from '../../report/manual/runbook.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { left, noteLines, tableLines } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
+const codeOfSubject: ReadonlyMap<string, RunbookCode> = new Map(Object.entries(subjectEntries));
+
 export interface ExplainOptions {
-  /** What `doctor`, a log line or an alert names; `all` = every code; null = the states of an agent that leads. */
+  /** What `status`, `doctor`, a log line or an alert names; `all` = every code; null = the states of an agent that leads. */
   readonly code: string | null;
   readonly json: boolean;
   readonly markdown: boolean;
@@ -23,7 +26,8 @@ export function explain({ code, json, markdown }: ExplainOptions, terminal: Term
     terminal.out(runbookDocument().trimEnd());
     return exitCodes.ok;
   }
-  const found = (code === 'all' ? runbookCodes : [code]).flatMap((one) => {
+  const named = entryOf(code) === null ? (codeOfSubject.get(code) ?? code) : code;
+  const found = (code === 'all' ? runbookCodes : [named]).flatMap((one) => {
     const entry = entryOf(one);
     return entry === null ? [] : [{ code: one, ...entry }];
   });

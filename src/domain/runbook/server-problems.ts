@@ -128,8 +128,8 @@ export const serverProblems = {
   },
   server_stop_failed: {
     means: 'PostgreSQL must be stopped, but does not shut down.',
-    byItself: 'The agent retries.',
-    toDo: 'Check the PostgreSQL log on this host, and check for stalled storage.',
+    byItself: 'With `ha: manage`, the agent retries.',
+    toDo: 'A shutdown waits for logical consumers to confirm all changes, so stop the consumers of any slots that the message names. Otherwise check the PostgreSQL log on this host, and check for stalled storage.',
   },
   promotion_failed: {
     means: 'This member was elected, but PostgreSQL could not be promoted.',
@@ -146,7 +146,7 @@ export const serverProblems = {
   clone_failed: {
     means: "The leader's data could not be copied to this member.",
     byItself: 'The agent retries at increasing intervals.',
-    toDo: "Check the agent's log on this host and the PostgreSQL log on the leader. Common causes are a full disk, `pg_hba.conf` and a wrong password.",
+    toDo: "Check the agent's log on this host and the PostgreSQL log on the leader. Common causes are a full disk, `pg_hba.conf` and a wrong password. If `max_wal_senders` is exceeded, raise it with `slotkeeper edit-config`, then run `slotkeeper restart --rolling --pending`.",
     over: '`slotkeeper list` shows the member as streaming.',
   },
   restore_failed: {

@@ -6,16 +6,16 @@ import type { Problem } from '../../domain/problem.ts';
 import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { leadingTerm, mayWrite } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { receivesNoWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
 import { isLeftUnfenced, unfencedLeader } from '../../view/lead/unfenced.ts';
 import { answeredFailure, freshLook, isPaused, timesOf } from '../../view/select.ts';
 import { declaredUnderPatroni } from '../../view/slots/declared-under-patroni.ts';
-import type { View } from '../../view/view.ts';
+import type { Failure, View } from '../../view/view.ts';
 import { restartCommand } from '../advice.ts';
 import { ongoingFailures } from '../may-start.ts';
 import { foreignBecause } from '../refusal.ts';
+import { backupSenders, neededSenders, raiseSenders } from '../wal-senders.ts';
 import { planPrimaryAcquires } from './acquire.ts';
 import { isMendable, remedyFor } from './diverged.ts';
 import { failsafeProblems } from './failsafe.ts';
@@ -48,7 +48,6 @@ export function leadProblems(view: View): readonly Problem[] {
     ...restartProblems(view),
     ...settingsProblems(view),
     ...strangerProblems(view),
-    ...streamProblems(view),
     ...failsafeProblems(view, isStuck(view)),
   ];
 }
@@ -149,6 +148,17 @@ const failing = {
 /** These actions need another server, which may have died. The next attempt asks the leader of that moment. */
 const fromOthers: ReadonlySet<string> = new Set(['clone', 'rewind']);
 
+/** A server that refuses for another reason than its own start or shutdown is alive. */
+const refusalBySource = /FATAL: +(?! |the database system|terminating connection)/;
+
+/** Whether the failure may come from the death of the source, which the next leader ends. */
+function mayPass({ nowMs }: View, { sinceMs, count, message }: Failure): boolean {
+  return nowMs - sinceMs < lateAfterMs && !(count >= 3 && refusalBySource.test(message));
+}
+
+/** How PostgreSQL refuses a replication connection when all WAL senders are in use. */
+const sendersRefusal = /exceeds "?max_wal_senders"? \(currently (\d+)\)/;
+
 /** Longer than any pause between two attempts: an action that was not retried by then is no longer wanted. */
 const triedAgainMs = 120_000;
 
@@ -162,7 +172,7 @@ function failureProblems(view: View): readonly Problem[] {
     const failure = kind === 'configure_server' ? answeredFailure(view, kind) : (view.failures.get(kind) ?? null);
     // Data that can't be rewound is copied, so only the copy's success counts.
     const isReplaced = kind === 'rewind' && (view.failures.has('clone') || view.local.disk?.kind === 'empty');
-    const isEarly = fromOthers.has(kind) && view.nowMs - (failure?.sinceMs ?? 0) < lateAfterMs;
+    const isEarly = fromOthers.has(kind) && failure !== null && mayPass(view, failure);
     const isOver =
       failure === null || isReplaced || isEarly || (view.nowMs - failure.lastAtMs > triedAgainMs && atWork !== kind);
     if (isOver || hasEnded(view, kind)) return [];
@@ -170,6 +180,14 @@ function failureProblems(view: View): readonly Problem[] {
     if (refusal !== undefined) {
       const ofArchive = `if the archive has that timeline and the leader does not, ${foreignTimelineFix}; otherwise ${fix}`;
       return [{ code: `${code}_failed`, severity: 'error', what: `${what}: ${refusal}`, fix: ofArchive }];
+    }
+    const senders = sendersRefusal.exec(failure.message)?.[1];
+    if (senders !== undefined) {
+      const raise =
+        standbyClusterOf(view) === null
+          ? raiseSenders(view, Math.max(neededSenders(view), Number(senders) + backupSenders))
+          : 'raise max_wal_senders on the source server and its standbys, and restart them';
+      return [{ code: `${code}_failed`, severity: 'error', what: `${what}: ${failure.message}`, fix: raise }];
     }
     const command =
       kind === 'rewind' ? `: ${typed(shell`slotkeeper reinit ${view.self.scope} ${view.self.name}`)}` : '';
@@ -268,34 +286,6 @@ function restartProblems(view: View): readonly Problem[] {
       severity: 'warning',
       what,
       fix: restartCommand(view, 'pending'),
-    },
-  ];
-}
-
-/** A standby retries every five seconds, and after a failover all standbys change their upstream at once. */
-const changeOverMs = 15_000;
-
-/** A running standby looks healthy from outside. Only PostgreSQL's log says why it can't stream. */
-function streamProblems(view: View): readonly Problem[] {
-  const { vacant, streamless, followed } = view.memory.lead;
-  const why = vacant === null ? receivesNoWalBecause(view) : null;
-  const sinceMs = Math.max(streamless?.sinceMs ?? -Infinity, followed?.atMs ?? -Infinity);
-  if (why === null || view.nowMs - sinceMs < changeOverMs) return [];
-  const { scope, name } = view.self;
-  const ofLogin =
-    'if the login fails, correct postgresql.authentication.replication.password and run `slotkeeper reload`';
-  // A new copy would discard the past state that such a standby exists to keep.
-  const fix =
-    freshLook(view.local)?.settings.delaysReplay === true
-      ? `this standby has recovery_min_apply_delay, and PostgreSQL reconnects only after it has replayed the WAL that it has: wait for that, then see the PostgreSQL log; ${ofLogin}`
-      : `see the PostgreSQL log; ${ofLogin}; if the leader has removed the required WAL, run ${typed(shell`slotkeeper reinit ${scope} ${name}`)}`;
-  return [
-    {
-      code: 'no_stream',
-      subject: why.code,
-      severity: 'error',
-      what: `this standby is falling behind: ${sentenceOf(why)}`,
-      fix,
     },
   ];
 }

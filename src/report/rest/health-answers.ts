@@ -100,7 +100,8 @@ export function isReplica(moment: AnswerContext, query: URLSearchParams): Health
   const { view } = moment.turn;
   if (answeringServer(view.local)?.role !== 'standby') return no('PostgreSQL is not in recovery');
   if (isStandbyLeader(moment).kind === 'yes') return no('this member is the leader of the standby cluster');
-  const starved = receivesNoWalBecause(view);
+  // Where others manage the server, the answer is Patroni's, which ignores the stream.
+  const starved = view.self.ha === 'manage' ? receivesNoWalBecause(view) : null;
   if (starved !== null) return no(sentenceOf(starved));
   if (isSwitchedOn(view.self.tags.raw['noloadbalance'])) return no('this member is tagged noloadbalance');
   const wanted = query.get('replication_state');

@@ -1,5 +1,6 @@
 import { wallJumpMs } from '../../base/clock.ts';
 import { equal } from '../../base/equal.ts';
+import { currentStatus } from '../../cluster/members.ts';
 import { type Action, type ActionOf, type Done, isDone, letsWrite, type Outcome } from '../../domain/action.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { promiseOf } from '../../domain/commit-rule.ts';
@@ -9,6 +10,7 @@ import { deadlineAfterJump, lifelineGraceMs, noTerm } from '../../domain/lead.ts
 import { noLease } from '../../domain/lease.ts';
 import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { majorOf } from '../../domain/version.ts';
 import { servingServer } from '../health.ts';
 import { freshLook, isPaused, sessionId } from '../select.ts';
 import type { ConfiguredMemory, LeadMemory, View, Memory } from '../view.ts';
@@ -293,7 +295,7 @@ export function leadAfterDisk(memory: Memory, disk: DiskState): LeadMemory {
  * until now. A renewal that arrives after the deadline can't extend the lease backwards (L1).
  */
 export function rememberLead(before: View, view: View): View {
-  if (view.self.ha !== 'manage') return view;
+  if (view.self.ha !== 'manage') return rememberStream(before, view);
   const lead: LeadMemory = {
     ...view.memory.lead,
     ...afterClocks(before, view),
@@ -405,6 +407,22 @@ function guardOfMaking(view: View): LeadMemory['guard'] {
   const deadlineMs = leaseDeadlineMs(view);
   const isMaking = session !== null && view.consul.keys?.initialize?.session === session;
   return isMaking && deadlineMs !== null ? { term: noTerm, deadlineMs: deadlineMs + lifelineGraceMs, session } : null;
+}
+
+/** Where others manage the server, the time without a stream counts only under one leader, and while a stream is due. */
+function rememberStream(before: View, view: View): View {
+  const { lead } = view.memory;
+  const term = currentStatus(view.consul.keys)?.extras?.term;
+  const isSameTerm = term !== undefined && term === currentStatus(before.consul.keys)?.extras?.term;
+  const streamless = isSameTerm && isStreamDue(view) ? streamlessAfter(view) : null;
+  return streamless === lead.streamless ? view : { ...view, memory: { ...view.memory, lead: { ...lead, streamless } } };
+}
+
+function isStreamDue({ self, local }: View): boolean {
+  const look = freshLook(local);
+  // Below PostgreSQL 12, SQL does not show whether a standby restores from an archive.
+  if (look === null || majorOf(look.versionNum) < 12) return false;
+  return !self.tags.nostream && !look.settings.restoresFromArchive && look.replaysOwnWal !== true;
 }
 
 function streamlessAfter(view: View): LeadMemory['streamless'] {

@@ -1,13 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { loginFix, queryFindings } from '../../../src/cli/doctor/failover/logins.ts';
 import type { ExaminedMember } from '../../../src/cli/doctor/failover/members.ts';
-import { settingFindings } from '../../../src/cli/doctor/failover/settings.ts';
+import { senderFindings, settingFindings } from '../../../src/cli/doctor/failover/settings.ts';
 import { slotFindings, otherClientFindings } from '../../../src/cli/doctor/failover/slots.ts';
 import { streamLoginOf } from '../../../src/cli/doctor/failover/stream-login.ts';
 import { ServerError } from '../../../src/postgres/port.ts';
 import type { FailoverFacts } from '../../../src/postgres/sql/failover-facts.ts';
+import { managed } from '../../support/lead.ts';
 import { aConfig, statusKey } from '../../support/situations.ts';
-import { aView, someKeys } from '../../support/turns.ts';
+import { aPrimaryLook, aView, someKeys } from '../../support/turns.ts';
 
 type Settings = FailoverFacts['settings'];
 
@@ -59,6 +60,31 @@ describe('settings', () => {
     [{}, { max_replication_slots: '1' }, 'on beta: `ALTER SYSTEM SET max_replication_slots = 2;'],
   ])('primary %j, standby %j', (ofAlpha, ofBeta, fix) => {
     expect(fixes(ofAlpha, ofBeta)).toEqual([expect.stringContaining(fix)]);
+  });
+
+  test('max_wal_senders leaves room for a base backup in every mode', () => {
+    const report = {
+      sinceWallMs: 0,
+      isSinceExact: true,
+      clientAddress: null,
+      applicationName: null,
+      invalidAt: null,
+      growth: 0,
+    };
+    const consumers = new Map([
+      ['orders', { ...report, isConnected: true }],
+      ['audit', { ...report, isConnected: false }],
+    ]);
+    const { members } = someKeys();
+    const key = members.get('alpha')!;
+    const alpha = { ...key, value: { ...key.value!, extras: { ...key.value!.extras!, consumers } } };
+    const keys = someKeys({ members: new Map([...members, ['alpha', alpha]]) });
+    const findings = (maxWalSenders: number) =>
+      senderFindings(managed('alpha', { keys, look: { settings: { ...aPrimaryLook().settings, maxWalSenders } } }));
+    expect(findings(4)).toEqual([]);
+    expect(findings(3)).toMatchObject([
+      { state: 'warning', fix: expect.stringMatching(/senders=4`, then .* --rolling --pending`$/) as string },
+    ]);
   });
 
   test('max_wal_senders covers standbys, consumers and a base backup on every member', () => {

@@ -9,7 +9,7 @@ import { hookFindings } from '../../../src/cli/doctor/takeover/hook.ts';
 import { serverDifferences } from '../../../src/cli/doctor/takeover/server-differences.ts';
 import { splitWords } from '../../../src/config/command-line.ts';
 import { noKeys } from '../../../src/domain/cluster.ts';
-import { someKeys } from '../../support/turns.ts';
+import { aKey, aMember, someKeys } from '../../support/turns.ts';
 import { commandsIn } from '../../support/typed-fix.ts';
 
 const linesOf = (preview: Partial<Parameters<typeof serverDifferences>[0]>): readonly string[] =>
@@ -54,6 +54,15 @@ describe('the leader beside Patroni', () => {
   test('must exist, and must have an agent if standbys have one', () => {
     expect(wrong(noKeys, someKeys({ leader: null }))).toEqual(['leader']);
     expect(wrong(someKeys({ leader: null }), someKeys())).toEqual(['status']);
+  });
+
+  test('is not said to lack an agent that runs', () => {
+    const members = new Map([['alpha', aKey(aMember('alpha', { state: 'stopping' }), { session: 's' })]]);
+    expect(clusterFindings(someKeys({ leader: null, members }), someKeys())[0]).toMatchObject({
+      state: 'error',
+      found: "alpha holds Patroni's leader lock, but its server is not running (stopping)",
+      fix: 'check the logs of Patroni and PostgreSQL on alpha',
+    });
   });
 });
 

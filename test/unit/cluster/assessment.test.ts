@@ -8,6 +8,7 @@ import { memberRecords } from '../../../src/cli/status/member-rows.ts';
 import { checkResult } from '../../../src/cli/status/status-check.ts';
 import { statusLines } from '../../../src/cli/status/status.ts';
 import { assess, type ClusterHealth, healthCodes } from '../../../src/cluster/assessment.ts';
+import { subjectEntries } from '../../../src/cluster/concern.ts';
 import { isOnlyObserved } from '../../../src/cluster/handover-refusal.ts';
 import { missingMembersIn, wantedRoster } from '../../../src/cluster/roster.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
@@ -119,7 +120,32 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
   const subjectsOf = (all: readonly Pick<Finding, 'member' | 'subject'>[]) =>
     all.map(({ member, subject }) => `${member ?? ''} ${subject}`);
   expect(subjectsOf(findings)).toEqual(expect.arrayContaining(subjectsOf(assess(keys).concerns)));
+  for (const { subject, isReported } of assess(keys).concerns)
+    if (isReported !== true) expect(subjectEntries).toHaveProperty([subject]);
   expect(findings.length > 0).toBe(health !== 'ok');
+});
+
+test.for<[string, ClusterKeys]>([
+  ['has published since', { ...abandoned, status: { ...abandoned.status!, modifyIndex: 61 } }],
+  ['has seen the stream end', someKeys({ members: membersOf({ alpha: alphaWithUnusedSlot, beta: disconnected }) })],
+  [
+    'was seen alive by the standby',
+    someKeys({
+      members: membersOf({
+        alpha: aMember('alpha'),
+        beta: { ...disconnected, extras: { ...disconnected.extras!, problems: ['no_stream'] } },
+      }),
+    }),
+  ],
+])('the standby is blamed for a missing stream, and not a leader that %s', ([, keys]) => {
+  expect(assess(keys).concerns.filter(({ subject }) => subject.startsWith('stream'))).toMatchObject([
+    { member: 'beta', found: 'it does not stream from alpha' },
+  ]);
+});
+
+test('a managed member without data has no PostgreSQL log to check', () => {
+  const { concerns } = assess(withGamma({ state: 'stopped', role: 'uninitialized' }));
+  expect(concerns).toMatchObject([{ subject: 'server', fix: "check the agent's log on gamma" }]);
 });
 
 test('a slot that the configuration excludes is named, and is no alert', () => {
@@ -233,6 +259,17 @@ describe('ha: observe with the primary dead', () => {
       'There is no leader: gamma is the best standby to promote; slot orders is ready there. On beta, slot orders would be lost. ' +
         'Hint: unless another tool manages failover, make sure that the primary is stopped, then run `slotkeeper promote` on gamma.',
     );
+  });
+
+  test('beside Patroni, advises only patronictl, and no start of an agent that runs', () => {
+    const none = { index: 1, entries: [] };
+    const { keys } = decodeKeys(scopeKeys('service', 'demo', 'beside_patroni'), none, decodeDynamicConfig);
+    const members = { alpha: aMember('alpha', { state: 'stopping' }), beta: published('beta') };
+    const { outlook, concerns } = assess({ ...keysOf(members), patroniCandidates: keys.patroniCandidates! });
+    const hint =
+      'Patroni promotes once the primary has stopped; if it does not, run `patronictl failover --candidate beta`';
+    expect(sayOutlook(outlook)).toContain(`Hint: ${hint}.`);
+    expect(concerns[0]).toMatchObject({ code: 'no_leader', fix: hint });
   });
 
   test('prefers more WAL to a ready slot', () => {

@@ -11,7 +11,7 @@ import { heldReasonEntries } from '../../../src/domain/runbook/held-reasons.ts';
 import { situationEntries } from '../../../src/domain/runbook/situations.ts';
 import { slotProblems } from '../../../src/domain/runbook/slot-problems.ts';
 import { slotReasonEntries, standbyReasonEntries } from '../../../src/domain/runbook/slot-reasons.ts';
-import type { ServerSettings, ServerTrouble } from '../../../src/domain/server.ts';
+import type { ServerLook, ServerSettings, ServerTrouble } from '../../../src/domain/server.ts';
 import { restartCommand, setParameter } from '../../../src/plan/advice.ts';
 import { problemsOf } from '../../../src/plan/problems.ts';
 import { entryOf, runbookCodes } from '../../../src/report/manual/runbook.ts';
@@ -19,8 +19,8 @@ import type { View } from '../../../src/view/view.ts';
 import { anyManagedView } from '../../support/arbitrary-lead.ts';
 import { anyView } from '../../support/arbitrary-view.ts';
 import { aManagedSelf, leadConfig, managed, managedKeys, membersKey } from '../../support/lead.ts';
-import { aFailure, inTrouble, withLook, withSettings } from '../../support/situations.ts';
-import { aLogicalSlot, aStandbyLook, aView, nowMs } from '../../support/turns.ts';
+import { aFailure, after, inTrouble, withLook, withSettings } from '../../support/situations.ts';
+import { aKey, aLogicalSlot, aStandbyLook, aStatus, aView, nowMs, someKeys } from '../../support/turns.ts';
 import { commandsIn } from '../../support/typed-fix.ts';
 
 const onlyShows = /`(?:slotkeeper (?:doctor|status|slots|list)|patronictl list)`/;
@@ -197,6 +197,66 @@ test('a standby without a stream is advised a reinit, unless it is delayed on pu
   const { settings } = aStandbyLook();
   expect(hint(settings)).toContain('reinit');
   expect(hint({ ...settings, delaysReplay: true })).toMatch(/^(?!.*reinit).*recovery_min_apply_delay/);
+});
+
+describe('a standby without a stream, where others manage the server', () => {
+  const writing = someKeys({ index: 101, status: aKey(aStatus({ optime: 0x9000n }), { modifyIndex: 101 }) });
+  const following = after(aView('beta'), [{ kind: 'keys', keys: someKeys() }]);
+  const stuck = { receiver: null, receivedLsn: 0x1000n, replayedLsn: 0x1000n };
+  const polled = (view: View, over: Partial<ServerLook>, ms: number): View =>
+    after(view, [{ kind: 'look', look: aStandbyLook({ ...stuck, ...over }), startedAtMs: view.nowMs + ms }], ms);
+  const starved = (ms: number, over: Partial<ServerLook> = {}): View =>
+    polled(after(polled(following, over, 100), [{ kind: 'keys', keys: writing }]), over, ms);
+
+  test("is reported with its mode's remedy, once its manager has had time to repoint it", () => {
+    expect(fixOf(starved(24_000), 'no_stream')).toBeUndefined();
+    expect(fixOf(starved(25_000), 'no_stream')).toMatch(/removed the required WAL, rebuild this standby/);
+    expect(fixOf(beside(starved(25_000)), 'no_stream')).toMatch(/required WAL, run `patronictl reinit demo beta`$/);
+  });
+
+  test('is reported under an idle leader, once a dead one would have lost its key', () => {
+    const idle = (ms: number, over = {}) => fixOf(polled(polled(following, over, 100), over, ms), 'no_stream');
+    expect(idle(54_000)).toBeUndefined();
+    expect(idle(55_000)).toContain('removed the required WAL');
+    expect(idle(55_000, { receivedLsn: 0x5000n })).toBeUndefined();
+  });
+
+  test.each<[string, Partial<ServerLook>]>([
+    ['restores from an archive', { settings: { ...aStandbyLook().settings, restoresFromArchive: true } }],
+    ['may restore from an archive', { versionNum: 110_022 }],
+    ['still replays its own WAL', { replaysOwnWal: true }],
+  ])('is not reported if it %s', (_case, over) => {
+    expect(fixOf(starved(90_000, over), 'no_stream')).toBeUndefined();
+  });
+
+  test('is not reported for the time of a failover', () => {
+    const vacant = after(starved(60_000), [{ kind: 'keys', keys: { ...writing, index: 102, leader: null } }]);
+    expect(fixOf(vacant, 'no_stream')).toBeUndefined();
+    const led = after(polled(vacant, {}, 60_000), [{ kind: 'keys', keys: { ...writing, index: 103 } }]);
+    expect(fixOf(polled(led, {}, 20_000), 'no_stream')).toBeUndefined();
+  });
+});
+
+test('a shutdown that has lasted 10 s names the slots that were last active and behind', () => {
+  const client = { applicationName: '', clientAddress: null, state: 'streaming', syncState: 'async' };
+  const problemAfter = (ms: number, active: readonly string[]): string | undefined => {
+    const slots = Object.entries({ idle: 0x1000n, slow: 0x4000n, stuck: 0x2000n, prompt: 0x5000n });
+    const { local, ...view } = withLook('alpha', {
+      slots: slots.map(([name, confirmedFlushLsn]) => aLogicalSlot({ name, confirmedFlushLsn })),
+      replication: active.map((slotName) => ({ ...client, slotName, sentLsn: null, replayLsn: null, sinceWallMs: 0 })),
+    });
+    const fault = { kind: 'closed', detail: '', sinceMs: nowMs - ms } as const;
+    const contact = { kind: 'broken', sinceMs: nowMs - ms, why: 'shutting down' } as const;
+    const health = { ...local.health, fault, checkedAtMs: nowMs };
+    const problems = problemsOf({ ...view, local: { ...local, contact, trouble: 'stopping', health } });
+    return problems.find(({ code }) => code === 'server_stop_failed')?.what;
+  };
+  expect(problemAfter(10_000, ['slow', 'stuck', 'prompt'])).toMatch(
+    /a shutdown waits for logical consumers to confirm .* active and behind: stuck and slow$/,
+  );
+  expect(problemAfter(10_000, ['prompt'])).toMatch(/last active: prompt$/);
+  expect(problemAfter(9_999, ['stuck'])).toBeUndefined();
+  expect(problemAfter(10_000, ['beta'])).toBeUndefined();
 });
 
 test('beside Patroni, a demoted primary that has no upstream yet lacks no slot', () => {

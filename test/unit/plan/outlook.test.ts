@@ -193,9 +193,9 @@ describe('what becomes of a slot', () => {
     kind,
     reason: { code: 'told', as, text: 'why; and more' },
   });
-  const outcomeOf = (found: SlotVerdict | null, confirmed = 0x3000n) => {
+  const outcomeOf = (found: SlotVerdict | null, confirmed = 0x3000n, receiveLsn = confirmed) => {
     const keys = cluster({ beta: standby('beta') });
-    const member = { ...standby('beta'), slots: new Map(found === null ? [] : [['orders', found]]) };
+    const member = { ...standby('beta'), receiveLsn, slots: new Map(found === null ? [] : [['orders', found]]) };
     const status = { ...keys.status!.value!, slots: new Map([['orders', confirmed]]) };
     const members = new Map([...keys.members, ['beta', aKey(member, { session: 's' })] as const]);
     return outlookOf({ ...keys, members, status: aKey(status) }).slots[0]?.outcome;
@@ -217,6 +217,10 @@ describe('what becomes of a slot', () => {
 
   test('ready, but far behind its consumer', () => {
     expect(outcomeOf(found(ready, 0x3000n), 0x3000n + 17n * 1_048_576n)).toBe('repeats');
+  });
+
+  test('ready, on a standby that lacks the WAL which it would resend', () => {
+    expect(outcomeOf(found(ready, 0x3000n), 0x3000n + 17n * 1_048_576n, 0x4000n)).toBe('goes_on');
   });
 
   test('one that no standby has is told with the command that protects it', () => {

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { explain } from '../../../src/cli/reference/explain.ts';
 import { processTerminal } from '../../../src/cli/terminal/terminal.ts';
+import { subjectEntries } from '../../../src/cluster/concern.ts';
 import { problemEntries } from '../../../src/domain/runbook/problems.ts';
 import { symptoms } from '../../../src/domain/runbook/symptoms.ts';
 import { runbookPage } from '../../../src/report/page/runbook-page.ts';
@@ -67,6 +68,11 @@ test('explain says what a code means and what to do, in words and for programs',
     ...{ code: 'lease_short', means: 'The lease must be renewed first.' },
     ...{ by_itself: null, to_do: null, over: null },
   });
+});
+
+test('explain accepts the subjects that status shows', () => {
+  expect(said('streams').text).toMatch(/^no_stream: /);
+  expect(Object.keys(subjectEntries).filter((subject) => said(subject).ended !== 0)).toEqual([]);
 });
 
 test('explain names the code that a slip was meant to be', () => {

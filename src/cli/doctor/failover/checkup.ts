@@ -10,24 +10,27 @@ import type { Finding } from '../checkup.ts';
 import { accountFinding, hostFindings } from './host.ts';
 import { queryFindings, streamFindings } from './logins.ts';
 import { examineMember, runningMembers } from './members.ts';
-import { settingFindings } from './settings.ts';
+import { senderFindings, settingFindings } from './settings.ts';
 import { slotFindings, otherClientFindings } from './slots.ts';
 
 /** Before this version, `primary_conninfo` is in `recovery.conf`, where SQL cannot read it. */
 const conninfoSince = 12;
 
-/** The prerequisites of the failover in `docs/switchover-and-failover.md`, with `ha: observe`. Never rejects. */
+/**
+ * The prerequisites of the failover in `docs/switchover-and-failover.md`, with `ha: observe`. Where there is no manual failover,
+ * only the WAL senders are checked. Never rejects.
+ */
 export async function failoverFindings(
   view: View,
   config: AgentConfig,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const look = freshLook(view.local);
-  if (config.ha !== 'observe' || modeOf(view) !== 'observe' || look === null) return [];
+  if (config.ha !== 'observe' || modeOf(view) !== 'observe' || look === null) return senderFindings(view);
   const { connectAddress, credentials, address, dataDir } = config.postgresql;
   const running = runningMembers(view, look, connectAddress);
   // A cluster without a standby to promote is reported separately.
-  if (running.length < 2 || !running.some(({ isCandidate }) => isCandidate)) return [];
+  if (running.length < 2 || !running.some(({ isCandidate }) => isCandidate)) return senderFindings(view);
   const members = await Promise.all(running.map((member) => examineMember(member, config, signal)));
   const [here, ...others] = members;
   if (here === undefined) return [];

@@ -1,7 +1,8 @@
 import { inProse } from '../../../base/command.ts';
 import { setParameter } from '../../../plan/advice.ts';
+import { backupSenders, neededSenders, raiseSenders } from '../../../plan/wal-senders.ts';
 import { type FailoverSetting, sharedLimits } from '../../../postgres/sql/failover-facts.ts';
-import { configOf, followedSlots } from '../../../view/select.ts';
+import { configOf, followedSlots, freshLook } from '../../../view/select.ts';
 import type { View } from '../../../view/view.ts';
 import type { Finding } from '../checkup.ts';
 import { type ExaminedMember, warning } from './members.ts';
@@ -14,8 +15,15 @@ interface Change {
   readonly found: string;
 }
 
-/** `pg_basebackup` takes two WAL senders. */
-const backupSenders = 2;
+/** Whether the primary has WAL senders left for a new standby. A standby's setting is at least that of its primary. */
+export function senderFindings(view: View): readonly Finding[] {
+  const own = freshLook(view.local)?.settings.maxWalSenders;
+  const needed = neededSenders(view);
+  if (own === undefined || own >= needed) return [];
+  const found = `it is ${own}, but the primary needs ${needed} for its standbys, its connected consumers and a base backup`;
+  const fix = raiseSenders(view, needed);
+  return [{ member: view.self.name, subject: 'max_wal_senders', state: 'warning', found, fix }];
+}
 
 /** Settings that keep a member from being rewound, from following the next primary, or from serving the others. */
 export function settingFindings(view: View, members: readonly ExaminedMember[]): readonly Finding[] {

@@ -88,6 +88,20 @@ describe('where there is no data', () => {
     expect(failedAgo(30_000)).toContain('clone_failed');
   });
 
+  test('a copy that the source refuses three times is reported at once, with the remedy', () => {
+    const fixAfter = (count: number, message: string): string | null | undefined => {
+      const failures = new Map([['clone', aFailure({ sinceMs: nowMs - 4_000, count, message })]]);
+      return problemsOf(empty(managedKeys(), { view: { failures } })).find(({ code }) => code === 'clone_failed')?.fix;
+    };
+    const full = 'FATAL:  number of requested standby connections exceeds "max_wal_senders" (currently 4)';
+    expect(fixAfter(3, full)).toBe(
+      '`slotkeeper edit-config --set postgresql.parameters.max_wal_senders=6`, then `slotkeeper restart --rolling --pending`',
+    );
+    expect(fixAfter(3, 'FATAL:  password authentication failed')).toContain('see the logs');
+    expect(fixAfter(2, full)).toBeUndefined();
+    expect(fixAfter(3, 'FATAL:  the database system is shutting down')).toBeUndefined();
+  });
+
   test.each([
     ['timeout', false],
     ['not_running', false],

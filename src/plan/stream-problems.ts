@@ -1,0 +1,59 @@
+import { shell, typed } from '../base/command.ts';
+import { currentStatus } from '../cluster/members.ts';
+import type { Problem } from '../domain/problem.ts';
+import { sentenceOf } from '../domain/reason.ts';
+import { furthestOf, type ServerLook } from '../domain/server.ts';
+import { receivesNoWalBecause } from '../view/lead/receives-no-wal.ts';
+import { freshLook, timesOf } from '../view/select.ts';
+import type { View } from '../view/view.ts';
+import { modeOf } from './advice.ts';
+
+/** A standby retries every five seconds, and after a failover all standbys change their upstream at once. */
+const changeOverMs = 15_000;
+
+/** A running standby looks healthy from outside. Only PostgreSQL's log says why it can't stream. */
+export function streamProblems(view: View): readonly Problem[] {
+  const { vacant, streamless, followed } = view.memory.lead;
+  const look = freshLook(view.local);
+  if (look === null || vacant !== null || streamless === null) return [];
+  const sinceMs = Math.max(streamless.sinceMs, followed?.atMs ?? -Infinity);
+  // Another manager needs one round of its loop to change the upstream.
+  const graceMs = changeOverMs + (view.self.ha === 'manage' ? 0 : timesOf(view).loopWait * 1_000);
+  if (view.nowMs - sinceMs < graceMs) return [];
+  const why = receivesNoWalBecause(view);
+  if (why === null && !lacksWalOfIdleLeader(view, look, sinceMs + graceMs)) return [];
+  const what =
+    why === null
+      ? 'this standby is behind the leader, and receives no WAL'
+      : `this standby is falling behind: ${sentenceOf(why)}`;
+  return [{ code: 'no_stream', subject: 'starved', severity: 'error', what, fix: streamFix(view, look) }];
+}
+
+/** An idle leader gives no sign of life, but a dead one would have lost its key within `ttl`. */
+function lacksWalOfIdleLeader(view: View, look: ServerLook, fromMs: number): boolean {
+  const { interruption } = view.memory.lead;
+  const ledSinceMs = interruption == null ? -Infinity : (interruption.endedAtMs ?? Infinity);
+  const isAlive = view.nowMs - Math.max(fromMs, ledSinceMs) >= timesOf(view).ttl * 1_000;
+  const optime = currentStatus(view.consul.keys)?.optime ?? 0n;
+  return isAlive && !look.settings.restoresFromArchive && (furthestOf(look) ?? optime) < optime;
+}
+
+function streamFix(view: View, look: ServerLook): string {
+  const { scope, name } = view.self;
+  const { login, copy } = {
+    manage: {
+      login: 'correct postgresql.authentication.replication.password and run `slotkeeper reload`',
+      copy: `run ${typed(shell`slotkeeper reinit ${scope} ${name}`)}`,
+    },
+    beside: {
+      login: "correct the replication password in Patroni's file",
+      copy: `run ${typed(shell`patronictl reinit ${scope} ${name}`)}`,
+    },
+    observe: { login: 'correct primary_conninfo', copy: 'rebuild this standby from a new base backup' },
+  }[modeOf(view) ?? 'observe'];
+  const ofLogin = `if the login fails, ${login}`;
+  // A new copy would discard the past state that such a standby exists to keep.
+  return look.settings.delaysReplay === true
+    ? `this standby has recovery_min_apply_delay, and PostgreSQL reconnects only after it has replayed the WAL that it has: wait for that, then see the PostgreSQL log; ${ofLogin}`
+    : `see the PostgreSQL log; ${ofLogin}; if the leader has removed the required WAL, ${copy}`;
+}
