@@ -35,8 +35,8 @@ export const slotProblems = {
   },
   slot_publication_missing: {
     means:
-      'A declared slot names a publication that its database lacks. If the slot exists, its consumer fails, or from PostgreSQL 18 on silently misses changes.',
-    byItself: 'A slot that does not exist yet is created a few seconds after its publications.',
+      'The database of a slot lacks a declared publication or, from PostgreSQL 18 on, has none for a `pgoutput` slot. The consumer fails, or from PostgreSQL 18 on silently misses changes.',
+    byItself: 'A slot that does not exist yet is created a few seconds after its publications. Skipped changes are recorded in `slotkeeper slots --history` once the publication exists.',
     toDo: 'Create the publication, or correct its name with `slotkeeper edit-config`. The consumer of an existing slot then needs a new snapshot.',
     over: slotsSayReady,
   },

@@ -2,8 +2,9 @@ import { identifiers, inProse, sql, typed } from '../../base/command.ts';
 import { listed } from '../../base/listed.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Problem } from '../../domain/problem.ts';
-import { skipsMissingPublicationsSince } from '../../domain/publications.ts';
+import { type PublicationCheck, skipsMissingPublicationsSince } from '../../domain/publications.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import type { Gap } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
 import { findSlot } from '../../view/select.ts';
 import { missingPublications } from '../../view/slots/publications.ts';
@@ -11,38 +12,58 @@ import { correctDeclaration } from './declaration-advice.ts';
 
 /** Slots on the primary that wait for a publication, or cannot deliver because of one. */
 export function publicationProblems(config: DynamicConfig, look: ServerLook): readonly Problem[] {
-  return [...(look.publications ?? [])].flatMap(([name, { database, tooNew }]) => {
+  return [...(look.publications ?? [])].flatMap(([name, check]) => {
+    const { database, declared, tooNew, skipping } = check;
     const missing = missingPublications(look, name, config.slots.get(name)) ?? [];
     const exists = findSlot(look, name) !== undefined;
+    const hasNone = exists && declared.length === 0 && skipping !== undefined;
     return [
-      ...(missing.length > 0 ? [missingProblem(config, look, name, database, missing)] : []),
+      ...(missing.length > 0 || hasNone ? [missingProblem(config, look, name, check, missing)] : []),
       ...(tooNew.length > 0 && exists ? [tooNewProblem(name, database, tooNew)] : []),
     ];
   });
 }
 
+/** The ranges of WAL that pgoutput has left out for want of a publication. */
+export function publicationGaps(look: ServerLook): readonly Gap[] {
+  return [...(look.publications ?? [])].flatMap(([slot, { database, gaps = [] }]) =>
+    gaps.map(({ from, to, publications, isStartKnown }) => {
+      const when = isStartKnown ? 'within that range' : 'since an unknown position, which may be before that range';
+      const why = `pgoutput skipped changes while the database ${inProse(database)} lacked ${inWords(publications)}, ${when}`;
+      return { slot, from, to, why };
+    }),
+  );
+}
+
+/** `missing` is empty if the slot declares no publications and its database has none. */
 function missingProblem(
   config: DynamicConfig,
   look: ServerLook,
   slot: string,
-  database: string,
+  { database, skipping }: PublicationCheck,
   missing: readonly string[],
 ): Problem {
   const exists = findSlot(look, slot) !== undefined;
   const lacks = `the database ${inProse(database)} lacks ${inWords(missing)}`;
+  const isUnused = skipping === 'unused';
   const consequence =
     majorOf(look.versionNum) >= skipsMissingPublicationsSince
-      ? 'its consumer silently misses those changes'
+      ? `${isUnused ? 'a consumer would silently miss' : 'its consumer silently misses'} those changes`
       : 'its consumer fails at the next change';
   const creations = missing.map((name) => typed(sql`CREATE PUBLICATION ${identifiers([name])} FOR TABLE ...`));
+  const remedy =
+    missing.length === 0
+      ? "create the publication that the slot's consumer asks for"
+      : `run ${listed(creations, 'and', 5)} with your tables, or ${correctDeclaration(config, slot, 'publications')}`;
+  const snapshot = exists ? '; if the slot has a consumer already, take a new snapshot of its tables afterwards' : '';
   return {
     code: 'slot_publication_missing',
     subject: slot,
-    severity: exists ? 'error' : 'warning',
+    severity: exists && (missing.length > 0 || !isUnused) ? 'error' : 'warning',
     what: exists
       ? `the slot ${slot} cannot deliver: ${lacks}, so ${consequence}`
       : `the slot ${slot} is not created yet: ${lacks}`,
-    fix: `in that database, run ${listed(creations, 'and', 5)} with your tables, or ${correctDeclaration(config, slot, 'publications')}`,
+    fix: `in that database, ${remedy}${snapshot}`,
   };
 }
 
@@ -58,5 +79,6 @@ function tooNewProblem(slot: string, database: string, tooNew: readonly string[]
 }
 
 function inWords(publications: readonly string[]): string {
+  if (publications.length === 0) return 'a publication';
   return `the publication${publications.length === 1 ? '' : 's'} ${listed(publications.map(inProse), 'and', 5)}`;
 }

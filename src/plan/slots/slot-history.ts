@@ -13,6 +13,7 @@ import { passingOf, readBeyond } from '../../view/slots/positions.ts';
 import type { Promotion, View, Memory } from '../../view/view.ts';
 import { arrivalGaps, withArrivals, writableAt } from './arrival-gaps.ts';
 import { gapsAfterDrops, historyWithDrops, vanishedSlots } from './drop-history.ts';
+import { publicationGaps } from './publication-problems.ts';
 import { wantedLost } from './status.ts';
 import { tableSyncGaps } from './table-sync-status.ts';
 import { unseenPromotion } from './unseen-promotion.ts';
@@ -43,6 +44,7 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
     ...skippedGaps(view, look),
     ...arrivalGaps(view, look),
     ...windowGaps(view, look),
+    ...publicationGaps(look),
   ];
   const fresh = unique(gaps).filter((gap) => !isRecorded(view.memory, gap));
   const isStale = isOutdated(view, 'slotHistory') || amended.some((entry, index) => entry !== recorded[index]);

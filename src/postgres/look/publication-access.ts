@@ -1,7 +1,7 @@
 import type { Connection } from '../connection/client.ts';
 import { unless } from '../connection/expected-error.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
-import { copyToPeek, peekPublication, publicationsHere } from '../sql/publications.ts';
+import { copyToPeek, peekPublication, progressHere, publicationsHere } from '../sql/publications.ts';
 import type { PublicationAccess } from './publication-watch.ts';
 
 /**
@@ -24,7 +24,11 @@ export function publicationAccess(
     }
   };
   return {
-    list: (database, signal) => within(database, signal, (connection) => connection.run(publicationsHere(), signal)),
+    list: (database, signal) => 
+      within(database, signal, async (connection) => {
+        const existing = await connection.run(publicationsHere(), signal);
+        return { existing, ...(await connection.run(progressHere(), signal)) };
+      }),
     isTooNew: (slot, publication, signal) =>
       within(slot.database, signal, async (connection) => {
         await connection.run(copyToPeek(slot.name), signal);

@@ -8,11 +8,12 @@ import { type DeclaredSlot, invalidationOf, type LogicalSlot, tableSyncSlotPatte
 import { isTemplateName } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
-import type { Publication } from '../sql/publications.ts';
+import type { Publication, PublicationList } from '../sql/publications.ts';
+import { type Absences, absencesAfter, noAbsences } from './publication-absence.ts';
 
 export interface PublicationAccess {
   readonly clock: Clock;
-  readonly list: (database: string, signal: AbortSignal) => Promise<readonly Publication[]>;
+  readonly list: (database: string, signal: AbortSignal) => Promise<PublicationList>;
   /** Whether decoding from the slot fails because the publication did not exist yet. Throws if that cannot be determined. */
   readonly isTooNew: (slot: LogicalSlot, publication: string, signal: AbortSignal) => Promise<boolean>;
 }
@@ -37,6 +38,8 @@ interface Entry {
   /** What the last decoding was about, so that it is not repeated. */
   decoded: { readonly position: Lsn | null; readonly suspects: readonly Publication[] } | null;
   check: PublicationCheck | null;
+  /** Survives a change of the declaration. */
+  absences: Absences;
 }
 
 const reviewEveryMs = 1_000;
@@ -44,10 +47,13 @@ const reviewEveryMs = 1_000;
 const stuckAfterMs = 5_000;
 /** The pause between two checks grows with the age of the entry, because most mistakes are made when a slot is new. */
 const pauses = { awaited: { leastMs: 0, mostMs: 3_000 }, existing: { leastMs: 5_000, mostMs: 60_000 } };
+/** Where pgoutput skips missing publications, nothing else shows the loss. So the pause grows only with the number of databases. */
+const pausePerDatabaseMs = 500;
 
 /**
  * Checks on a primary that the publications of slots exist, and are not newer than the slots. Publications belong to a database,
- * so each check needs a connection of its own. Only slots with declared publications and unused `pgoutput` slots cause one.
+ * so each check needs a connection of its own. Before PostgreSQL 18, only slots with declared publications and unused `pgoutput`
+ * slots cause one.
  */
 export function watchPublications({ clock, list, isTooNew }: PublicationAccess): PublicationWatch {
   const closing = new AbortController();
@@ -59,7 +65,7 @@ export function watchPublications({ clock, list, isTooNew }: PublicationAccess):
 
   const collect = (): void => {
     const found = [...entries].flatMap(([name, { check }]) =>
-      check === null || check.declared.length + check.tooNew.length === 0 ? [] : [[name, check] as const],
+      check !== null && isOfInterest(check) ? [[name, check] as const] : [],
     );
     checks = new Map(found);
   };
@@ -87,8 +93,9 @@ export function watchPublications({ clock, list, isTooNew }: PublicationAccess):
     return tooNew;
   };
 
-  const check = async (entry: Entry, existing: readonly Publication[], look: ServerLook): Promise<void> => {
+  const check = async (entry: Entry, listed: PublicationList, look: ServerLook): Promise<void> => {
     const { database, declared, slot } = entry;
+    const { existing } = listed;
     const missing = declared.filter((name) => !existing.some((publication) => publication.name === name));
     const isDecoded = slot !== null && mayBeStuck(entry, look);
     const tooNew = isDecoded ? await tooNewFor(entry, slot, existing, look).catch(() => null) : [];
@@ -96,19 +103,30 @@ export function watchPublications({ clock, list, isTooNew }: PublicationAccess):
     const mayNeedDecoding =
       slot !== null && canBeTrapped(slot, look) && suspectsOf(slot, declared, existing).suspects.length > 0;
     entry.checkedAt = tooNew === null || (mayNeedDecoding && !isDecoded) ? null : stateOf(entry, look);
-    entry.check = { database, declared, missing, tooNew: tooNew ?? [] };
+    entry.check = { database, declared, missing, tooNew: tooNew ?? [], ...skippedOf(entry) };
   };
 
   const checkAll = async (kind: keyof typeof pauses, due: readonly Entry[], look: ServerLook): Promise<void> => {
     const { leastMs, mostMs } = pauses[kind];
+    const databases = new Set([...entries.values()].map(({ database }) => database)).size;
+    const steadyMs = Math.min(mostMs, Math.max(leastMs, databases * pausePerDatabaseMs));
+    // Later polls update the entries while the checks run.
+    const slots = new Map(due.map((entry) => [entry, entry.slot]));
     for (const [database, group] of grouped(due, (entry) => entry.database)) {
       // If the database cannot be read, the earlier results stay.
-      const existing = await list(database, closing.signal).catch(() => null);
+      const listed = await list(database, closing.signal).catch(() => null);
       for (const entry of group) {
         const startedAtMs = clock.monotonicMs();
-        if (existing !== null) await check(entry, existing, look);
+        const slot = slots.get(entry) ?? null;
+        const isSkipping = slot !== null && canSkip(slot, look);
+        if (listed !== null && isSkipping && look.currentLsn !== null)
+          entry.absences = absencesAfter(entry.absences, slot, entry.declared, look.currentLsn, listed);
+        if (listed !== null) await check(entry, listed, look);
         const nowMs = clock.monotonicMs();
-        const pauseMs = Math.min(mostMs, Math.max(leastMs, (nowMs - entry.sinceMs) / 10));
+        // With a common beat, the slots of a database share a connection.
+        const pauseMs = isSkipping
+          ? steadyMs - (nowMs % steadyMs)
+          : Math.min(mostMs, Math.max(leastMs, (nowMs - entry.sinceMs) / 10));
         // Decoding takes at most a tenth of the time.
         entry.dueAtMs = nowMs + Math.max(pauseMs, 10 * (nowMs - startedAtMs));
       }
@@ -122,7 +140,7 @@ export function watchPublications({ clock, list, isTooNew }: PublicationAccess):
     const due = [...entries.values()].filter(
       (entry) =>
         nowMs >= entry.dueAtMs &&
-        (entry.declared.length > 0 || mayBeStuck(entry, look)) &&
+        (entry.declared.length > 0 || mayBeStuck(entry, look) || (entry.slot !== null && canSkip(entry.slot, look))) &&
         !equal(entry.checkedAt, stateOf(entry, look)),
     );
     for (const [kind, group] of grouped(due, ({ slot }) => (slot === null ? 'awaited' : 'existing'))) {
@@ -158,8 +176,28 @@ function stateOf({ slot }: Entry, look: ServerLook): readonly (Lsn | null)[] {
   return [look.currentLsn, slot?.confirmedFlushLsn ?? null];
 }
 
+function isOfInterest({ declared, tooNew, skipping, gaps }: PublicationCheck): boolean {
+  return declared.length + tooNew.length > 0 || skipping !== undefined || gaps !== undefined;
+}
+
+function skippedOf({ slot, absences: { open, gaps } }: Entry): Pick<PublicationCheck, 'skipping' | 'gaps'> {
+  const isLosing = open?.isDropped === true || open?.isPassed === true || slot?.active === true;
+  return {
+    ...(open === null ? {} : { skipping: isLosing ? 'losing' : 'unused' }),
+    ...(gaps.length === 0 ? {} : { gaps }),
+  };
+}
+
 function canBeTrapped(slot: LogicalSlot, look: ServerLook): boolean {
-  if (slot.plugin !== 'pgoutput' || majorOf(look.versionNum) >= skipsMissingPublicationsSince) return false;
+  return readsPublications(slot) && majorOf(look.versionNum) < skipsMissingPublicationsSince;
+}
+
+function canSkip(slot: LogicalSlot, look: ServerLook): boolean {
+  return readsPublications(slot) && majorOf(look.versionNum) >= skipsMissingPublicationsSince;
+}
+
+function readsPublications(slot: LogicalSlot): boolean {
+  if (slot.plugin !== 'pgoutput') return false;
   if (slot.temporary || tableSyncSlotPattern.test(slot.name) || isTemplateName(slot.name)) return false;
   return slot.confirmedFlushLsn !== null && invalidationOf(slot) === null;
 }
@@ -181,14 +219,15 @@ function entriesAfter(
       return;
     }
     const times = { sinceMs: nowMs, movedAtMs: nowMs, dueAtMs: nowMs };
-    entries.set(name, { database, declared, slot, ...times, checkedAt: null, decoded: null, check: null });
+    const absences = known?.database === database && isSameSlot ? known.absences : noAbsences;
+    entries.set(name, { database, declared, slot, ...times, checkedAt: null, decoded: null, check: null, absences });
   };
   for (const slot of look.slots) {
     if (slot.type !== 'logical') continue;
     const declaration = declarations.get(slot.name);
     const isDeclared = declaration?.type === 'logical' && declaration.database === slot.database;
     const declared = (isDeclared ? declaration.publications : undefined) ?? [];
-    if (declared.length > 0 || canBeTrapped(slot, look)) keep(slot.name, slot.database, declared, slot);
+    if (declared.length > 0 || readsPublications(slot)) keep(slot.name, slot.database, declared, slot);
   }
   for (const [name, declaration] of declarations) {
     if (declaration.type !== 'logical' || declaration.publications === undefined || entries.has(name)) continue;

@@ -1,6 +1,7 @@
 import { z } from 'zod';
+import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import type { Xid } from '../../domain/xid.ts';
-import { type Statement, nothing, rowsOf } from '../connection/statement.ts';
+import { type Statement, nothing, oneRow, rowsOf } from '../connection/statement.ts';
 import { identifier } from './quote.ts';
 
 export interface Publication {
@@ -16,6 +17,30 @@ export function publicationsHere(): Statement<readonly Publication[]> {
     text: 'SELECT p.pubname AS name, p.xmin::text AS xmin FROM pg_catalog.pg_publication p ORDER BY p.oid',
     values: [],
     read: rowsOf(z.object({ name: z.string(), xmin: z.string().transform(Number) })),
+  };
+}
+
+/** How far the primary had got just after its publications were listed. */
+interface Progress {
+  readonly walEnd: Lsn;
+  /** No transaction from this one on had ended. */
+  readonly nextXid: Xid;
+}
+
+export interface PublicationList extends Progress {
+  readonly existing: readonly Publication[];
+}
+
+export function progressHere(): Statement<Progress> {
+  return {
+    verb: 'read the end of the WAL',
+    text: `
+SELECT pg_catalog.pg_current_wal_insert_lsn()::text AS "walEnd",
+  (pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot()) % 4294967296)::text AS "nextXid"`,
+    values: [],
+    read: oneRow(
+      z.object({ walEnd: z.string().transform((text) => parseLsn(text) ?? 0n), nextXid: z.string().transform(Number) }),
+    ),
   };
 }
 

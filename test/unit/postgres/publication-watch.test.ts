@@ -3,8 +3,9 @@ import type { Clock } from '../../../src/base/clock.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { PublicationCheck } from '../../../src/domain/publications.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
-import type { DeclaredSlot } from '../../../src/domain/slot.ts';
+import type { DeclaredSlot, Gap } from '../../../src/domain/slot.ts';
 import { plan } from '../../../src/plan/plan.ts';
+import { publicationGaps, publicationProblems } from '../../../src/plan/slots/publication-problems.ts';
 import { watchPublications } from '../../../src/postgres/look/publication-watch.ts';
 import type { Publication } from '../../../src/postgres/sql/publications.ts';
 import { aConfig, actionsOf, declared, holdOf, withLook } from '../../support/situations.ts';
@@ -31,7 +32,7 @@ async function watched({ existing, failing = [], publications, look = {}, isIdle
     clock: { monotonicMs: () => nowMs } as Clock,
     list: () => {
       counts.lists += 1;
-      return Promise.resolve(existing);
+      return Promise.resolve({ existing, walEnd: 0n, nextXid: 900 });
     },
     isTooNew: (_slot, name) => {
       counts.decodings += 1;
@@ -82,6 +83,87 @@ describe('the check of publications', () => {
   test('finds a missing publication also while the consumer is connected', async () => {
     const look = { versionNum: 180_006, slots: [{ ...slot, active: true }] };
     expect(await watched({ existing: [older('p')], publications: ['p', 'q'], look })).toMatchObject({ missing: ['q'] });
+  });
+});
+
+describe('a missing publication on PostgreSQL 18', () => {
+  /** Ten seconds in which the WAL grows by 100 bytes. */
+  interface Period {
+    readonly existing: readonly string[];
+    readonly publications?: readonly string[];
+    /** Who moves the slot to the end of the WAL. */
+    readonly movedBy?: 'consumer' | 'agent';
+    readonly isWritten?: boolean;
+  }
+
+  async function played(periods: readonly Period[]) {
+    let [nowMs, nextXid, confirmedFlushLsn, currentLsn] = [0, 800, 0n, 0n];
+    let existing: readonly Publication[] = [];
+    const watch = watchPublications({
+      clock: { monotonicMs: () => nowMs } as Clock,
+      list: () => Promise.resolve({ existing, walEnd: currentLsn, nextXid }),
+      isTooNew: () => Promise.reject(new Error('nothing is decoded on PostgreSQL 18')),
+    });
+    const severities: string[] = [];
+    let gaps: readonly Gap[] = [];
+    for (const { existing: names, publications, movedBy, isWritten = false } of periods) {
+      existing = names.map((name) => existing.find((one) => one.name === name) ?? { name, xmin: nextXid++ });
+      const slots = new Map<string, DeclaredSlot>(publications && [['orders', { ...declared, publications }]]);
+      let look = aPrimaryLook();
+      for (let second = 0; second < 10; second += 1, nowMs += 1_000) {
+        currentLsn += 10n;
+        if (isWritten) nextXid += 1;
+        if (movedBy !== undefined) confirmedFlushLsn = currentLsn;
+        const polled = { ...slot, confirmedFlushLsn, active: movedBy === 'consumer' };
+        look = watch.annotate(aPrimaryLook({ versionNum: 180_006, slots: [polled], currentLsn }), slots);
+        await new Promise(setImmediate);
+      }
+      severities.push(publicationProblems(aConfig({ slots }), look)[0]?.severity ?? 'ok');
+      gaps = publicationGaps(look);
+    }
+    return [severities.join(' '), gaps.map(({ from, to, why }) => `${from}-${to}${why.includes('unknown') ? '?' : ''}`)];
+  }
+
+  const read = (...existing: string[]): Period => ({ existing, movedBy: 'consumer', isWritten: true });
+  const needing = (name: string, period: Period): Period => ({ ...period, publications: [name] });
+
+  test.each<[string, readonly Period[], string, readonly string[]]>([
+    ['the only one is dropped and created again', [read('p'), read(), read('p')], 'ok error ok', ['60-210']],
+    [
+      'a declared one is, beside another',
+      [read('p', 'q'), read('q'), read('p', 'q')].map((period) => needing('p', period)),
+      'ok error ok',
+      ['60-210'],
+    ],
+    [
+      'the slot is declared meanwhile',
+      [read('p'), read(), needing('p', read()), needing('p', read('p'))],
+      'ok error error ok',
+      ['60-310'],
+    ],
+    ['it is missing at the first check already', [read(), read('p')], 'error ok', ['10-110?']],
+    [
+      'the consumer is away while others write',
+      [read('p'), { existing: [], isWritten: true }, { existing: ['p'] }],
+      'ok error ok',
+      ['60-210'],
+    ],
+    [
+      'the consumer is away and nobody writes',
+      [{ existing: ['p'] }, { existing: [] }, read('p')],
+      'ok error ok',
+      [],
+    ],
+    [
+      'the slot came first, and only the agent has moved it',
+      [{ existing: [], movedBy: 'agent', isWritten: true }, read('p')],
+      'warning ok',
+      [],
+    ],
+    ['a misspelt declaration is corrected', [needing('typo', read('p')), needing('p', read('p'))], 'error ok', []],
+    ["another consumer's is dropped", [read('p', 'q'), read('p'), read('p', 'q')], 'ok ok ok', []],
+  ])('%s', async (_name, periods, severities, gaps) => {
+    expect(await played(periods)).toEqual([severities, gaps]);
   });
 });
 
