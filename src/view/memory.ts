@@ -29,7 +29,7 @@ import { noNativeMemory } from './slots/native-memory.ts';
 import { olderCopyAfterLook } from './slots/older-copy.ts';
 import { noPositions, positionsAfterLook, positionsAfterOutcome } from './slots/positions.ts';
 import { memoryOf } from './slots/slot-memory.ts';
-import { gateAfterChange } from './slots/standby-gate.ts';
+import { gateAfterChange, gateAfterLook } from './slots/standby-gate.ts';
 import { followedTableSyncs, readyTableSyncs } from './slots/table-syncs.ts';
 import { isTemplateWanted } from './slots/templates.ts';
 import { verdictsAfterLook } from './slots/standby-verdicts.ts';
@@ -128,12 +128,14 @@ export function memoryAfterLook(view: View, look: ServerLook, startedAtMs: numbe
   const { proven, next, nextAtMs } = view.memory.membersIndex;
   const before = view.local.look;
   // A restarted server may have been rebuilt, without the settings from before.
-  const feedback = before?.startedAtWallMs === look.startedAtWallMs ? view.memory.feedback : null;
+  const changed = before?.startedAtWallMs === look.startedAtWallMs ? view.memory.feedback : null;
+  const feedback = changed?.isSeenOn === false && look.settings.hotStandbyFeedback ? { ...changed, isSeenOn: true } : changed;
+  const gate = gateAfterLook(view.memory.gate, look);
   const membersIndex = { proven: startedAtMs >= nextAtMs ? next : proven, next, nextAtMs };
   const positions = positionsAfterLook(view, before, look);
   const [arrivals, asPrimary] = [arrivalsAfterLook(view, look, startedAtMs), asPrimaryAfterLook(view, look)];
   const consumerWatch = consumerWatchAfterLook(view, look);
-  const memory = { ...view.memory, feedback, membersIndex, positions, arrivals, asPrimary, consumerWatch };
+  const memory = { ...view.memory, feedback, gate, membersIndex, positions, arrivals, asPrimary, consumerWatch };
   if (before !== null && before.systemIdentifier !== look.systemIdentifier) return memory;
   if (look.role === 'standby') {
     const movedAtMs = before !== null && movedSlots(before, look) ? view.nowMs : memory.movedAtMs;
@@ -250,7 +252,7 @@ export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
     case 'set_feedback':
       return {
         ...memory,
-        feedback: { mode: action.mode, atMs: view.nowMs },
+        feedback: { mode: action.mode, atMs: view.nowMs, isSeenOn: false },
         feedbackRenewedAtMs: action.mode === 'off' ? view.nowMs : memory.feedbackRenewedAtMs,
       };
     case 'alter_settings':

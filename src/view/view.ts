@@ -207,6 +207,8 @@ export interface GateMemory {
     readonly atMs: number;
     /** A restart of the server can change what its settings say. */
     readonly serverStartedAtWallMs: number | null;
+    /** Whether a look has shown it in force. */
+    readonly isSeen: boolean;
   } | null;
 }
 
@@ -419,7 +421,12 @@ export interface Memory {
   /** How often each slot was copied into this data lately, so that no slot restarts a standby in a loop. */
   readonly copies: ReadonlyMap<string, CopyMemory>;
   /** The last change of hot_standby_feedback: the agent does not repeat a change that has no effect. */
-  readonly feedback: { readonly mode: FeedbackMode; readonly atMs: number } | null;
+  readonly feedback: {
+    readonly mode: FeedbackMode;
+    readonly atMs: number;
+    /** Whether a look has shown the setting on since. */
+    readonly isSeenOn: boolean;
+  } | null;
   readonly gate: GateMemory;
   readonly positions: PositionMemory;
   /** Null = this server is a standby. */

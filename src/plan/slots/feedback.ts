@@ -9,11 +9,10 @@ import { isConsumerIdle } from '../../view/slots/slot-memory.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
+import { overruledForMs, repeatAfterMs } from './setting-waits.ts';
 
 /** A reload takes effect within a fraction of a second. */
 const reloadMs = 1_000;
-/** The wait after a change that had no effect. */
-const overruledForMs = 60_000;
 /** The upstream needs this long to look at its slot and publish the result. */
 const hurryEveryMs = 2_000;
 /** How long this standby waits for the upstream to report that its slot protects nothing any more. */
@@ -42,7 +41,7 @@ function switchOn(view: View, look: ServerLook): readonly Intent[] {
     if (!isForgotten && sinceMs < forgetWithinMs) return [];
     return [act({ kind: 'set_feedback', mode: 'on' })];
   }
-  if (last !== null && sinceMs < reloadMs) return [];
+  if (last !== null && sinceMs < (last.mode === 'on' && last.isSeenOn ? repeatAfterMs : reloadMs)) return [];
   if (isFeedbackOverruled(view)) return [hold('hot_standby_feedback', { code: 'feedback_overruled' })];
   return [act({ kind: 'set_feedback', mode: 'on' })];
 }
@@ -83,7 +82,7 @@ function isRenewalDue(view: View, look: ServerLook): boolean {
 /** Whether switching it on had no effect, for example because a command line option overrules it. */
 export function isFeedbackOverruled(view: View): boolean {
   const last = view.memory.feedback;
-  if (freshLook(view.local)?.settings.hotStandbyFeedback !== false || last?.mode !== 'on') return false;
+  if (freshLook(view.local)?.settings.hotStandbyFeedback !== false || last?.mode !== 'on' || last.isSeenOn) return false;
   const sinceMs = view.nowMs - last.atMs;
   return sinceMs >= reloadMs && sinceMs < overruledForMs;
 }

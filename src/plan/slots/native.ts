@@ -24,9 +24,8 @@ import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
 import { planOrphans } from './native-orphans.ts';
+import { overruledForMs } from './setting-waits.ts';
 
-/** The wait after a change that had no effect. A reload takes effect within a fraction of a second. */
-const overruledForMs = 60_000;
 /**
  * PostgreSQL's worker runs by itself every 0.2 to 30 s, and restarts up to a minute after it ended (FACTS 3). Each request costs
  * a reload, so the agent asks less and less often: the next wait is a share of the total so far.

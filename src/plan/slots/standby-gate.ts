@@ -9,9 +9,7 @@ import type { GateSlotMemory, View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { mayPublish } from '../leadership.ts';
-
-/** The wait after a change that had no effect. A reload takes effect within a fraction of a second. */
-const overruledForMs = 60_000;
+import { overruledForMs, repeatAfterMs } from './setting-waits.ts';
 
 type Enforcer = NonNullable<GateReport['enforcedBy']>;
 
@@ -35,6 +33,7 @@ export function planStandbyGate(view: View): readonly Intent[] {
   // If all standbys have moved to another primary, it looks as if they had died. Only the leader key shows the difference.
   if (look.role === 'primary' && isAsked(view) && !mayPublish(view)) return [hold('gate', { code: 'not_primary' })];
   if (gateOverruledAtMs(view) !== null) return [hold('gate', { code: 'settings_overruled' })];
+  if (view.nowMs - (repeatedChange(view)?.atMs ?? -Infinity) < repeatAfterMs) return [];
   return [act({ kind: 'alter_settings', changes, why: 'gate' })];
 }
 
@@ -54,11 +53,16 @@ export function gateToEmpty(view: View): readonly SettingChange[] {
  * overrules it. Null = the change is in force, or it is time to try again.
  */
 export function gateOverruledAtMs(view: View): number | null {
+  const last = repeatedChange(view);
+  return last === null || last.isSeen || view.nowMs - last.atMs >= overruledForMs ? null : last.atMs;
+}
+
+/** The last change, if this run of the server needs the same one again. */
+function repeatedChange(view: View): GateMemory['lastChange'] {
   const look = freshLook(view.local);
   const last = view.memory.gate.lastChange;
   if (look === null || last === null || last.serverStartedAtWallMs !== look.startedAtWallMs) return null;
-  const isOver = view.nowMs - last.atMs >= overruledForMs;
-  return isOver || !equal(gateChanges(view, look), last.changes) ? null : last.atMs;
+  return equal(gateChanges(view, look), last.changes) ? last : null;
 }
 
 /** The state of the gate on this primary, for `status`, events and metrics; null = no gate is kept here. */

@@ -3,7 +3,7 @@ import { standbysUnder } from '../../cluster/sync.ts';
 import type { ActionOf } from '../../domain/action.ts';
 import type { Member } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import type { AlterableSetting, ServerLook } from '../../domain/server.ts';
+import type { AlterableSetting, ServerLook, SettingChange } from '../../domain/server.ts';
 import type { PhysicalSlot } from '../../domain/slot.ts';
 import { configOf, findSlot, freshLook } from '../select.ts';
 import type { GateMemory, GateSlotMemory, View, Memory } from '../view.ts';
@@ -43,7 +43,23 @@ export function gateAfterChange(view: View, { changes }: ActionOf<'alter_setting
   const { gate } = view.memory;
   if (!changes.some(({ name }) => gateSettings.includes(name))) return gate;
   const serverStartedAtWallMs = view.local.look?.startedAtWallMs ?? null;
-  return { ...gate, lastChange: { changes, atMs: view.nowMs, serverStartedAtWallMs } };
+  return { ...gate, lastChange: { changes, atMs: view.nowMs, serverStartedAtWallMs, isSeen: false } };
+}
+
+/** Notes that the last change has taken effect. If it is needed again, somebody has undone it. */
+export function gateAfterLook(gate: GateMemory, look: ServerLook): GateMemory {
+  const last = gate.lastChange;
+  if (last === null || last.isSeen || !last.changes.every((change) => isInForce(change, look))) return gate;
+  return { ...gate, lastChange: { ...last, isSeen: true } };
+}
+
+/** A reset counts as in force, because the value that it leaves is not known. */
+function isInForce({ name, value }: SettingChange, { settings }: ServerLook): boolean {
+  if (value === null) return true;
+  const extension = settings.failoverSlotsExtension;
+  if (name === 'pg_failover_slots.standby_slots_min_confirmed') return value === String(extension?.standbySlotsMinConfirmed);
+  const listed = name === 'synchronized_standby_slots' ? settings.synchronizedStandbySlots : extension?.standbySlotNames;
+  return value === listed?.join(',');
 }
 
 /** The physical slots that consumers wait for now, by the extension if it is loaded, otherwise by PostgreSQL. */

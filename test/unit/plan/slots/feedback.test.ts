@@ -82,6 +82,19 @@ describe('hot_standby_feedback', () => {
     expect(actionsOf(seen, 'set_feedback')).toMatchObject([{ mode: 'on' }]);
   });
 
+  test('is switched on again after 10 s, without blaming an option, when somebody has undone the change', () => {
+    const look = { ...aStandbyLook(), settings: { ...aStandbyLook().settings, ...off } };
+    const undone = after(withSettings('beta', off, { config: aConfig() }), [
+      done({ kind: 'set_feedback', mode: 'on' }, null),
+      { kind: 'look', startedAtMs: nowMs + 200, look: aStandbyLook() },
+      { kind: 'look', startedAtMs: nowMs + 400, look },
+    ]);
+    const early = later(undone, 2_000);
+    expect(kindsOf(early)).not.toContain('set_feedback');
+    expect(problemsOf(early).map(({ code }) => code)).not.toContain('hot_standby_feedback');
+    expect(actionsOf(later(undone, 10_000), 'set_feedback')).toMatchObject([{ mode: 'on' }]);
+  });
+
   test('is not switched on in a loop where something else overrules it', () => {
     const look = aStandbyLook({ settings: { ...aStandbyLook().settings, ...off } });
     const tried = after(withSettings('beta', off, { config: aConfig() }), [

@@ -150,6 +150,15 @@ describe('a change that does not work', () => {
     expect(changesOf(looked(overruled, restarted))).toEqual(['synchronized_standby_slots=beta,gamma']);
   });
 
+  test('is not a change that somebody has undone: that one is repeated after 10 s', () => {
+    const tried = after(looked(aGateView(), aGateLook()), [done(action!, null)]);
+    const seen = looked(tried, aGateLook({}, { synchronizedStandbySlots: ['beta', 'gamma'] }));
+    const undone = looked(seen, aGateLook(), 2_000);
+    expect(changesOf(undone)).toEqual([]);
+    expect(gateCodesOf({ view: undone })).toEqual([]);
+    expect(changesOf(looked(undone, aGateLook(), 8_000))).toEqual(['synchronized_standby_slots=beta,gamma']);
+  });
+
   test('is not what a change was whose answer got lost: the one before it can be made again at once', () => {
     const both = looked(after(looked(aGateView(), aGateLook()), [done(action!, null)]), aGateLook());
     const one = aGateLook({ slots: [aStandbySlot('beta')] }, { synchronizedStandbySlots: ['beta', 'gamma'] });
