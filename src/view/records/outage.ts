@@ -14,7 +14,7 @@ export interface SeenLeader {
 /** When this agent last saw signs of life of the leader, on the monotonic clock; null = never. */
 export interface LifeSigns {
   readonly beatAtMs: number | null;
-  /** This standby received WAL. */
+  /** This standby received WAL after that time. */
   readonly walAtMs: number | null;
 }
 
@@ -119,10 +119,12 @@ export function lastAliveAtMs({ signs: { beatAtMs, walAtMs }, isReleased, sinceM
 }
 
 /** The time from the former primary's end until this server accepted writes. */
-export function downtimeOf({ sinceMs, isSeenAtOnce, signs, endedAtMs }: Outage, nowMs: number): Downtime {
+export function downtimeOf(outage: Outage, nowMs: number): Downtime {
+  const { sinceMs, isSeenAtOnce, goneAtMs, isReleased, signs, endedAtMs } = outage;
   const { beatAtMs, walAtMs } = signs;
   // A dead host is noticed late, but its heartbeats show when it died. A server that sent WAL was still the primary.
-  const noticedAtMs = isSeenAtOnce || beatAtMs === null ? sinceMs : Math.min(sinceMs, beatAtMs);
+  const isLate = !isSeenAtOnce || (goneAtMs !== null && !isReleased);
+  const noticedAtMs = !isLate || beatAtMs === null ? sinceMs : Math.min(sinceMs, beatAtMs);
   const fromMs = Math.max(noticedAtMs, walAtMs ?? -Infinity);
   const ms = Math.max(0, Math.round((endedAtMs ?? nowMs) - fromMs));
   return { ms, isLowerBound: !isSeenAtOnce && beatAtMs === null };

@@ -85,10 +85,12 @@ function signsIn({ view: before, signs }: Witness, { consul: { keys }, local, no
   if (before?.consul.keys == null) return signs;
   const hasBeaten = keys?.beat?.modifyIndex !== before.consul.keys.beat?.modifyIndex;
   const [had, has] = [before.local.look?.receivedLsn ?? null, local.look?.receivedLsn ?? null];
+  const hasReceived = had !== null && has !== null && has > had && local.look?.role === 'standby';
   return {
     // Only the extended lease has regular heartbeats.
     beatAtMs: keys?.lease?.value?.state === 'basic' ? null : hasBeaten ? nowMs : signs.beatAtMs,
-    walAtMs: had !== null && has !== null && has > had && local.look?.role === 'standby' ? nowMs : signs.walAtMs,
+    // It can have arrived at any time since the previous poll.
+    walAtMs: hasReceived ? before.local.lookedAtMs : signs.walAtMs,
   };
 }
 
