@@ -129,7 +129,8 @@ export function memoryAfterLook(view: View, look: ServerLook, startedAtMs: numbe
   const before = view.local.look;
   // A restarted server may have been rebuilt, without the settings from before.
   const changed = before?.startedAtWallMs === look.startedAtWallMs ? view.memory.feedback : null;
-  const feedback = changed?.isSeenOn === false && look.settings.hotStandbyFeedback ? { ...changed, isSeenOn: true } : changed;
+  const feedback =
+    changed?.isSeenOn === false && look.settings.hotStandbyFeedback ? { ...changed, isSeenOn: true } : changed;
   const gate = gateAfterLook(view.memory.gate, look);
   const membersIndex = { proven: startedAtMs >= nextAtMs ? next : proven, next, nextAtMs };
   const positions = positionsAfterLook(view, before, look);

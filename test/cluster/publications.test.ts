@@ -49,11 +49,27 @@ describe(`slots and their publications, PostgreSQL ${major}`, { timeout: 2 * tim
     const status = await untilProblem(alpha, 'slot_predates_publication', /slot late cannot deliver/);
     const problems = status.slotkeeper.problems.filter(({ code }) => code === 'slot_predates_publication');
     expect(problems).toHaveLength(1);
+    expect(problems[0]!.fix).toMatch(/^if its consumer does not use the publication late/);
 
     for (const command of commandsIn(problems[0]!.fix!)) await typeOn(cluster().sandbox, alpha, command);
     await alpha.server.query('insert into orders default values');
     expect(await messagesOf('late', 'late')).toBeGreaterThan(0);
     await untilNoProblem(alpha, 'slot_predates_publication');
+  });
+
+  test('the check of a slot stops before its output fills the disk', async () => {
+    const { server } = cluster().member('alpha');
+    await server.query('create table notes (body text); create publication unused for table notes');
+    await server.query(`select pg_create_logical_replication_slot('unused', 'pgoutput')`);
+    // Little WAL, and 50 MB when decoded.
+    await server.query(`insert into notes select repeat('x', 100000) from generate_series(1, 500)`);
+    // The agent can no longer tell from the catalog that the publication is older than the slot.
+    await server.query(`alter publication unused set (publish = 'insert')`);
+    await eventually(async () => /temporary file size exceeds "?temp_file_limit/.test(await server.logTail(500)), {
+      what: 'the server to end the check',
+      timeoutMs,
+    });
+    await untilNoProblem(cluster().member('alpha'), 'slot_predates_publication');
   });
 });
 

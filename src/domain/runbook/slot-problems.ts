@@ -36,14 +36,15 @@ export const slotProblems = {
   slot_publication_missing: {
     means:
       'The database of a slot lacks a declared publication or, from PostgreSQL 18 on, has none for a `pgoutput` slot. The consumer fails, or from PostgreSQL 18 on silently misses changes.',
-    byItself: 'A slot that does not exist yet is created a few seconds after its publications. Skipped changes are recorded in `slotkeeper slots --history` once the publication exists.',
+    byItself:
+      'A slot that does not exist yet is created a few seconds after its publications. Skipped changes are recorded in `slotkeeper slots --history` once the publication exists.',
     toDo: 'Create the publication, or correct its name with `slotkeeper edit-config`. The consumer of an existing slot then needs a new snapshot.',
     over: slotsSayReady,
   },
   slot_predates_publication: {
     means:
       'This `pgoutput` slot has changes from before its publication existed. Up to PostgreSQL 17, decoding fails there with "publication does not exist", although the publication exists now.',
-    toDo: "Stop the consumer, and advance the slot with the statement in the message. That discards its undelivered changes, so take a new snapshot of the consumer's tables afterwards. To prevent this, declare slots with `publications`.",
+    toDo: "Check that the consumer uses that publication. Then stop it, and advance the slot with the statement in the message. That discards its undelivered changes, so take a new snapshot of the consumer's tables afterwards. To prevent this, declare slots with `publications`.",
   },
   slot_waits_for_transaction: {
     means:

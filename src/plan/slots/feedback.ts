@@ -82,7 +82,8 @@ function isRenewalDue(view: View, look: ServerLook): boolean {
 /** Whether switching it on had no effect, for example because a command line option overrules it. */
 export function isFeedbackOverruled(view: View): boolean {
   const last = view.memory.feedback;
-  if (freshLook(view.local)?.settings.hotStandbyFeedback !== false || last?.mode !== 'on' || last.isSeenOn) return false;
+  if (freshLook(view.local)?.settings.hotStandbyFeedback !== false || last?.mode !== 'on' || last.isSeenOn)
+    return false;
   const sinceMs = view.nowMs - last.atMs;
   return sinceMs >= reloadMs && sinceMs < overruledForMs;
 }

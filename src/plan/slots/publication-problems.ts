@@ -13,13 +13,13 @@ import { correctDeclaration } from './declaration-advice.ts';
 /** Slots on the primary that wait for a publication, or cannot deliver because of one. */
 export function publicationProblems(config: DynamicConfig, look: ServerLook): readonly Problem[] {
   return [...(look.publications ?? [])].flatMap(([name, check]) => {
-    const { database, declared, tooNew, skipping } = check;
+    const { declared, tooNew, skipping } = check;
     const missing = missingPublications(look, name, config.slots.get(name)) ?? [];
     const exists = findSlot(look, name) !== undefined;
     const hasNone = exists && declared.length === 0 && skipping !== undefined;
     return [
       ...(missing.length > 0 || hasNone ? [missingProblem(config, look, name, check, missing)] : []),
-      ...(tooNew.length > 0 && exists ? [tooNewProblem(name, database, tooNew)] : []),
+      ...(tooNew.length > 0 && exists ? [tooNewProblem(name, check)] : []),
     ];
   });
 }
@@ -67,14 +67,19 @@ function missingProblem(
   };
 }
 
-function tooNewProblem(slot: string, database: string, tooNew: readonly string[]): Problem {
+function tooNewProblem(slot: string, { database, declared, tooNew }: PublicationCheck): Problem {
+  // The server does not know which publications a consumer asks for.
+  const ifGuessed =
+    declared.length > 0
+      ? ''
+      : `if its consumer does not use ${inWords(tooNew)}, declare the slot with the publications that it uses; otherwise `;
   const advance = typed(sql`SELECT pg_replication_slot_advance(${slot}, pg_current_wal_lsn());`);
   return {
     code: 'slot_predates_publication',
     subject: slot,
     severity: 'error',
     what: `the slot ${slot} cannot deliver: it has changes from before ${inWords(tooNew)} existed, and pgoutput fails on them`,
-    fix: `stop its consumer, and run on the primary, in the database ${inProse(database)}: ${advance}; this discards the undelivered changes, so take a new snapshot of the consumer's tables afterwards`,
+    fix: `${ifGuessed}stop its consumer, and run on the primary, in the database ${inProse(database)}: ${advance}; this discards the undelivered changes, so take a new snapshot of the consumer's tables afterwards`,
   };
 }
 

@@ -5,7 +5,7 @@ import type { AlterableSetting, ServerLook, SettingChange } from '../../domain/s
 import { slotNamePattern } from '../../domain/slot.ts';
 import { configOf, findSlot, freshLook } from '../../view/select.ts';
 import { gateSettings, listedAsSynchronous, listedSlots } from '../../view/slots/standby-gate.ts';
-import type { GateSlotMemory, View } from '../../view/view.ts';
+import type { GateMemory, GateSlotMemory, View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { mayPublish } from '../leadership.ts';

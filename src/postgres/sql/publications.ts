@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Lsn, parseLsn } from '../../domain/lsn.ts';
+import { formatLsn, type Lsn, parseLsn } from '../../domain/lsn.ts';
 import type { Xid } from '../../domain/xid.ts';
 import { type Statement, nothing, oneRow, rowsOf } from '../connection/statement.ts';
 import { identifier } from './quote.ts';
@@ -57,14 +57,14 @@ export function copyToPeek(slot: string): Statement<null> {
 }
 
 /** Decodes the first messages of that copy as its consumer would. Throws 42704 where the publication did not exist yet. */
-export function peekPublication(publication: string): Statement<null> {
+export function peekPublication(publication: string, upTo: Lsn): Statement<null> {
   return {
     verb: `decode with publication ${publication}`,
     text: `
 SELECT count(*) AS slotkeeper_publication_check
-FROM pg_catalog.pg_logical_slot_peek_binary_changes(${copy}, NULL, 10000,
+FROM pg_catalog.pg_logical_slot_peek_binary_changes(${copy}, $2::pg_lsn, 10000,
   'proto_version', '1', 'publication_names', $1::text)`,
-    values: [identifier(publication)],
+    values: [identifier(publication), formatLsn(upTo)],
     read: nothing,
   };
 }

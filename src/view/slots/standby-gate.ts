@@ -57,8 +57,10 @@ export function gateAfterLook(gate: GateMemory, look: ServerLook): GateMemory {
 function isInForce({ name, value }: SettingChange, { settings }: ServerLook): boolean {
   if (value === null) return true;
   const extension = settings.failoverSlotsExtension;
-  if (name === 'pg_failover_slots.standby_slots_min_confirmed') return value === String(extension?.standbySlotsMinConfirmed);
-  const listed = name === 'synchronized_standby_slots' ? settings.synchronizedStandbySlots : extension?.standbySlotNames;
+  if (name === 'pg_failover_slots.standby_slots_min_confirmed')
+    return value === String(extension?.standbySlotsMinConfirmed);
+  const listed =
+    name === 'synchronized_standby_slots' ? settings.synchronizedStandbySlots : extension?.standbySlotNames;
   return value === listed?.join(',');
 }
 

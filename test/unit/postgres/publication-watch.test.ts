@@ -121,7 +121,10 @@ describe('a missing publication on PostgreSQL 18', () => {
       severities.push(publicationProblems(aConfig({ slots }), look)[0]?.severity ?? 'ok');
       gaps = publicationGaps(look);
     }
-    return [severities.join(' '), gaps.map(({ from, to, why }) => `${from}-${to}${why.includes('unknown') ? '?' : ''}`)];
+    return [
+      severities.join(' '),
+      gaps.map(({ from, to, why }) => `${from}-${to}${why.includes('unknown') ? '?' : ''}`),
+    ];
   }
 
   const read = (...existing: string[]): Period => ({ existing, movedBy: 'consumer', isWritten: true });
@@ -148,12 +151,7 @@ describe('a missing publication on PostgreSQL 18', () => {
       'ok error ok',
       ['60-210'],
     ],
-    [
-      'the consumer is away and nobody writes',
-      [{ existing: ['p'] }, { existing: [] }, read('p')],
-      'ok error ok',
-      [],
-    ],
+    ['the consumer is away and nobody writes', [{ existing: ['p'] }, { existing: [] }, read('p')], 'ok error ok', []],
     [
       'the slot came first, and only the agent has moved it',
       [{ existing: [], movedBy: 'agent', isWritten: true }, read('p')],
