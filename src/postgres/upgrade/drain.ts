@@ -1,6 +1,8 @@
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import type { Connection } from '../connection/client.ts';
+import { unless } from '../connection/expected-error.ts';
+import { sqlstate } from '../connection/sqlstate.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { pause } from '../control/pause.ts';
 import type { PrivateServer } from '../server/private-server.ts';
@@ -8,6 +10,7 @@ import { closeForWrites } from '../server/writers.ts';
 import { endClients, hasChangesWaiting, moveToEnd } from '../sql/drain.ts';
 import { dropSlot } from '../sql/drop-slot.ts';
 import { endOfWal } from '../sql/skip-segment.ts';
+import { limitPeeks } from '../sql/temp-files.ts';
 import { type ConsumerSlot, consumerSlots } from '../sql/upgrade-facts.ts';
 import { inDatabase } from './in-database.ts';
 
@@ -139,7 +142,12 @@ export async function expectDrained(
   for (const slot of slots) {
     const look = async (connection: Connection): Promise<void> => {
       const from = confirmed.get(slot.name) ?? 0n;
-      if (await connection.run(hasChangesWaiting(slot.name, from), signal)) behind.push(slot);
+      await connection.run(limitPeeks(), signal);
+      const isBehind = await connection
+        .run(hasChangesWaiting(slot.name, from), signal)
+        // Only changes make that much output.
+        .catch(unless(sqlstate.configurationLimitExceeded, true));
+      if (isBehind) behind.push(slot);
       else if (major >= broughtOverSince) await connection.run(moveToEnd(slot.name), signal);
     };
     await inDatabase(work, address, slot.database, look, signal);
