@@ -46,7 +46,8 @@ function valuePattern(): string {
     String.raw`\\"(?:\\[^"]|[^"\\])*`,
     // A quote before one of these ends a text in JSON.
     String.raw`"(?![\s,:}\]]|$)(?:\\.|[^"\\])*"?`,
-    String.raw`(?:\\[^"nrt]|[^\s"&;,\\])+`,
+    // These separators end the value only before another setting, or before the end of a word.
+    String.raw`(?:\\[^"nrt]|[^\s"&;,\\]|[&;,](?![\w.-]{1,64}=|[\s"&;,]|$))+`,
   ].join('|');
 }
 

@@ -74,6 +74,7 @@ describe('secrets', () => {
     'connect to postgres://repl:hunter2@db1:5432/postgres failed',
     'connect to postgres://repl:hun/ter2@hunter2@db1/postgres failed',
     'could not connect: host=db1 user=repl password=hunter2 dbname=postgres',
+    'could not connect: host=db1 password=a&hunter2;hunter2,hunter2 dbname=postgres',
     "could not connect: host=db1 password='hunter2 hunter2' dbname=postgres",
     'http://consul:8500/v1/kv/a?token=hunter2&wait=1s',
     'X-Consul-Token: hunter2',
