@@ -27,6 +27,7 @@ import { awaitsSuccessor, successorsAtExit } from './plan/lead/successors.ts';
 import { owesWriteBack } from './plan/lead/write-back.ts';
 import { firstTurn, nextTurn } from './plan/next-turn.ts';
 import type { Turn } from './plan/plan.ts';
+import { owesPromotion } from './plan/slots/slot-history.ts';
 import { delayWhile } from './rx/delay-while.ts';
 import { lanes } from './rx/lanes.ts';
 import { initialView } from './view/fold.ts';
@@ -122,13 +123,13 @@ function perform(
 
 /** How long a leader that is asked to exit waits for a standby. By default, one tries to reconnect every 5 s. */
 const successorMs = 12_000;
-/** How long an agent that is asked to exit keeps trying to write back what a restore of Consul has undone. */
-const writeBackMs = 5_000;
+/** How long an agent that is asked to exit keeps trying to write what only it knows: a promotion, or what a restore has undone. */
+const owedWritesMs = 5_000;
 
 /** The loop keeps running meanwhile, so the lease is renewed and clients can write. */
 function whenReadyToStop(asked$: Observable<Leaving>, latest: () => View, { scheduler }: Clock): Observable<Leaving> {
   return asked$.pipe(
     delayWhile((how) => how === 'in_order' && awaitsSuccessor(latest()), successorMs, scheduler),
-    delayWhile(() => owesWriteBack(latest()), writeBackMs, scheduler),
+    delayWhile(() => owesWriteBack(latest()) || owesPromotion(latest()), owedWritesMs, scheduler),
   );
 }

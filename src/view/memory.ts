@@ -147,7 +147,7 @@ export function memoryAfterLook(view: View, look: ServerLook, startedAtMs: numbe
   if (before === null)
     return { ...memory, firstPositions: firstPositionsBetween(memory.firstPositions, null, look, view.ledger) };
   if (before.role === 'standby') {
-    const standing = memory.asStandby ?? standingUnderNobody(memory, before);
+    const standing = memory.asStandby ?? standingUnderNobody(view, before);
     return {
       ...memory,
       movedAtMs: view.nowMs,
@@ -385,6 +385,10 @@ export function withStanding(view: View): View {
   const timeline = currentStatus(view.consul.keys)?.extras?.timeline ?? look.timeline;
   if (look.receiver === null && look.timeline > timeline) return view;
   const published = new Map(followed.map((slot) => [slot.name, slot.position]));
+  // After a promotion, a consumer can resume on the last copy of a slot that the primary has lost.
+  for (const [name, { from, wasUnprotected }] of currentStatus(view.consul.keys)?.extras?.lost ?? [])
+    if (wasUnprotected !== true && !published.has(name) && findSlot(look, name)?.type === 'logical')
+      published.set(name, from);
   const remote = remoteReportOf(view, look);
   const tableSyncs = readyTableSyncs(view);
   const verdicts = tableSyncs.length === 0 ? view.verdicts : [...view.verdicts, ...tableSyncs];

@@ -21,8 +21,7 @@ export const heldReasons = {
 
   not_primary: () => 'this server is not known to be the primary now',
   not_looked_at: () => 'the server has not been polled yet',
-  gap_not_recorded: () =>
-    'a recreated slot or an interrupted promotion may have left a gap, which is not in slot_history yet',
+  gap_not_recorded: () => 'a recreated slot or a promotion may have left a gap, which is not in slot_history yet',
   primary_slots_unknown: () => "the primary's slots are unknown: there is no leader, or it has not published them yet",
   led_last: () => 'this server was the last leader, so its slots are kept for their consumers',
   handed_over: () => 'the server is being handed over',

@@ -162,16 +162,22 @@ const remadeGaps = onceForEachPair((memory: Memory, look: ServerLook): readonly 
 });
 
 /**
- * Whether only the last `status` still shows that a slot was dropped or recreated (S3.4), or tells the next leader which WAL to
- * check (S9.17). It must not be overwritten before the gaps are recorded.
+ * Whether only the last `status` still shows a promotion (S3.36) or that a slot was dropped or recreated (S3.4), or tells the next
+ * leader which WAL to check (S9.17). It must not be overwritten before the gaps are recorded.
  */
 export function isStatusEvidence(view: View): boolean {
   const look = freshLook(view.local);
   if (look === null) return false;
+  if (view.memory.promotion !== null || unseenPromotion(view, look) !== null) return true;
   if (vanishedSlots(view, look).length > 0 || hasUncheckedWindow(view, look)) return true;
   const isOfFormer = (view.memory.lastStatus?.extras?.timeline ?? look.timeline) < look.timeline;
   const gaps = [...remadeGaps(view.memory, look), ...(isOfFormer ? windowGaps(view, look) : [])];
   return gaps.some((gap) => !isRecorded(view.memory, gap));
+}
+
+/** Whether the verdicts from before this server's promotion would be lost with this run of the agent. */
+export function owesPromotion({ memory, local }: View): boolean {
+  return memory.promotion !== null && freshLook(local) !== null;
 }
 
 /** Whether `slot_history` records the slot as lost from that position on. */

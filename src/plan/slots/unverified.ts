@@ -24,12 +24,14 @@ export function unverifiedAt(
   // After a promotion that the agent missed, its first poll may have come before the keys.
   const status = arrivals?.formerStatus ?? (view.memory.asStandby === null ? lastStatus : null);
   const timeline = status?.extras?.timeline ?? before.timeline;
-  if (status === null || timeline >= look.timeline || before.published.size === 0) return {};
+  if (timeline >= look.timeline || before.published.size === 0) return {};
+  const unverified = { timeline, slots: [...before.published.keys()] };
+  if (status === null) return lastStatus === null ? { unverified } : {};
   const isFirst = ownSuccession(view, status).earlier.length === 0;
   const end = isFirst && before.remote?.isDemoted === true ? before.remote.end : finalPosition(view, look, status);
   const branch = beginningOf(view.local, look) ?? before.reached;
   if (end !== null && branch !== null && end <= branch) return {};
-  return { unverified: { timeline, slots: [...before.published.keys()] } };
+  return { unverified };
 }
 
 /**

@@ -2,7 +2,9 @@ import { ofPresentCluster } from '../../cluster/upgrades.ts';
 import type { Status } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { furthestOf } from '../../domain/server.ts';
-import type { Memory, SlotsBeforePromotion, View } from '../view.ts';
+import { isTemplateName } from '../../domain/template.ts';
+import { logicalSlots } from '../select.ts';
+import type { SlotsBeforePromotion, View } from '../view.ts';
 
 /**
  * A promotion that happened while no agent ran, or just as it started. The member key of the earlier run replaces what this run
@@ -30,14 +32,16 @@ export function withMissedPromotion(view: View, look: ServerLook): View {
 
 /**
  * The knowledge for a run that began while nobody led, and whose server is then promoted: the positions that the last leader had
- * published. There are no verdicts on the slots here. Null = an earlier run's member key says more.
+ * published or, if its `status` is gone, those of the slots here. There are no verdicts on them. Null = an earlier run's member key
+ * says more, or there is nothing to record.
  */
-export function standingUnderNobody(
-  { lastStatus, formerSelf }: Memory,
-  before: ServerLook,
-): SlotsBeforePromotion | null {
-  if (lastStatus === null || formerSelf !== null) return null;
-  return { timeline: before.timeline, verdicts: [], reached: furthestOf(before), ...published(lastStatus) };
+export function standingUnderNobody(view: View, before: ServerLook): SlotsBeforePromotion | null {
+  const { lastStatus, formerSelf } = view.memory;
+  const own = { timeline: before.timeline, verdicts: [], reached: furthestOf(before) };
+  if (lastStatus !== null) return formerSelf === null ? { ...own, ...published(lastStatus) } : null;
+  const slots = logicalSlots(before).filter(({ name, temporary }) => !temporary && !isTemplateName(name));
+  if (view.consul.keys === null || slots.length === 0) return null;
+  return { ...own, published: new Map(slots.map(({ name, confirmedFlushLsn }) => [name, confirmedFlushLsn ?? 0n])) };
 }
 
 function published({ slots, extras }: Status): Pick<SlotsBeforePromotion, 'published' | 'remote'> {

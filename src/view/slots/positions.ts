@@ -53,8 +53,8 @@ function hasConsumerSlots(look: ServerLook): boolean {
 export function furthestRead({ optime, slots, extras }: Status): Lsn | null {
   const published = [...slots.values()].reduce(maxLsn, optime);
   if (extras?.ceiling != null) return maxLsn(published, extras.ceiling);
-  // Written by a Patroni or an old slotkeeper, which publish no ceiling.
-  const hadSlots = extras === null ? slots.size > 0 : extras.logical.size > 0;
+  // Patroni and an old slotkeeper publish no ceiling. Nor does a leader that has lost its slots, whose copies are still kept.
+  const hadSlots = extras === null ? slots.size > 0 : extras.logical.size + extras.lost.size > 0;
   return hadSlots ? published + leastAheadBytes : null;
 }
 

@@ -6,12 +6,13 @@ import type { ClusterKeys, SlotHistoryEntry } from '../../../../src/domain/clust
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import { arrivalGaps, withArrivals } from '../../../../src/plan/slots/arrival-gaps.ts';
-import { wantedSlotHistory } from '../../../../src/plan/slots/slot-history.ts';
+import { isStatusEvidence, owesPromotion, wantedSlotHistory } from '../../../../src/plan/slots/slot-history.ts';
 import { formerPrimaryReport, withReports } from '../../../../src/plan/slots/unverified.ts';
 import { slotEventsBetween } from '../../../../src/report/changes/slot-events.ts';
+import { dueAtPromotion } from '../../../../src/view/slots/positions.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { aDisk, leadConfig, managed, managedKeys } from '../../../support/lead.ts';
-import { after, aStatusWith, statusKey, type Undated, withKeys } from '../../../support/situations.ts';
+import { after, aStatusWith, done, statusKey, type Undated, withKeys } from '../../../support/situations.ts';
 import { aKey, aLogicalSlot, aPrimaryLook, aStandbyLook, aView, nowMs, someKeys } from '../../../support/turns.ts';
 
 const branch = 0x5000n;
@@ -67,6 +68,37 @@ test('a promotion is unverified if the former primary wrote past its ceiling', (
   });
   const view = after(aView('beta'), [{ kind: 'keys', keys }, seen(aPrimaryLook({ timeline: 2 })), history]);
   expect(wantedSlotHistory(view)?.at(-1)?.unverified).toEqual(entry.unverified);
+});
+
+test('the new leader keeps the former status, and delays its exit, until the promotion is recorded', () => {
+  const promoted = after(aView('beta'), [recorded(), seen(aPrimaryLook({ timeline: 2 })), history]);
+  expect([isStatusEvidence(promoted), owesPromotion(promoted)]).toEqual([true, true]);
+  const slotHistory = wantedSlotHistory(promoted)!;
+  const written = after(promoted, [
+    done({ kind: 'publish_slot_history', session: 's', slotHistory, index: 0 }, { createIndex: 7, modifyIndex: 7 }),
+    recorded(...slotHistory),
+  ]);
+  expect([isStatusEvidence(written), owesPromotion(written)]).toEqual([false, false]);
+});
+
+test('the last copy of a dropped slot is protected and accounted for like any other', () => {
+  const lost = new Map([['orders', { from: 0x6000n, why: 'dropped', atWallMs: 0 }]]);
+  const status = statusKey({ logical: new Map(), lost, ceiling: null }, { optime: 0x7000n, slots: new Map() });
+  const standby = after(aView('beta'), [{ kind: 'keys', keys: someKeys({ status }) }]);
+  expect(dueAtPromotion(standby)).toBeGreaterThan(0x7000n);
+  const promoted = after(standby, [seen(aPrimaryLook({ timeline: 2 })), history]);
+  expect(wantedSlotHistory(promoted)?.at(-1)).toMatchObject({
+    undone: [{ slot: 'orders', from: branch, to: 0x6000n }],
+    unverified: entry.unverified,
+  });
+});
+
+test('without any status, a promotion is unverified for every slot on the server', () => {
+  const usual = aView('beta');
+  const started = { ...usual, memory: { ...usual.memory, lastStatus: null, asStandby: null } };
+  const keys = someKeys({ status: null });
+  const promoted = after(started, [{ kind: 'keys', keys }, seen(aPrimaryLook({ timeline: 2 })), history]);
+  expect(wantedSlotHistory(promoted)).toMatchObject([{ timeline: 2, unverified: entry.unverified }]);
 });
 
 describe('a timeline whose beginning no agent saw is unverified', () => {

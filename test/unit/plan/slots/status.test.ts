@@ -274,7 +274,13 @@ describe('how soon a change of the status is written', () => {
     ['only the optime, soon', ago(9_999), { currentLsn: 0x5400n }, 0],
     ['only the optime, later', ago(10_000), { currentLsn: 0x5400n }, 1],
     ['what an idle server logs, never', ago(600_000), { currentLsn: 0x53ffn }, 0],
-    ['a timeline', spent, { timeline: 2, currentLsn: ceilingAtRest }, 1],
+    ['a timeline that is not on record', spent, { timeline: 2, currentLsn: ceilingAtRest }, 0],
+    [
+      'a timeline',
+      { ...spent, lastSlotHistory: [{ timeline: 2, leader: 'alpha', timestamp: 'now', slots: [], gaps: [] }] },
+      { timeline: 2, currentLsn: ceilingAtRest },
+      1,
+    ],
   ];
   test.each(cases)('%s', (_name, memory, look, writes) => {
     expect(actionsOf(at(memory, look), 'publish_status')).toHaveLength(writes);

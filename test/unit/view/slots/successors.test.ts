@@ -134,7 +134,9 @@ describe('the window of a successor that has recorded nothing', () => {
     expect(gapsOf(checked(view, 'none'))).toEqual([]);
     const unread = { ...view, local: { ...view.local, history: null } };
     for (const open of [unread, view, checked(view, 'some')]) expect(kindsOf(open)).not.toContain('publish_status');
-    expect(kindsOf(checked(view, 'none'))).toContain('publish_status');
+    const clear = checked(view, 'none');
+    const recorded = { ...clear, memory: { ...clear.memory, lastSlotHistory: wantedSlotHistory(clear)! } };
+    expect(kindsOf(recorded)).toContain('publish_status');
   });
 
   test('is a gap if it cannot be read, unless another tool promoted', () => {
