@@ -89,12 +89,11 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
   test('a cluster with consumers', async () => {
     await cluster().startAgents();
     const first = cluster().member(await untilWhole(cluster()));
+    const standbys = [...cluster().members.keys()].filter((name) => name !== first.name);
+    await untilReady(cluster(), ['orders'], standbys, first.name);
     // So that the old cluster has a timeline 2 as well.
     await first.agent.stop();
-    await untilWhole(
-      cluster(),
-      [...cluster().members.keys()].filter((name) => name !== first.name),
-    );
+    await untilWhole(cluster(), standbys);
     await first.agent.start();
     leader = await untilWhole(cluster());
     const { server } = member();
