@@ -82,5 +82,6 @@ export function nativeActions({ ask, patient, replicationConnection }: NativeCon
 
 async function hasChanges(connection: Connection, name: string, end: Lsn, signal: AbortSignal): Promise<boolean> {
   await connection.run(limitPeeks(), signal).catch(unless(sqlstate.insufficientPrivilege, null));
-  return connection.run(changesWait(name, end), signal);
+  // Only output can exceed the limit.
+  return connection.run(changesWait(name, end), signal).catch(unless(sqlstate.configurationLimitExceeded, true));
 }
