@@ -24,7 +24,11 @@ export interface PublicationCheck {
    * seen, and the publications were not seen to exist either.
    */
   readonly skipping?: 'unused' | 'losing';
+  /** While it skips: the publications that were seen before. */
+  readonly dropped?: readonly string[];
   readonly gaps?: readonly PublicationGap[];
+  /** Why the database cannot be read now. The other fields are from before. */
+  readonly unreadable?: string;
 }
 
 /** From this major version on, pgoutput skips a publication that does not exist, with a warning, instead of failing. */

@@ -35,7 +35,7 @@ export const slotProblems = {
   },
   slot_publication_missing: {
     means:
-      'The database of a slot lacks a declared publication or, from PostgreSQL 18 on, has none for a `pgoutput` slot. The consumer fails, or from PostgreSQL 18 on silently misses changes.',
+      'The database of a slot lacks a declared publication or, from PostgreSQL 18 on, has none for a `pgoutput` slot. The consumer fails, or from PostgreSQL 18 on silently misses changes. It is also reported if the agent cannot read that database.',
     byItself:
       'A slot that does not exist yet is created a few seconds after its publications. Skipped changes are recorded in `slotkeeper slots --history` once the publication exists.',
     toDo: 'Create the publication, or correct its name with `slotkeeper edit-config`. The consumer of an existing slot then needs a new snapshot.',

@@ -17,8 +17,9 @@ export function publicationProblems(config: DynamicConfig, look: ServerLook): re
     const missing = missingPublications(look, name, config.slots.get(name)) ?? [];
     const exists = findSlot(look, name) !== undefined;
     const hasNone = exists && declared.length === 0 && skipping !== undefined;
+    const lacking = missing.length > 0 || hasNone;
     return [
-      ...(missing.length > 0 || hasNone ? [missingProblem(config, look, name, check, missing)] : []),
+      ...(lacking ? [missingProblem(config, look, name, check, missing)] : unreadableProblems(name, check)),
       ...(tooNew.length > 0 && exists ? [tooNewProblem(name, check)] : []),
     ];
   });
@@ -29,7 +30,7 @@ export function publicationGaps(look: ServerLook): readonly Gap[] {
   return [...(look.publications ?? [])].flatMap(([slot, { database, gaps = [] }]) =>
     gaps.map(({ from, to, publications, isStartKnown }) => {
       const when = isStartKnown ? 'within that range' : 'since an unknown position, which may be before that range';
-      const why = `pgoutput skipped changes while the database ${inProse(database)} lacked ${inWords(publications)}, ${when}`;
+      const why = `pgoutput skipped any changes while the database ${inProse(database)} lacked ${inWords(publications)}, ${when}`;
       return { slot, from, to, why };
     }),
   );
@@ -40,11 +41,11 @@ function missingProblem(
   config: DynamicConfig,
   look: ServerLook,
   slot: string,
-  { database, skipping }: PublicationCheck,
+  { database, skipping, dropped = [] }: PublicationCheck,
   missing: readonly string[],
 ): Problem {
   const exists = findSlot(look, slot) !== undefined;
-  const lacks = `the database ${inProse(database)} lacks ${inWords(missing)}`;
+  const lacks = `the database ${inProse(database)} lacks ${inWords(missing.length > 0 ? missing : dropped)}`;
   const isUnused = skipping === 'unused';
   const consequence =
     majorOf(look.versionNum) >= skipsMissingPublicationsSince
@@ -53,7 +54,7 @@ function missingProblem(
   const creations = missing.map((name) => typed(sql`CREATE PUBLICATION ${identifiers([name])} FOR TABLE ...`));
   const remedy =
     missing.length === 0
-      ? "create the publication that the slot's consumer asks for"
+      ? `create the publication that the slot's consumer asks for${dropped.length > 0 ? ', and declare it for the slot if it has a new name' : ''}`
       : `run ${listed(creations, 'and', 5)} with your tables, or ${correctDeclaration(config, slot, 'publications')}`;
   const snapshot = exists ? '; if the slot has a consumer already, take a new snapshot of its tables afterwards' : '';
   return {
@@ -65,6 +66,19 @@ function missingProblem(
       : `the slot ${slot} is not created yet: ${lacks}`,
     fix: `in that database, ${remedy}${snapshot}`,
   };
+}
+
+function unreadableProblems(slot: string, { database, unreadable }: PublicationCheck): readonly Problem[] {
+  if (unreadable === undefined) return [];
+  return [
+    {
+      code: 'slot_publication_missing',
+      subject: slot,
+      severity: 'warning',
+      what: `it is unknown whether the publications of the slot ${slot} exist: ${unreadable}`,
+      fix: `allow the agent's role to connect to the database ${inProse(database)} on the primary`,
+    },
+  ];
 }
 
 function tooNewProblem(slot: string, { database, declared, tooNew }: PublicationCheck): Problem {

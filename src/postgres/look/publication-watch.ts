@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import { equal } from '../../base/equal.ts';
+import { describeError } from '../../base/errors.ts';
 import { grouped } from '../../base/grouped.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { type PublicationCheck, skipsMissingPublicationsSince } from '../../domain/publications.ts';
@@ -38,6 +39,8 @@ interface Entry {
   /** What the last decoding was about, so that it is not repeated. */
   decoded: { readonly position: Lsn | null; readonly suspects: readonly Publication[] } | null;
   check: PublicationCheck | null;
+  /** The errors of the last checks, if they failed in a row. One failure is not reported. */
+  failures: readonly string[];
   /** Survives a change of the declaration. */
   absences: Absences;
 }
@@ -64,9 +67,11 @@ export function watchPublications({ clock, list, isTooNew }: PublicationAccess):
   const running = new Map<keyof typeof pauses, Promise<void>>();
 
   const collect = (): void => {
-    const found = [...entries].flatMap(([name, { check }]) =>
-      check !== null && isOfInterest(check) ? [[name, check] as const] : [],
-    );
+    const found = [...entries].flatMap(([name, { database, check, failures }]) => {
+      const [, unreadable] = failures;
+      if (unreadable === undefined) return check !== null && isOfInterest(check) ? [[name, check] as const] : [];
+      return [[name, { database, declared: [], missing: [], tooNew: [], ...check, unreadable }] as const];
+    });
     checks = new Map(found);
   };
 
@@ -114,11 +119,14 @@ export function watchPublications({ clock, list, isTooNew }: PublicationAccess):
     const slots = new Map(due.map((entry) => [entry, entry.slot]));
     for (const [database, group] of grouped(due, (entry) => entry.database)) {
       // If the database cannot be read, the earlier results stay.
-      const listed = await list(database, closing.signal).catch(() => null);
+      const answer = await list(database, closing.signal).catch(describeError);
+      const [listed, failure] = typeof answer === 'string' ? [null, answer] : [answer, null];
       for (const entry of group) {
         const startedAtMs = clock.monotonicMs();
         const slot = slots.get(entry) ?? null;
         const isSkipping = slot !== null && canSkip(slot, look);
+        const isNeeded = isSkipping || entry.declared.length > 0;
+        entry.failures = failure !== null && isNeeded ? [...entry.failures.slice(-1), failure] : [];
         if (listed !== null && isSkipping && look.currentLsn !== null)
           entry.absences = absencesAfter(entry.absences, slot, entry.declared, look.currentLsn, listed);
         if (listed !== null) await check(entry, listed, look);
@@ -180,10 +188,10 @@ function isOfInterest({ declared, tooNew, skipping, gaps }: PublicationCheck): b
   return declared.length + tooNew.length > 0 || skipping !== undefined || gaps !== undefined;
 }
 
-function skippedOf({ slot, absences: { open, gaps } }: Entry): Pick<PublicationCheck, 'skipping' | 'gaps'> {
-  const isLosing = open?.isDropped === true || open?.isPassed === true || slot?.active === true;
+function skippedOf({ slot, absences: { open, gaps } }: Entry): Pick<PublicationCheck, 'skipping' | 'dropped' | 'gaps'> {
+  const isLosing = open !== null && (open.dropped.length > 0 || open.isPassed || slot?.active === true);
   return {
-    ...(open === null ? {} : { skipping: isLosing ? 'losing' : 'unused' }),
+    ...(open === null ? {} : { skipping: isLosing ? 'losing' : 'unused', dropped: open.dropped }),
     ...(gaps.length === 0 ? {} : { gaps }),
   };
 }
@@ -220,7 +228,8 @@ function entriesAfter(
     }
     const times = { sinceMs: nowMs, movedAtMs: nowMs, dueAtMs: nowMs };
     const absences = known?.database === database && isSameSlot ? known.absences : noAbsences;
-    entries.set(name, { database, declared, slot, ...times, checkedAt: null, decoded: null, check: null, absences });
+    const unchecked = { checkedAt: null, decoded: null, check: null, failures: [] };
+    entries.set(name, { database, declared, slot, ...times, ...unchecked, absences });
   };
   for (const slot of look.slots) {
     if (slot.type !== 'logical') continue;

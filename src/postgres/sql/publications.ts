@@ -20,27 +20,18 @@ export function publicationsHere(): Statement<readonly Publication[]> {
   };
 }
 
-/** How far the primary had got just after its publications were listed. */
-interface Progress {
-  readonly walEnd: Lsn;
-  /** No transaction from this one on had ended. */
-  readonly nextXid: Xid;
-}
-
-export interface PublicationList extends Progress {
+export interface PublicationList {
   readonly existing: readonly Publication[];
+  /** How far the primary had got just after they were listed. */
+  readonly walEnd: Lsn;
 }
 
-export function progressHere(): Statement<Progress> {
+export function progressHere(): Statement<Pick<PublicationList, 'walEnd'>> {
   return {
     verb: 'read the end of the WAL',
-    text: `
-SELECT pg_catalog.pg_current_wal_insert_lsn()::text AS "walEnd",
-  (pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot()) % 4294967296)::text AS "nextXid"`,
+    text: 'SELECT pg_catalog.pg_current_wal_insert_lsn()::text AS "walEnd"',
     values: [],
-    read: oneRow(
-      z.object({ walEnd: z.string().transform((text) => parseLsn(text) ?? 0n), nextXid: z.string().transform(Number) }),
-    ),
+    read: oneRow(z.object({ walEnd: z.string().transform((text) => parseLsn(text) ?? 0n) })),
   };
 }
 

@@ -32,7 +32,7 @@ async function watched({ existing, failing = [], publications, look = {}, isIdle
     clock: { monotonicMs: () => nowMs } as Clock,
     list: () => {
       counts.lists += 1;
-      return Promise.resolve({ existing, walEnd: 0n, nextXid: 900 });
+      return Promise.resolve({ existing, walEnd: 0n });
     },
     isTooNew: (_slot, name) => {
       counts.decodings += 1;
@@ -93,26 +93,28 @@ describe('a missing publication on PostgreSQL 18', () => {
     readonly publications?: readonly string[];
     /** Who moves the slot to the end of the WAL. */
     readonly movedBy?: 'consumer' | 'agent';
-    readonly isWritten?: boolean;
+    readonly isUnreadable?: boolean;
   }
 
   async function played(periods: readonly Period[]) {
-    let [nowMs, nextXid, confirmedFlushLsn, currentLsn] = [0, 800, 0n, 0n];
-    let existing: readonly Publication[] = [];
+    let [nowMs, confirmedFlushLsn, currentLsn] = [0, 0n, 0n];
+    let existing: readonly Publication[] | null = [];
     const watch = watchPublications({
       clock: { monotonicMs: () => nowMs } as Clock,
-      list: () => Promise.resolve({ existing, walEnd: currentLsn, nextXid }),
+      list: () =>
+        existing === null
+          ? Promise.reject(new Error('no entry in pg_hba.conf'))
+          : Promise.resolve({ existing, walEnd: currentLsn }),
       isTooNew: () => Promise.reject(new Error('nothing is decoded on PostgreSQL 18')),
     });
     const severities: string[] = [];
     let gaps: readonly Gap[] = [];
-    for (const { existing: names, publications, movedBy, isWritten = false } of periods) {
-      existing = names.map((name) => existing.find((one) => one.name === name) ?? { name, xmin: nextXid++ });
+    for (const { existing: names, publications, movedBy, isUnreadable = false } of periods) {
+      existing = isUnreadable ? null : names.map(newer);
       const slots = new Map<string, DeclaredSlot>(publications && [['orders', { ...declared, publications }]]);
       let look = aPrimaryLook();
       for (let second = 0; second < 10; second += 1, nowMs += 1_000) {
         currentLsn += 10n;
-        if (isWritten) nextXid += 1;
         if (movedBy !== undefined) confirmedFlushLsn = currentLsn;
         const polled = { ...slot, confirmedFlushLsn, active: movedBy === 'consumer' };
         look = watch.annotate(aPrimaryLook({ versionNum: 180_006, slots: [polled], currentLsn }), slots);
@@ -127,7 +129,7 @@ describe('a missing publication on PostgreSQL 18', () => {
     ];
   }
 
-  const read = (...existing: string[]): Period => ({ existing, movedBy: 'consumer', isWritten: true });
+  const read = (...existing: string[]): Period => ({ existing, movedBy: 'consumer' });
   const needing = (name: string, period: Period): Period => ({ ...period, publications: [name] });
 
   test.each<[string, readonly Period[], string, readonly string[]]>([
@@ -145,16 +147,18 @@ describe('a missing publication on PostgreSQL 18', () => {
       ['60-310'],
     ],
     ['it is missing at the first check already', [read(), read('p')], 'error ok', ['10-110?']],
+    ['the consumer is away', [read('p'), { existing: [] }, { existing: ['p'] }], 'ok error ok', ['60-210']],
+    ['another one is created instead', [read('p'), read(), read('q'), read('q', 'p')], 'ok error error ok', ['60-310']],
     [
-      'the consumer is away while others write',
-      [read('p'), { existing: [], isWritten: true }, { existing: ['p'] }],
-      'ok error ok',
-      ['60-210'],
+      'its replacement is declared',
+      [read('p'), read(), read('q'), needing('q', read('q'))],
+      'ok error error ok',
+      ['60-310'],
     ],
-    ['the consumer is away and nobody writes', [{ existing: ['p'] }, { existing: [] }, read('p')], 'ok error ok', []],
+    ['the database cannot be read', [read('p'), { ...read(), isUnreadable: true }, read('p')], 'ok warning ok', []],
     [
       'the slot came first, and only the agent has moved it',
-      [{ existing: [], movedBy: 'agent', isWritten: true }, read('p')],
+      [{ existing: [], movedBy: 'agent' }, read('p')],
       'warning ok',
       [],
     ],
@@ -183,6 +187,7 @@ describe('a declared slot', () => {
     ['before the first check', null, false],
     ['after a check of another declaration', { declared: ['q'] }, false],
     ['while its publication is missing', { missing: ['p'] }, true],
+    ['while its database cannot be read', { declared: [], unreadable: 'no entry in pg_hba.conf' }, true],
   ])('waits %s', (_name, check, isProblem) => {
     const view = viewWith(check);
     expect(actionsOf(view, 'create_logical_slot')).toEqual([]);
