@@ -5,7 +5,7 @@ import { outlookOf } from '../cluster/outlook.ts';
 import type { Problem } from '../domain/problem.ts';
 import { positionOf, type ServerTrouble } from '../domain/server.ts';
 import { confirmedFault, lockedOutAfterMs, lockedOutMs } from '../view/health.ts';
-import { holdsLeader, logicalSlots } from '../view/select.ts';
+import { freshLook, holdsLeader, logicalSlots } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import { modeOf } from './advice.ts';
 import { lockedOutSyncProblems } from './lead/locked-out-sync.ts';
@@ -20,7 +20,8 @@ export function healthProblems(view: View): readonly Problem[] {
     ];
   }
   const { contact } = view.local;
-  if (contact.kind !== 'broken' || lockedOutMs(view) < lockedOutAfterMs) return shutdownProblems(view);
+  if (contact.kind !== 'broken' || lockedOutMs(view) < lockedOutAfterMs)
+    return [...newLoginProblems(view), ...shutdownProblems(view)];
   return [
     {
       code: 'login_refused',
@@ -29,6 +30,19 @@ export function healthProblems(view: View): readonly Problem[] {
       fix: loginFix(view.local.trouble),
     },
     ...lockedOutSyncProblems(view),
+  ];
+}
+
+function newLoginProblems({ self, local }: View): readonly Problem[] {
+  const refusal = freshLook(local)?.refusesNewLogins;
+  if (refusal === undefined) return [];
+  return [
+    {
+      code: 'login_refused',
+      severity: self.ha === 'manage' ? 'error' : 'warning',
+      what: `the agent's open session works, but PostgreSQL refuses a new one, which a promotion or a restart needs: ${refusal}`,
+      fix: loginFix('refused'),
+    },
   ];
 }
 

@@ -32,6 +32,7 @@ import { settingActions } from './setting-actions.ts';
 import { defaultConnectionLimit, type LocalServerSettings } from './settings.ts';
 import { slotActions } from './slots/slot-actions.ts';
 import { unseenFiles, watchFilesOnDisk } from './look/slot-files-on-disk.ts';
+import { watchLogins } from './look/login-watch.ts';
 import { lookWithIdentities, watchSlotIdentities } from './look/slot-identity.ts';
 import type { LookRow } from './sql/look.ts';
 import { readBinaryFile } from './sql/read-binary-file.ts';
@@ -110,6 +111,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   });
   const missingAmong = watchPlugins(ask, clock);
   const publications = watchPublications({ clock, ...publicationAccess(patient) });
+  const logins = watchLogins(clock, (signal) => patient(address.database, signal));
   const filesOnDisk = directory === null ? null : watchFilesOnDisk(directory);
   let lostConnections = 0;
   lostHeard.add(() => {
@@ -205,7 +207,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
       const withControl = (await withRestartability?.(queried)) ?? queried;
       const withSlots = (await withTwoPhase?.(withControl)) ?? withControl;
       const withWal = (await withWalFacts?.(withSlots)) ?? withSlots;
-      const look = declared === undefined ? withWal : publications.annotate(withWal, declared);
+      const look = declared === undefined ? withWal : logins.annotate(publications.annotate(withWal, declared));
       return mappings?.annotate(look) ?? look;
     },
     glance: (signal) => looker.glance(signal),
@@ -291,7 +293,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     close: async () => {
       await keeper?.idle();
       await mappings?.close();
-      await publications.close();
+      await Promise.all([publications.close(), logins.close()]);
       await Promise.all([looker.close(), pool.close()]);
     },
   };

@@ -49,7 +49,7 @@ describe('passwords that change in the database only', { timeout: 3 * timeoutMs 
     const pid = await alpha().server.postmasterPid();
     for (const role of ['replicator', 'postgres']) {
       await sql(`alter role ${role} password 'autumn'`);
-      const reason = new RegExp(`password is rejected.*"${role}"`);
+      const reason = new RegExp(`password (is rejected|authentication failed).*"${role}"`);
       expect(await post('/restart', {})).toMatch(reason);
       expect(await post('/switchover', { leader: 'alpha', candidate: 'beta' })).toMatch(reason);
       await sql(`alter role ${role} password 'spring'`);

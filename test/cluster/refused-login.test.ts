@@ -2,7 +2,7 @@ import pg from 'pg';
 import { describe, expect, test } from 'vitest';
 import { leaderName } from '../../src/domain/cluster.ts';
 import type { SandboxCluster, SandboxMember } from '../sandbox/cluster.ts';
-import { timeoutMs } from '../support/cluster-state.ts';
+import { timeoutMs, untilProblem } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { completePostgres } from '../support/majors.ts';
@@ -82,15 +82,10 @@ describe('ha: manage, servers that refuse their agents', { timeout: 4 * timeoutM
     for (const member of members) {
       await setHba(member, undefined);
       member.agent.process().signal('SIGHUP');
-      const isRefused = (): Promise<boolean> =>
-        member.server.query('select 1').then(
-          () => false,
-          () => true,
-        );
-      await eventually(isRefused, { what: 'the new pg_hba', timeoutMs });
-      await asClient(member, endAgentSessions);
-      await untilLogin(cluster(), member, 'refused');
+      await untilProblem(member, 'login_refused', /open session works/);
     }
+    for (const member of members) await asClient(member, endAgentSessions);
+    for (const member of members) await untilProblem(member, 'login_refused', /cannot query it/);
     expect([await statusOf(alpha(), '/primary'), await statusOf(beta(), '/replica')]).toEqual([200, 200]);
     await restartAgent(alpha(), '/primary');
     await restartAgent(beta(), '/replica');
