@@ -1,10 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { describeError } from '../../base/errors.ts';
+import { formatAddress } from '../../config/address.ts';
 import { connect, type Connection } from '../../postgres/connection/client.ts';
 import { conninfoOf, settingsOf } from '../../postgres/connection/conninfo.ts';
 import type { Target } from '../../postgres/connection/libpq.ts';
 import { consumerTimeouts } from '../../postgres/connection/liveness.ts';
 import type { Address } from '../../postgres/settings.ts';
 import type { Statement } from '../../postgres/connection/statement.ts';
+import { begin } from '../../postgres/sql/alter-replication-slot.ts';
 import { serverVersion } from '../../postgres/sql/server-version.ts';
 import * as sql from '../../postgres/sql/subscriptions.ts';
 import { keepStatementsSecret } from '../../postgres/sql/upstream-conninfo.ts';
@@ -50,38 +53,99 @@ export async function subscriptionsAt(
 }
 
 /**
- * Makes a subscription read from the one of these servers that is the primary. Resolves to whether it receives changes
- * again; true for a disabled one. Throws ServerError.
+ * Makes a subscription read from the one of these servers that is the primary. Resolves once it receives changes again, or at
+ * once if it is disabled. One that was receiving is never left with a connection that fails. Throws Error.
  */
 export async function redirect(
   there: SubscriptionThere,
   servers: readonly Omit<Address, 'database'>[],
   signal: AbortSignal,
-): Promise<boolean> {
-  const { name, server, enabled, receiver } = there.subscription;
+): Promise<void> {
+  for (const server of servers) await checkCertificate(there, server, signal);
+  const major = Math.floor((await inDatabase(there, (open) => open.run(serverVersion(), signal), signal)) / 10_000);
+  const missing = Object.entries(consumerTimeouts(major)).filter(([option]) => !there.connection.has(option));
+  const wanted = { ...redirection(servers), ...Object.fromEntries(missing) };
+  const { enabled, receiver } = await change(there, wanted, signal);
+  if (!enabled || (await receivesAgain(there, receiver, signal).catch(() => false))) return;
+  if (receiver === null) throw new Error("it was redirected, but receives nothing yet; see the subscriber's log");
+  const former = Object.fromEntries(Object.keys(wanted).map((name) => [name, there.connection.get(name) ?? null]));
+  // The command may have been interrupted.
+  await change(there, former, new AbortController().signal);
+  throw new Error(
+    "it received nothing after the change, so its former connection was restored; see the subscriber's log",
+  );
+}
+
+/** libpq gives up at the first certificate that lacks the host's name. A standby's would otherwise be noticed only in a failover. */
+async function checkCertificate(
+  there: SubscriptionThere,
+  server: Omit<Address, 'database'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { connection } = there;
+  if (connection.get('sslmode') !== 'verify-full' && connection.get('sslrootcert') !== 'system') return;
+  if (connection.get('host')?.split(',').includes(server.host) === true) return;
+  const conninfo = withSettings(connection, { ...redirection([server]), target_session_attrs: null });
+  const attempt = async (open: Connection): Promise<void> => {
+    for (const statement of [keepStatementsSecret(), begin(), sql.trySubscription(conninfo)])
+      await open.run(statement, signal);
+  };
+  await inDatabase(there, attempt, signal).catch((cause: unknown) => {
+    throw new Error(
+      `nothing was changed, because the certificate of ${formatAddress(server)} could not be verified: ` +
+        `${describeError(cause).replaceAll(/\s+/g, ' ')}; every member must be running, with a connect_address that its certificate names`,
+      { cause },
+    );
+  });
+}
+
+/** Resolves to the subscription just before the change. */
+function change(
+  there: SubscriptionThere,
+  wanted: Readonly<Record<string, string | null>>,
+  signal: AbortSignal,
+): Promise<sql.Subscription> {
+  const { name } = there.subscription;
   return inDatabase(
     there,
     async (open) => {
-      const major = Math.floor((await open.run(serverVersion(), signal)) / 10_000);
-      const missing = Object.entries(consumerTimeouts(major)).filter(([option]) => !there.connection.has(option));
-      const wanted = { ...redirection(servers), ...Object.fromEntries(missing) };
+      const before = (await subscriptionNow(open, name, signal)) ?? there.subscription;
+      const { server } = before;
       const statement =
         server === null
           ? sql.setSubscriptionConnection(name, withSettings(there.connection, wanted))
           : sql.setServerOptions(server, wanted);
       await open.run(keepStatementsSecret(), signal);
       await open.run(statement, signal);
-      for (let waitedMs = 0; enabled && waitedMs < receivesWithinMs; waitedMs += pollMs) {
-        const now =
-          (await open.run(sql.subscriptionsHere(), signal)).find((one) => one.name === name)?.receiver ?? null;
+      return before;
+    },
+    signal,
+  );
+}
+
+function receivesAgain(there: SubscriptionThere, receiver: number | null, signal: AbortSignal): Promise<boolean> {
+  const { name } = there.subscription;
+  return inDatabase(
+    there,
+    async (open) => {
+      for (let waitedMs = 0; waitedMs < receivesWithinMs; waitedMs += pollMs) {
+        const now = (await subscriptionNow(open, name, signal))?.receiver ?? null;
         // The former worker continues for a moment.
         if (now !== null && now !== receiver) return true;
         await delay(pollMs, undefined, { signal });
       }
-      return !enabled;
+      return false;
     },
     signal,
   );
+}
+
+async function subscriptionNow(
+  open: Connection,
+  name: string,
+  signal: AbortSignal,
+): Promise<sql.Subscription | undefined> {
+  return (await open.run(sql.subscriptionsHere(), signal)).find((one) => one.name === name);
 }
 
 async function inDatabase<T>(

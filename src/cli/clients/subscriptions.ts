@@ -125,8 +125,7 @@ async function mend(
       // A server keeps the name that the subscription has for it: its certificate may be for that one.
       const known = serversIn(one.there.connection);
       const named = servers.map((server) => known.find((it) => isSame(it, server)) ?? server);
-      const reads = await redirect(one.there, named, terminal.stop);
-      if (!reads) throw new Error("it was redirected, but receives nothing yet; see the subscriber's log");
+      await redirect(one.there, named, terminal.stop);
       // With `--json`, standard output contains only JSON.
       (json ? terminal.err : terminal.out)(`Success: ${nameOf(one)} reads from the primary`);
     } catch (error) {

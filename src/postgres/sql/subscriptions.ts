@@ -42,7 +42,10 @@ SELECT pg_catalog.pg_is_in_recovery() AS standby, (
   };
 }
 
-/** Needs a superuser: connection strings hold passwords (42501 for others). `subserver` is a column from 19 on, `leader_pid` from 16. */
+/**
+ * Needs a superuser: connection strings hold passwords (42501 for others). `subserver` is a column from 19 on, `leader_pid` from 16.
+ * A worker sets its message times at its start, so only `received_lsn` shows that it has connected.
+ */
 export function subscriptionsHere(): Statement<readonly Subscription[]> {
   return {
     verb: 'read subscriptions',
@@ -52,7 +55,7 @@ SELECT s.subname AS name, s.subenabled AS enabled, s.subslotname AS slot, s.subc
     SELECT coalesce(pg_catalog.json_object_agg(option_name, option_value), '{}')
     FROM pg_catalog.pg_options_to_table(f.srvoptions))) END AS server,
   (SELECT w.pid FROM pg_catalog.pg_stat_subscription AS w
-    WHERE w.subid = s.oid AND w.relid IS NULL AND w.last_msg_receipt_time IS NOT NULL
+    WHERE w.subid = s.oid AND w.relid IS NULL AND w.received_lsn IS NOT NULL
       AND pg_catalog.to_jsonb(w) ->> 'leader_pid' IS NULL) AS receiver
 FROM pg_catalog.pg_subscription AS s
   JOIN pg_catalog.pg_database AS d ON d.oid = s.subdbid AND d.datname = pg_catalog.current_database()
@@ -68,6 +71,18 @@ export function setSubscriptionConnection(name: string, conninfo: string): State
   return {
     verb: `change the connection of subscription ${name}`,
     text: `ALTER SUBSCRIPTION ${identifier(name)} CONNECTION ${literal(conninfo)}`,
+    values: [],
+    read: nothing,
+  };
+}
+
+/** Makes the server connect as a subscription would. Only for a transaction that is never committed, with secret statements. */
+export function trySubscription(conninfo: string): Statement<null> {
+  return {
+    verb: 'test a connection',
+    text: `
+CREATE SUBSCRIPTION slotkeeper_connection_test CONNECTION ${literal(conninfo)} PUBLICATION slotkeeper_connection_test
+WITH (create_slot = false, enabled = false, copy_data = false, slot_name = NONE)`,
     values: [],
     read: nothing,
   };

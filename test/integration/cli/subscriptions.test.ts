@@ -1,12 +1,17 @@
+import { chmod } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-code.ts';
 import { subscriptions, type SubscriptionsOptions } from '../../../src/cli/clients/subscriptions.ts';
 import type { Terminal } from '../../../src/cli/terminal/terminal.ts';
 import { encodeMember } from '../../../src/consul/codec/member.ts';
+import { settingsOf } from '../../../src/postgres/connection/conninfo.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { freePort } from '../../sandbox/ports.ts';
-import { startPrimary, type PostgresServer } from '../../sandbox/postgres-server.ts';
+import { startPrimary, startStandby, type PostgresServer } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
+import { writeOwned } from '../../sandbox/base-backup.ts';
+import { makeAuthority } from '../../support/certificates.ts';
 import { eventually } from '../../support/eventually.ts';
 import { postgresMajors } from '../../support/majors.ts';
 import { consulForTest, type ConsulForTest } from '../../support/servers.ts';
@@ -32,13 +37,8 @@ describe.each(postgresMajors())('slotkeeper subscriptions, PostgreSQL %i', (majo
     publisher = await startPrimary(sandbox, { name: 'publisher', postgres });
     subscriber = await startPrimary(sandbox, { name: 'subscriber', postgres, auth: 'scram-sha-256' });
     gone = await freePort();
-    const store = async (path: string, value: string): Promise<void> => {
-      const url = `http://${place.address.host}:${place.address.port}/v1/kv/${place.prefix}/${scope}/${path}`;
-      expect((await fetch(url, { method: 'PUT', body: value })).ok).toBe(true);
-    };
-    const at = (port: number) => ({ connUrl: `postgres://127.0.0.1:${port}/postgres` });
-    await store('members/alpha', encodeMember({ ...aMember('alpha'), ...at(gone) }));
-    await store('members/beta', encodeMember({ ...aMember('beta'), ...at(publisher.port) }));
+    await storeMember('alpha', gone);
+    await storeMember('beta', publisher.port);
     await store('leader', 'beta');
     await publisher.query('create table orders (id int primary key); create publication orders for table orders');
     await subscriber.query('create database "Shop"');
@@ -46,12 +46,26 @@ describe.each(postgresMajors())('slotkeeper subscriptions, PostgreSQL %i', (majo
   });
   afterAll(() => sandbox.close());
 
-  async function command(more: Partial<SubscriptionsOptions>): Promise<{ code: number; said: string }> {
+  const urlOf = (path: string): string =>
+    `http://${place.address.host}:${place.address.port}/v1/kv/${place.prefix}/${scope}/${path}`;
+
+  async function store(path: string, value: string): Promise<void> {
+    expect((await fetch(urlOf(path), { method: 'PUT', body: value })).ok).toBe(true);
+  }
+
+  function storeMember(name: string, port: number): Promise<void> {
+    return store(
+      `members/${name}`,
+      encodeMember({ ...aMember(name), connUrl: `postgres://127.0.0.1:${port}/postgres` }),
+    );
+  }
+
+  async function command(more: Partial<SubscriptionsOptions>, stop = never): Promise<{ code: number; said: string }> {
     const said: string[] = [];
     const say = (line: string): void => void said.push(line);
     const env = { PGPASSWORD: subscriber.password, PGUSER: 'postgres' };
     const terminal: Terminal = {
-      ...{ out: say, err: say, columns: null, colour: false, env, onHangup: () => undefined, stop: never },
+      ...{ out: say, err: say, columns: null, colour: false, env, onHangup: () => undefined, stop },
       ...{ confirm: null, readInput: () => Promise.resolve('') },
     };
     const consul = `${place.address.host}:${place.address.port}`;
@@ -125,5 +139,95 @@ describe.each(postgresMajors())('slotkeeper subscriptions, PostgreSQL %i', (majo
     const { code, said } = await command({ subscribers: [`host=127.0.0.1 port=${gone}`] });
     expect(said).toContain(`connect to 127.0.0.1:${gone}/postgres`);
     expect(code).toBe(exitCodes.failure);
+  });
+
+  describe('with sslmode=verify-full, and certificates that name no address', () => {
+    const redirect = { redirect: true, force: true };
+    let standby: PostgresServer;
+    let before = '';
+    const conninfo = async (): Promise<string | undefined> => {
+      const text = "select subconninfo from pg_subscription where subname = 'tls'";
+      return (await subscriber.query<{ subconninfo: string }>(text))[0]?.subconninfo;
+    };
+    const removeMember = async (name: string): Promise<void> => {
+      expect((await fetch(urlOf(`members/${name}`), { method: 'DELETE' })).ok).toBe(true);
+    };
+    const untilReceiving = (): Promise<unknown> =>
+      eventually(async () => (await command({ json: true })).said.includes('"receives": true'), { what: 'a message' });
+
+    beforeAll(async () => {
+      const authority = makeAuthority(sandbox.folder, 'test');
+      const { cert, key } = authority.issue('localhost', { alternatives: 'DNS:localhost' });
+      const rootCert = join(subscriber.dataDir, 'root.crt');
+      await writeOwned(rootCert, authority.cert);
+      await writeOwned(join(publisher.dataDir, 'server.crt'), cert);
+      await writeOwned(join(publisher.dataDir, 'server.key'), key);
+      await chmod(join(publisher.dataDir, 'server.key'), 0o600);
+      await publisher.alterSystem({ ssl: 'on' });
+      await subscriber.alterSystem({ wal_retrieve_retry_interval: '100ms' });
+      standby = await startStandby(sandbox, {
+        name: 'standby',
+        postgres: await findPostgres(major),
+        upstream: publisher,
+      });
+      await standby.alterSystem({ ssl: 'on' });
+      before = `host=localhost port=${publisher.port} user=postgres dbname=postgres sslmode=verify-full sslrootcert=${rootCert}`;
+      await subscriber.query('drop subscription if exists served', [], 'Shop');
+      await subscriber.query(
+        `create subscription tls connection '${before}' publication orders with (copy_data = false)`,
+        [],
+        'Shop',
+      );
+      await untilReceiving();
+    });
+
+    it('changes nothing if a member is down, so that its certificate is unknown', async () => {
+      const { code, said } = await command(redirect);
+      expect(said).toMatch(new RegExp(`Failed: tls .*nothing was changed.*127.0.0.1:${gone}`));
+      expect(code).toBe(exitCodes.failure);
+      expect(await conninfo()).toBe(before);
+    });
+
+    it("changes nothing if a standby's certificate lacks its host", async () => {
+      await storeMember('alpha', standby.port);
+      const { code, said } = await command(redirect);
+      await removeMember('alpha');
+      expect(said).toMatch(/Failed: tls .*nothing was changed.*does not match host name "127.0.0.1".*connect_address/);
+      expect(said).not.toContain('Success');
+      expect(code).toBe(exitCodes.failure);
+      expect(await conninfo()).toBe(before);
+    });
+
+    it('tests a disabled subscription and the address of --to as well', async () => {
+      await subscriber.query('alter subscription tls disable', [], 'Shop');
+      const { said } = await command({ ...redirect, to: `127.0.0.1:${standby.port}` });
+      await subscriber.query('alter subscription tls enable', [], 'Shop');
+      expect(said).toMatch(/Failed: tls .*nothing was changed/);
+      expect(await conninfo()).toBe(before);
+    });
+
+    it('restores the connection of a working subscription that is not seen to receive with the new one', async () => {
+      // It accepts the login, but has no such slot.
+      await standby.promote();
+      await rowArrives(30);
+      const interruption = new AbortController();
+      const ended = command({ ...redirect, to: `localhost:${standby.port}` }, interruption.signal);
+      const failures = async (): Promise<number> =>
+        (await subscriber.logTail(200)).split('"tls" does not exist').length - 1;
+      await eventually(async () => (await failures()) >= 5, { what: 'several workers to fail' });
+      interruption.abort();
+      expect((await ended).said).toMatch(/Failed: tls .*former connection was restored/);
+      expect(settingsOf((await conninfo())!)).toEqual(settingsOf(before));
+      await rowArrives(3);
+    });
+
+    it('redirects to a host that the certificate names, and leaves no test subscription', async () => {
+      await untilReceiving();
+      const { code, said } = await command({ ...redirect, to: `LOCALHOST:${publisher.port}` });
+      expect(said).toContain('Success: tls');
+      expect(code).toBe(exitCodes.ok);
+      await rowArrives(4);
+      expect(await subscriber.query('select subname from pg_subscription')).toEqual([{ subname: 'tls' }]);
+    });
   });
 });
