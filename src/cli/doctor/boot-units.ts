@@ -1,4 +1,4 @@
-import { readdir } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { shell, typed } from '../../base/command.ts';
 import type { Finding } from './checkup.ts';
@@ -10,8 +10,8 @@ const wantedIn = ['etc/systemd/system', generated];
 const unitName = /^postgresql(?:@(?<major>[^-]+)-(?<cluster>.+)|[@-]?\d+)\.service$/;
 
 /**
- * The distribution's own units that start a PostgreSQL server at boot, before or without its agent. These are the units
- * of the cluster on `dataDir`, and those whose cluster is not known. `root`: where the system's files are.
+ * The units that start a PostgreSQL server at boot, before or without its agent. These are the units of the cluster on
+ * `dataDir`, and those of the distribution whose cluster is not known. `root`: where the system's files are.
  */
 export async function bootUnits(dataDir: string, root = '/'): Promise<readonly string[]> {
   const found = new Set<string>();
@@ -19,7 +19,10 @@ export async function bootUnits(dataDir: string, root = '/'): Promise<readonly s
     const wants = (await namesIn(join(root, folder))).filter((name) => name.endsWith('.wants'));
     for (const name of (await Promise.all(wants.map((each) => namesIn(join(root, folder, each))))).flat()) {
       const match = unitName.exec(name);
-      if (match === null) continue;
+      if (match === null) {
+        if (startsServerOn(dataDir, await unitText(name, root))) found.add(name);
+        continue;
+      }
       const { major, cluster = '' } = match.groups ?? {};
       const config = major === undefined ? null : join(root, debianClusters, major, cluster);
       // The generator runs again at the next boot, with `start.conf` as it is then.
@@ -49,6 +52,28 @@ export function bootUnitFinding(member: string, unit: string): Finding {
 async function mayBeOn(dataDir: string, cluster: string): Promise<boolean> {
   const said = await debianSetting(cluster, 'data_directory');
   return said === null || resolve(said) === resolve(dataDir);
+}
+
+/** Whether the unit runs a program of PostgreSQL, and names the data directory in its command or its environment. */
+function startsServerOn(dataDir: string, text: string): boolean {
+  const lines = text.replaceAll('\\\n', ' ').split('\n');
+  const words = lines
+    .filter((line) => /^\s*(ExecStart|Environment)\s*=/.test(line))
+    .flatMap((line) => line.split(/[\s="']+/));
+  const isServer = lines.some((line) => /^\s*ExecStart\s*=\s*(\S*\/)?(postgres|postmaster|pg_ctl)(\s|$)/.test(line));
+  return (
+    isServer && words.some((word) => /^(-D)?\//.test(word) && resolve(word.replace(/^-D/, '')) === resolve(dataDir))
+  );
+}
+
+/** The unit's file, wherever it is installed, with the administrator's additions. */
+async function unitText(name: string, root: string): Promise<string> {
+  const additions = join(root, 'etc/systemd/system', `${name}.d`);
+  const paths = [
+    ...['etc', 'usr/lib', 'lib'].map((folder) => join(root, folder, 'systemd/system', name)),
+    ...(await namesIn(additions)).map((file) => join(additions, file)),
+  ];
+  return (await Promise.all(paths.map((path) => readFile(path, 'utf8').catch(() => '')))).join('\n');
 }
 
 function namesIn(path: string): Promise<readonly string[]> {

@@ -10,12 +10,23 @@ export function unitIn(controlGroups: string): string | null {
   return /\/(postgresql[^/\n]*\.service)$/m.exec(controlGroups)?.[1] ?? null;
 }
 
-/** The distribution's systemd unit that the server on this data directory runs in; null = none, or the directory is private. */
+/** The systemd unit of a postmaster. A unit of another name must have it as its main process, unlike an agent's or Patroni's. */
+export async function unitOfServer(
+  pid: string,
+  controlGroups: string,
+  systemctl = 'systemctl',
+): Promise<string | null> {
+  const unit = /\/([^/\n]+\.service)$/m.exec(controlGroups)?.[1];
+  if (unit === undefined || unitIn(controlGroups) !== null) return unitIn(controlGroups);
+  return (await propertyOf(unit, 'MainPID', systemctl)) === pid ? unit : null;
+}
+
+/** The systemd unit of the server on this data directory; null = none, or the directory is private. */
 export async function unitOf(dataDir: string, proc = '/proc'): Promise<string | null> {
   const textOf = (...path: readonly string[]): Promise<string> => readFile(join(...path), 'utf8').catch(() => '');
   const [pid = ''] = (await textOf(dataDir, 'postmaster.pid')).split('\n', 1);
   const groups = pid === '' ? '' : await textOf(proc, pid, 'cgroup');
-  return unitIn(groups);
+  return unitOfServer(pid, groups);
 }
 
 const pollMs = 50;
@@ -39,11 +50,15 @@ export function untilUnitHasStarted(unit: string, clock: Clock, systemctl = 'sys
 async function whileUnitIs(states: readonly string[], unit: string, clock: Clock, systemctl: string): Promise<void> {
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   while (clock.monotonicMs() < deadlineMs) {
-    const state = await promisify(execFile)(systemctl, ['show', '--property=ActiveState', unit], { timeout: timeoutMs })
-      .then(({ stdout }) => stdout.trim())
-      // Without systemctl, systemd does not manage this server.
-      .catch(() => '');
-    if (!states.some((one) => state === `ActiveState=${one}`)) return;
+    if (!states.includes(await propertyOf(unit, 'ActiveState', systemctl))) return;
     await pause(clock, pollMs);
   }
+}
+
+/** Empty = unknown. Without systemctl, systemd does not manage this server. */
+function propertyOf(unit: string, name: string, systemctl: string): Promise<string> {
+  return promisify(execFile)(systemctl, ['show', `--property=${name}`, unit], { timeout: timeoutMs }).then(
+    ({ stdout }) => stdout.trim().replace(`${name}=`, ''),
+    () => '',
+  );
 }

@@ -1,7 +1,7 @@
 import { readFile, readlink, stat } from 'node:fs/promises';
 import { z } from 'zod';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
-import { unitIn } from './server-unit.ts';
+import { unitOfServer } from './server-unit.ts';
 
 const schema = z.object({
   environment: z.record(z.string(), z.string()),
@@ -11,7 +11,7 @@ const schema = z.object({
   oomScoreAdj: z.string(),
   /** The file that its standard error goes to, if the server's user can open it. */
   logFile: z.string().nullable(),
-  /** The distribution's systemd unit that it runs in. Absent if an older agent has written this. */
+  /** Its own systemd unit. Absent if an older agent has written this. */
   unit: z.string().nullable().default(null),
 });
 
@@ -47,7 +47,7 @@ export async function startEnvironmentOf(pid: number): Promise<StartEnvironment 
       limits: limitsIn(limits).filter((limit) => !own.includes(limit)),
       oomScoreAdj: oomScoreAdj.trim(),
       logFile: await logFileOf(pid),
-      unit: unitIn(controlGroups),
+      unit: await unitOfServer(String(pid), controlGroups),
     };
   } catch {
     return null;

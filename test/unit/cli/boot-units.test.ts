@@ -46,3 +46,14 @@ test('start.conf decides about a generated unit before the generator has run aga
   expect(await bootUnits(dataDir, root)).toEqual(['postgresql@15-main.service']);
   expect(bootUnitFinding('alpha', 'postgresql@15-main.service').fix).toContain('systemctl disable');
 });
+
+test.each([
+  ['ExecStart=/opt/pg/bin/postgres -D /data/pg/', true],
+  ['Environment="PGDATA=/data/pg"\nExecStart=/opt/pg/bin/pg_ctl start', true],
+  ['ExecStart=/opt/pg/bin/postgres -D /data/pg2', false],
+  ['Environment=PGDATA=/data/pg\nExecStart=/usr/bin/slotkeeper agent', false],
+])('a unit of any name with %j: %s', async (text, isFound) => {
+  await put('etc/systemd/system/multi-user.target.wants/ledger.service');
+  await put('etc/systemd/system/ledger.service', `[Service]\n${text}\n`);
+  expect(await bootUnits('/data/pg', root)).toEqual(isFound ? ['ledger.service'] : []);
+});

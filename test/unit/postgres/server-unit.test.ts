@@ -2,7 +2,12 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { unitIn, untilUnitHasEnded, untilUnitHasStarted } from '../../../src/postgres/control/server-unit.ts';
+import {
+  unitIn,
+  unitOfServer,
+  untilUnitHasEnded,
+  untilUnitHasStarted,
+} from '../../../src/postgres/control/server-unit.ts';
 import { systemClock } from '../../support/system-clock.ts';
 
 let folder = '';
@@ -43,3 +48,10 @@ test.each([
   ['0::/system.slice/slotkeeper.service\n', null],
   ['', null],
 ])('%j is in %s', (groups, unit) => expect(unitIn(groups)).toBe(unit));
+
+test('a unit of another name counts only if the postmaster is its main process', async () => {
+  const systemctl = join(folder, 'main-pid');
+  await writeFile(systemctl, '#!/bin/sh\necho MainPID=42\n', { mode: 0o755 });
+  expect(await unitOfServer('42', '0::/system.slice/ledger.service\n', systemctl)).toBe('ledger.service');
+  expect(await unitOfServer('43', '0::/system.slice/patroni.service\n', systemctl)).toBeNull();
+});
