@@ -210,7 +210,9 @@ async function loginElsewhere(
 ): Promise<Login> {
   const { username, password } = server;
   const isNeeded = ha === 'manage' || majorOf(server.says.versionNum) < firstWithTemplates;
-  if (!isNeeded) return { password, passfile: null, isMissing: false };
+  const known = knownPassword(terminal);
+  // Even then, a slot that cannot be copied from a template needs a login on the primary.
+  if (!isNeeded && known === null) return { password, passfile: null, isMissing: false };
   const tryWith = (word: string | null): Promise<LoginResult> =>
     logsIn(address, { username, password: word }, terminal.stop);
   const kept = (word: string | null, result: LoginResult): Login => ({
@@ -224,9 +226,9 @@ async function loginElsewhere(
   if (first === 'accepted') return present;
   const passfile = await passfileOf(server, address);
   if (passfile !== null) return { ...present, passfile, isMissing: false };
-  const known = knownPassword(terminal);
   const second = known === null ? 'wrong' : await tryWith(known);
   if (second !== 'wrong') return kept(known, second);
+  if (!isNeeded) return { ...present, isMissing: false };
   if (ask === undefined || first === 'unreachable') return present;
   terminal.out(`The agent also connects to the other members, which require the password of ${username}.`);
   terminal.out(
@@ -251,4 +253,4 @@ const noPassword =
 const untestedPassword =
   'the password was saved but could not be tested, because the server admits no login from this host over the network; run slotkeeper doctor on another member';
 const noRule = (unit: string): string =>
-  `the agent may not restart ${unit}, so systemd would lose track of the server when a slot needs a restart; install polkitd and rerun this command with --force`;
+  `the agent may not restart ${unit}, so systemd would lose track of the server when a slot needs a restart; ${unit.startsWith('postgresql') ? 'install polkitd' : 'allow that in a polkit rule'} and rerun this command with --force`;
