@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { readFile, realpath, stat } from 'node:fs/promises';
-import { join, resolve, dirname } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { stamped } from '../domain/stored-format.ts';
 import { storedFiles } from '../domain/stored-files.ts';
@@ -59,9 +59,12 @@ export async function dismissHolder(dataDir: string, member: string, stop: Abort
 export async function otherHolder(dataDir: string): Promise<Holder | null> {
   const root = await rootOf(dataDir);
   const self = processWith(process.pid);
-  for (const path of [...(await existingSidePaths(root, storedFiles.holder, null)), innerPath(root)]) {
+  // An agent that started before the directory existed may have used the unresolved path.
+  const beside = [...new Set([root, resolve(dataDir)])].map((one) => existingSidePaths(one, storedFiles.holder, null));
+  for (const path of [...(await Promise.all(beside)).flat(), innerPath(root)]) {
     const holder = await readHolder(path);
-    if (holder === null || holder.root !== root || holder.bootId !== bootId()) continue;
+    if (holder?.bootId !== bootId() || typeof holder.root !== 'string' || (await rootOf(holder.root)) !== root)
+      continue;
     if (!isSame(holder.agent, self) && isAlive(holder.agent)) return holder;
   }
   return null;
@@ -115,9 +118,12 @@ function innerPath(root: string): string {
   return join(root, storedFiles.innerHolder.name);
 }
 
-/** The real path, because the second agent may use a symbolic link. */
+/** The real path, because the second agent may use a symbolic link. The directory need not exist yet. */
 async function rootOf(dataDir: string): Promise<string> {
-  return realpath(dataDir).catch(() => resolve(dataDir));
+  const path = resolve(dataDir);
+  return realpath(dataDir).catch(async () =>
+    dirname(path) === path ? path : join(await rootOf(dirname(path)), basename(path)),
+  );
 }
 
 async function readHolder(path: string): Promise<Holder | null> {

@@ -17,11 +17,11 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
 /** What another process has written there; resolves to how to end it. */
-async function heldByAnother(path = `${dataDir}.slotkeeper-agent`): Promise<() => Promise<void>> {
+async function heldByAnother(path = `${dataDir}.slotkeeper-agent`, root = dataDir): Promise<() => Promise<void>> {
   const other = spawn('sleep', ['60']);
   await new Promise((resolve) => other.once('spawn', resolve));
   const agent = processWith(other.pid!);
-  await writeFile(path, JSON.stringify({ bootId: bootId(), root: dataDir, member: 'alpha', agent }));
+  await writeFile(path, JSON.stringify({ bootId: bootId(), root, member: 'alpha', agent }));
   return () =>
     new Promise((resolve) => {
       other.once('exit', () => resolve());
@@ -43,6 +43,22 @@ test('a second agent is refused while the first one lives, by whatever path it c
   await holdData(link, 'beta');
   await refuseSharedData(dataDir);
   expect(JSON.parse(await readFile(`${dataDir}.slotkeeper-agent`, 'utf8'))).toMatchObject({ member: 'beta' });
+});
+
+test('an agent is found under the unresolved path that it recorded before the data directory existed', async () => {
+  await symlink(dataDir, join(folder, 'link'));
+  const [configured, real] = [join(folder, 'link', 'main'), join(dataDir, 'main')];
+  onTestFinished(await heldByAnother(`${configured}.slotkeeper-agent`, configured));
+  for (const path of [configured, real]) await expect(refuseSharedData(path)).rejects.toThrow(SharedDataError);
+  await mkdir(real);
+  for (const path of [configured, real]) await expect(refuseSharedData(path)).rejects.toThrow(SharedDataError);
+});
+
+test('an agent is found beside a link whose target was created after its start', async () => {
+  const link = join(folder, 'link');
+  await symlink(dataDir, link);
+  onTestFinished(await heldByAnother(`${link}.slotkeeper-agent`, link));
+  await expect(refuseSharedData(link)).rejects.toThrow(SharedDataError);
 });
 
 test('a successor dismisses only the agent of its own member', async () => {
