@@ -177,7 +177,7 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   const equals = rivals.slice(1).filter(({ bid }) => bid.position === everything);
   const orElse = isOpen ? equals.map(({ name }) => name) : [];
   const isAwaited = first.bid.unreadySlots > 0 && configIn(keys)?.lead.promotionGuard === 'prefer';
-  const promotion = isManaged ? null : manualPromotionIn(keys);
+  const promotion = isManaged ? null : manualPromotionIn(keys, first.name);
   const former = keys.status?.value?.extras;
   const hadNoSlots = promotion !== null && former?.logical.size === 0 && former.unprotected.size === 0;
   const isRemembered = hadNoSlots || (leader === null && keys.members.get(first.name)?.value?.lastSlots !== undefined);
@@ -293,7 +293,8 @@ function receivedBy(keys: ClusterKeys, name: string, member: Member): Lsn {
 }
 
 function rivalOf(keys: ClusterKeys, name: string, member: Member): Rival {
-  const known = member.receiveLsn ?? member.xlogLocation ?? 0n;
+  // After a restart, a standby receives again from the start of a WAL file.
+  const known = maxLsn(member.receiveLsn ?? 0n, member.xlogLocation ?? 0n);
   const replay = (member.extras?.bid ?? member.extras?.candidacy)?.replay;
   const last = lastSlotsOf(keys, member);
   // A receiver keeps reporting a stream from a dead host, so an operator must choose by the positions.

@@ -77,7 +77,16 @@ function outlookGist(outlook: Outlook): readonly unknown[] {
   const { leader, successor, orElse, reason, slots, slotsUnknown, writing, promotion, unreadySlots } = outlook;
   const code = (of: Reason | null): string | null => (of === null ? null : codeOf(of));
   return [
-    [leader, successor, orElse, code(reason), code(slotsUnknown), writing, promotion?.stillStreaming, unreadySlots],
+    [
+      leader,
+      successor,
+      orElse,
+      code(reason),
+      code(slotsUnknown),
+      writing,
+      promotion && { ...promotion, lacks: promotion.lacks > 0n },
+      unreadySlots,
+    ],
     [outlook.takesOverMs, outlook.afterHostLossMs, outlook.replay, outlook.excluded],
     outlook.standbys.map(({ member, unfit }) => [member, code(unfit)]),
     // The sentence names a single slot, and counts several.

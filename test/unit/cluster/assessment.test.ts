@@ -261,6 +261,14 @@ describe('ha: observe with the primary dead', () => {
     );
   });
 
+  test('says what that standby lacks, and names a stopped one that may have more', () => {
+    const behind = leaderless.status!.value!.optime - 2_048n;
+    const beta = { ...published('beta'), receiveLsn: behind - 4_096n, xlogLocation: behind };
+    expect(say({ beta, gamma: { ...published('beta'), state: 'stopped' } })).toContain(
+      "Hint: beta lacks at least 2 kB of the primary's WAL; if possible, first start gamma, which may have more commits; unless",
+    );
+  });
+
   test('beside Patroni, advises only patronictl, and no start of an agent that runs', () => {
     const none = { index: 1, entries: [] };
     const { keys } = decodeKeys(scopeKeys('service', 'demo', 'beside_patroni'), none, decodeDynamicConfig);
