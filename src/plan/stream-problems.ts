@@ -1,5 +1,6 @@
 import { shell, typed } from '../base/command.ts';
 import { currentStatus } from '../cluster/members.ts';
+import { formatLsn, type Lsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../domain/server.ts';
@@ -20,6 +21,11 @@ export function streamProblems(view: View): readonly Problem[] {
   // Another manager needs one round of its loop to change the upstream.
   const graceMs = changeOverMs + (view.self.ha === 'manage' ? 0 : timesOf(view).loopWait * 1_000);
   if (view.nowMs - sinceMs < graceMs) return [];
+  const branch = passedBranch(view, look);
+  if (branch !== null) {
+    const what = `the data has diverged from the leader's, which left timeline ${look.timeline} at ${formatLsn(branch)}`;
+    return [{ code: 'diverged', severity: 'error', what, fix: `use pg_rewind, or ${remedies(view).copy}` }];
+  }
   const why = receivesNoWalBecause(view);
   if (why === null && !lacksWalOfIdleLeader(view, look, sinceMs + graceMs)) return [];
   const what =
@@ -38,9 +44,16 @@ function lacksWalOfIdleLeader(view: View, look: ServerLook, fromMs: number): boo
   return isAlive && !look.settings.restoresFromArchive && (furthestOf(look) ?? optime) < optime;
 }
 
-function streamFix(view: View, look: ServerLook): string {
+/** Where the cluster left this standby's timeline, if the standby has replayed beyond that. A managing agent repairs this itself. */
+function passedBranch({ self, consul }: View, look: ServerLook): Lsn | null {
+  if (self.ha === 'manage' || look.timelineMayBeStale === true) return null;
+  const branch = consul.keys?.history?.value?.find(({ timeline }) => timeline === look.timeline)?.lsn;
+  return branch !== undefined && (look.replayedLsn ?? 0n) > branch ? branch : null;
+}
+
+function remedies(view: View): { readonly login: string; readonly copy: string } {
   const { scope, name } = view.self;
-  const { login, copy } = {
+  return {
     manage: {
       login: 'correct postgresql.authentication.replication.password and run `slotkeeper reload`',
       copy: `run ${typed(shell`slotkeeper reinit ${scope} ${name}`)}`,
@@ -51,6 +64,10 @@ function streamFix(view: View, look: ServerLook): string {
     },
     observe: { login: 'correct primary_conninfo', copy: 'rebuild this standby from a new base backup' },
   }[modeOf(view) ?? 'observe'];
+}
+
+function streamFix(view: View, look: ServerLook): string {
+  const { login, copy } = remedies(view);
   const ofLogin = `if the login fails, ${login}`;
   // A new copy would discard the past state that such a standby exists to keep.
   return look.settings.delaysReplay === true

@@ -42,8 +42,8 @@ export const clusterProblems = {
   },
   diverged: {
     means:
-      "This member's data has diverged from the leader's, and the configuration allows neither a rewind nor a new clone.",
-    toDo: 'If you need none of the data that only this member has, run `slotkeeper reinit <member>`. To rewind automatically next time, set `use_pg_rewind`.',
+      "This member's data has diverged from the leader's. With `ha: manage`, the configuration allows neither a rewind nor a new clone.",
+    toDo: 'If you need none of the data that only this member has, rewind or rebuild it. With `ha: manage`, run `slotkeeper reinit <member>`, and set `use_pg_rewind` to rewind automatically next time.',
     over: '`slotkeeper list` shows the member as streaming.',
   },
   remote_primary: {

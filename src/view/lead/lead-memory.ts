@@ -422,7 +422,8 @@ function isStreamDue({ self, local }: View): boolean {
   const look = freshLook(local);
   // Below PostgreSQL 12, SQL does not show whether a standby restores from an archive.
   if (look === null || majorOf(look.versionNum) < 12) return false;
-  return !self.tags.nostream && !look.settings.restoresFromArchive && look.replaysOwnWal !== true;
+  const isVisible = look.privileges.monitor;
+  return isVisible && !self.tags.nostream && !look.settings.restoresFromArchive && look.replaysOwnWal !== true;
 }
 
 function streamlessAfter(view: View): LeadMemory['streamless'] {

@@ -225,8 +225,19 @@ describe('a standby without a stream, where others manage the server', () => {
     ['restores from an archive', { settings: { ...aStandbyLook().settings, restoresFromArchive: true } }],
     ['may restore from an archive', { versionNum: 110_022 }],
     ['still replays its own WAL', { replaysOwnWal: true }],
+    ['hides its stream from the agent', { privileges: { ...aStandbyLook().privileges, monitor: false } }],
   ])('is not reported if it %s', (_case, over) => {
     expect(fixOf(starved(90_000, over), 'no_stream')).toBeUndefined();
+  });
+
+  test('is reported as diverged if it has replayed beyond the end of its timeline', () => {
+    const fixAt = (lsn: bigint) => {
+      const view = starved(25_000);
+      const history = aKey([{ timeline: aStandbyLook().timeline, lsn, reason: '', timestamp: null, newLeader: null }]);
+      return fixOf({ ...view, consul: { ...view.consul, keys: { ...view.consul.keys!, history } } }, 'diverged');
+    };
+    expect(fixAt(0x900n)).toMatch(/^use pg_rewind, or rebuild/);
+    expect(fixAt(0x1000n)).toBeUndefined();
   });
 
   test('is not reported for the time of a failover', () => {
