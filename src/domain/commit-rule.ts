@@ -36,9 +36,16 @@ export function implies(rule: CommitRule, promise: CommitRule): boolean {
   return restrictedTo(rule, promise.names).count >= promise.count;
 }
 
+const countedList = /^\s*(?:(?:any|first)\s+)?(\d+)\s*\((.*)\)\s*$/is;
+
+/** How many confirmations a `synchronous_standby_names` that is not empty waits for, even if it lists fewer names. */
+export function requiredCount(setting: string): number {
+  return Number(countedList.exec(setting)?.[1] ?? 1);
+}
+
 /** Parses a valid `synchronous_standby_names`. `FIRST n` guarantees no more than `ANY n`, and `*` guarantees nothing. */
 export function parseCommitRule(setting: string): CommitRule {
-  const [, count = '1', list = setting] = /^\s*(?:(?:any|first)\s+)?(\d+)\s*\((.*)\)\s*$/is.exec(setting) ?? [];
+  const [, count = '1', list = setting] = countedList.exec(setting) ?? [];
   const names = [...list.matchAll(/"((?:[^"]|"")*)"|[^\s,]+/g)].map(
     ([bare, quoted]) => quoted?.replaceAll('""', '"') ?? bare,
   );

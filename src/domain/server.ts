@@ -72,6 +72,8 @@ export interface ServerSettings {
   readonly upstreamDatabase: string | null;
   /** Whether `primary_conninfo` contains a password; false = no, or the agent's role may not see it. */
   readonly conninfoHasPassword: boolean;
+  /** `sslmode` in `primary_conninfo`, if it has one. */
+  readonly conninfoSslMode?: string;
   /** PostgreSQL 17+; null below. */
   readonly syncReplicationSlots: boolean | null;
   /** `synchronized_standby_slots`, PostgreSQL 17+; null below. Names, in the order in which they stand there. */

@@ -1,18 +1,19 @@
 import { syncSays } from '../cluster/sync.ts';
+import { parseCommitRule, requiredCount } from '../domain/commit-rule.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
 import { isOverruled } from '../view/lead/lead-memory.ts';
-import { configOf, isUnconfirmed } from '../view/select.ts';
+import { configOf, findSlot, isUnconfirmed } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import { resetParameter, restartCommand, setParameter } from './advice.ts';
 import { clusterPostgresOf } from './lead/cluster-postgres.ts';
 
 /**
- * Settings that may lose acknowledged commits or damage the data. Only with `ha: manage`; otherwise another manager is
- * responsible for them.
+ * Commits that cannot be confirmed, and settings that may lose acknowledged commits or damage the data. The latter only with
+ * `ha: manage`; otherwise another manager is responsible for them.
  */
 export function durabilityProblems(view: View, look: ServerLook): readonly Problem[] {
-  if (view.self.ha !== 'manage') return [];
+  if (view.self.ha !== 'manage') return unconfirmedProblems(look);
   const { settings } = look;
   const problems: Problem[] = [];
   const config = configOf(view);
@@ -31,7 +32,32 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
   if (!settings.fsync) switchedOff('fsync', 'an operating system crash may silently corrupt the data');
   if (!settings.fullPageWrites)
     switchedOff('full_page_writes', 'an operating system crash may leave partially written pages');
-  return [...problems, ...managedProblems(view, look)];
+  const isOwnList =
+    config?.lead.synchronousMode !== false || view.memory.lead.configured.plan?.synchronousStandbyNames != null;
+  return [...problems, ...managedProblems(view, look), ...(isOwnList ? [] : unconfirmedProblems(look))];
+}
+
+/** Too few standbys satisfy a `synchronous_standby_names` that an operator or Patroni has set. */
+function unconfirmedProblems(look: ServerLook): readonly Problem[] {
+  const { synchronousStandbyNames: setting, synchronousCommit } = look.settings;
+  if (look.role !== 'primary' || setting.trim() === '' || !look.privileges.monitor) return [];
+  const count = requiredCount(setting);
+  const confirming = look.replication.filter(({ syncState }) => syncState === 'sync' || syncState === 'quorum');
+  // `*` also matches a logical consumer, whose confirmation does not survive a failover.
+  const isAny = parseCommitRule(setting).names.length === 0;
+  const standbys = confirming.filter(({ slotName }) => !isAny || findSlot(look, slotName ?? '')?.type !== 'logical');
+  if (standbys.length >= count) return [];
+  const which =
+    synchronousCommit === 'off' || synchronousCommit === 'local' ? 'every synchronous commit' : 'every commit';
+  const consequence = confirming.length < count ? `${which} waits` : 'a logical consumer confirms commits instead';
+  return [
+    {
+      code: 'no_synchronous_standby',
+      severity: 'warning',
+      what: `synchronous_standby_names is '${setting}', and ${standbys.length} of ${count} standbys confirm: ${consequence}`,
+      fix: 'start a standby or repair its replication, and check that the setting lists its application_name',
+    },
+  ];
 }
 
 function managedProblems(view: View, look: ServerLook): readonly Problem[] {

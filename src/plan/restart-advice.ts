@@ -64,12 +64,19 @@ function whoRestarts({ restartTurn, members }: ClusterKeys, name: string): strin
 function commitsWait(keys: ClusterKeys, name: string): readonly string[] {
   const lead = configIn(keys)?.lead;
   const standbys = standbysUnder(keys, syncLeaderIn(keys));
-  if (lead?.synchronousMode === false || !standbys.includes(name)) return [];
+  if (lead?.synchronousMode === false || !standbys.includes(name))
+    return isListedByHand(keys, name) ? ['commits may wait until it is back'] : [];
   if (synchronyIn(keys).kind === 'quorum') return [];
   if (lead === undefined) return ['commits may wait until it is back'];
   return [
     lead.synchronousModeStrict && standbys.length === 1 ? 'commits block meanwhile' : 'commits wait for a moment',
   ];
+}
+
+function isListedByHand(keys: ClusterKeys, name: string): boolean {
+  const roles = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.commitRoles;
+  const role = roles?.get(keys.members.get(name)?.value?.extras?.primarySlotName ?? name) ?? roles?.get(name);
+  return role === 'sync' || role === 'quorum';
 }
 
 function failoverCosts(keys: ClusterKeys, name: string): readonly string[] {

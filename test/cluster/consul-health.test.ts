@@ -113,6 +113,8 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     };
     await untilTags('beta, gamma', { sync: ['test/beta'], async: ['test/gamma'] });
     await untilTags('any 1 (beta, gamma)', { quorum: ['test/beta', 'test/gamma'] });
+    await untilTags('nobody', { async: ['test/beta', 'test/gamma'] });
+    await untilChecks(all, 'warning', /alpha: no_synchronous_standby/);
     await untilTags('', { async: ['test/beta', 'test/gamma'] });
   });
 

@@ -31,6 +31,7 @@ import type { Terminal } from '../terminal/terminal.ts';
 import { subscriptionFindings } from './subscription-checkup.ts';
 import { takeoverLines } from './takeover/difference.ts';
 import { previewTakeover } from './takeover/preview.ts';
+import { streamFindings } from './takeover/streams.ts';
 import { upkeepFindings } from './upkeep-checkup.ts';
 import { programVersion } from '../version.ts';
 
@@ -48,7 +49,8 @@ export async function doctor(
   const checked = await diagnoseFrom(turn, config, terminal.stop, (check) => void skipped.push(check));
   const { health } = assessmentOfView(turn.view);
   const takeover = await previewTakeover(options.configFile, config, terminal);
-  const findings = [...checked, ...(takeover?.findings ?? [])];
+  const streams = streamFindings(turn.view, config.postgresql.replicationCredentials ?? config.postgresql.credentials);
+  const findings = [...checked, ...streams, ...(takeover?.findings ?? [])];
   const { scope, name } = config;
   const explained = findings.filter(({ state, subject }) => state !== 'ok' && entryOf(subject) !== null);
   if (options.json) {

@@ -73,10 +73,10 @@ export const serverProblems = {
   },
   no_synchronous_standby: {
     means:
-      'Synchronous mode is on, and no standby is synchronous. The primary has the only copy of new commits, or commits wait (`synchronous_mode_strict`).',
+      'Synchronous mode is on or `synchronous_standby_names` is set, and too few standbys are synchronous. The primary has the only copy of new commits, or commits wait.',
     byItself: 'A standby becomes synchronous as soon as it has caught up.',
-    toDo: 'Start a standby, or repair its replication. One that is tagged `nosync` does not count.',
-    over: '`slotkeeper list` shows a synchronous standby.',
+    toDo: 'Start a standby, or repair its replication. One that is tagged `nosync` does not count. If you set `synchronous_standby_names` yourself, it must list the `application_name` of that standby.',
+    over: '`pg_stat_replication` on the primary shows enough synchronous standbys.',
   },
   standby_silent: {
     means:

@@ -8,7 +8,7 @@ import {
   type ServerSettings,
 } from '../../domain/server.ts';
 import type { LogicalSlot, PhysicalSlot, Slot } from '../../domain/slot.ts';
-import { databaseOf, hasPassword, upstreamOf } from '../connection/conninfo.ts';
+import { databaseOf, hasPassword, settingsOf as wordsOf, upstreamOf } from '../connection/conninfo.ts';
 import { parseReserve } from '../sql/wal-reserve.ts';
 import type { FilesAt } from './slot-files-on-disk.ts';
 import type { LookRow, SlotRow } from '../sql/look.ts';
@@ -74,6 +74,7 @@ export function restartPositions(row: LookRow): readonly Lsn[] {
 function settingsOf(row: LookRow['settings']): ServerSettings {
   const { primaryConninfo: conninfo, failoverSlotsExtension: extension, maxSlotWalKeepBytes: keepBytes } = row;
   const upstream = conninfo === null ? null : upstreamOf(conninfo);
+  const sslMode = wordsOf(conninfo ?? '')?.get('sslmode');
   const walReserve = parseReserve(row.walReserve ?? '');
   // PostgreSQL's word for "unlimited" is -1.
   const limitBytes = keepBytes === null || keepBytes.startsWith('-') ? null : BigInt(keepBytes);
@@ -92,6 +93,7 @@ function settingsOf(row: LookRow['settings']): ServerSettings {
     upstreamPort: upstream?.port ?? null,
     upstreamDatabase: conninfo === null ? null : databaseOf(conninfo),
     conninfoHasPassword: conninfo !== null && hasPassword(conninfo),
+    ...(sslMode === undefined ? {} : { conninfoSslMode: sslMode }),
     syncReplicationSlots: row.syncReplicationSlots,
     synchronizedStandbySlots: row.synchronizedStandbySlots === null ? null : namesIn(row.synchronizedStandbySlots),
     failoverSlotsExtension:

@@ -1,10 +1,12 @@
 import { describe, expect, test } from 'vitest';
+import { streamFindings } from '../../../src/cli/doctor/takeover/streams.ts';
 import type { ServerSettings } from '../../../src/domain/server.ts';
 import { plan } from '../../../src/plan/plan.ts';
+import { readSsl } from '../../../src/postgres/connection/ssl-options.ts';
 import type { View } from '../../../src/view/view.ts';
 import { leadConfig, managed, managedKeys, membersKey, withLead } from '../../support/lead.ts';
-import { withSettings } from '../../support/situations.ts';
-import { aKey, aPrimaryLook, nowMs } from '../../support/turns.ts';
+import { withLook, withSettings } from '../../support/situations.ts';
+import { aKey, aPrimaryLook, aStandbyLook, nowMs } from '../../support/turns.ts';
 
 const codesOf = (view: View): readonly string[] => plan(view).problems.map(({ code }) => code);
 const synchronous = leadConfig({ synchronousMode: true });
@@ -59,5 +61,56 @@ describe('settings with which acknowledged commits may be lost are problems, who
     expect(codesOf(view)).toContain('not_rewindable');
     const pendingRestart = new Map([['wal_log_hints', { from: 'off', to: 'on' }]]);
     expect(codesOf(withLead(view, { configured: { pendingRestart } }))).not.toContain('not_rewindable');
+  });
+});
+
+describe('a synchronous_standby_names that an operator has set', () => {
+  const stream = (applicationName: string, syncState: string, slotName: string | null = null) => ({
+    ...{ applicationName, syncState, slotName, state: 'streaming' },
+    ...{ clientAddress: null, sentLsn: null, replayLsn: null, sinceWallMs: 0 },
+  });
+  const lookWith = (synchronousStandbyNames: string, ...replication: ReturnType<typeof stream>[]) => ({
+    settings: { ...aPrimaryLook().settings, synchronousStandbyNames },
+    replication,
+  });
+
+  test.each([
+    [lookWith('old', stream('beta', 'async')), '0 of 1 standbys confirm: every commit waits'],
+    [lookWith('ANY 2 (beta)', stream('beta', 'quorum')), '1 of 2 standbys confirm: every commit waits'],
+    [
+      lookWith('*', stream('app', 'sync', 'orders')),
+      '0 of 1 standbys confirm: a logical consumer confirms commits instead',
+    ],
+    [lookWith('app', stream('app', 'sync', 'orders')), undefined],
+    [lookWith('ANY 1 (beta, gamma)', stream('beta', 'quorum')), undefined],
+    [lookWith(''), undefined],
+  ])('is reported in every mode if too few standbys satisfy it (%#)', (look, words) => {
+    for (const view of [withLook('alpha', look), managed('alpha', { config: leadConfig({}), look })]) {
+      const problem = plan(view).problems.find(({ code }) => code === 'no_synchronous_standby');
+      expect(problem?.what.split("', and ")[1]).toBe(words);
+    }
+  });
+
+  const sslOf = (mode: string) => ({ ssl: readSsl((name) => (name === 'sslmode' ? mode : null)) });
+
+  test("must list the members' names before a takeover", () => {
+    const fixes = (names: string) =>
+      streamFindings(managed('alpha', { look: lookWith(names, stream('old', 'sync')) }), sslOf('prefer')).map(
+        ({ fix }) => fix,
+      );
+    expect(fixes('old')).toEqual([expect.stringMatching(/^add beta to/)]);
+    expect(fixes('FIRST 1 (old, Beta)')).toEqual([]);
+    const standby = managed('beta', { look: lookWith('ANY 1 (old, older)') });
+    expect(streamFindings(standby, sslOf('prefer'))).toMatchObject([
+      { state: 'warning', fix: expect.stringMatching(/^add alpha/) as string },
+    ]);
+  });
+
+  test("a takeover must not weaken a standby's sslmode", () => {
+    const view = managed('beta', {
+      look: { settings: { ...aStandbyLook().settings, conninfoSslMode: 'verify-full' } },
+    });
+    expect(streamFindings(view, sslOf('require'))).toMatchObject([{ state: 'error' }]);
+    expect(streamFindings(view, sslOf('verify-full'))).toEqual([]);
   });
 });
