@@ -16,7 +16,7 @@ import {
   settingsOfUpstream,
 } from './conf-text.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { startEnvironmentOf } from '../control/start-environment.ts';
+import { variablesOf } from '../control/start-environment.ts';
 import { passfileOf, writePgpass } from './pgpass.ts';
 import { recoveryConf, removeRecoverySignals, signalFilesSince, signalStandby } from '../files/recovery-signal.ts';
 import { cleanAutoConf, textOf } from './server-conf.ts';
@@ -70,7 +70,7 @@ async function writeFiles(work: ManagedContext, plan: ServerPlan, major: number)
  */
 async function againstInherited(work: ManagedContext): Promise<Readonly<Record<string, string>>> {
   const pid = await postmasterPid(work.place.directory);
-  const variables = (pid === null ? null : await startEnvironmentOf(pid))?.environment ?? {};
+  const variables = (pid === null ? null : await variablesOf(pid)) ?? {};
   const maySet = (name: string): boolean => name in variables || 'PGSERVICE' in variables;
   return {
     ...(maySet('PGPASSWORD') && passfileOf(work, replicationRole(work)) !== null ? { password: '' } : {}),

@@ -16,9 +16,10 @@ export async function unitOfServer(
   controlGroups: string,
   systemctl = 'systemctl',
 ): Promise<string | null> {
+  const ofDistribution = unitIn(controlGroups);
+  if (ofDistribution !== null) return ofDistribution;
   const unit = /\/([^/\n]+\.service)$/m.exec(controlGroups)?.[1];
-  if (unit === undefined || unitIn(controlGroups) !== null) return unitIn(controlGroups);
-  return (await propertyOf(unit, 'MainPID', systemctl)) === pid ? unit : null;
+  return unit !== undefined && (await propertyOf(unit, 'MainPID', systemctl)) === pid ? unit : null;
 }
 
 /** The systemd unit of the server on this data directory; null = none, or the directory is private. */

@@ -54,6 +54,11 @@ export async function startEnvironmentOf(pid: number): Promise<StartEnvironment 
   }
 }
 
+/** Only its variables, which needs no call to systemd. Null = the system does not show them. */
+export function variablesOf(pid: number): Promise<StartEnvironment['environment'] | null> {
+  return readFile(`/proc/${pid}/environ`, 'utf8').then(variablesIn, () => null);
+}
+
 /** Null = standard error goes to a pipe, the journal, or a file that only root can open. */
 async function logFileOf(pid: number): Promise<string | null> {
   const path = await readlink(`/proc/${pid}/fd/2`);

@@ -6,7 +6,7 @@ import { dataDirectory, hasLockFile } from '../files/data-directory.ts';
 import { findServer, hiddenServerText } from '../files/server-processes.ts';
 import type { ControlSettings } from '../settings.ts';
 import { missingProgram } from './installed.ts';
-import { startEnvironmentOf } from './start-environment.ts';
+import { variablesOf } from './start-environment.ts';
 
 /** Init programs for containers, which exit when the command that they have started exits. */
 const containerInit = /^(docker-init|podman-init|tini|tini-static|dumb-init|catatonit)$/;
@@ -30,8 +30,8 @@ export async function whyUnrestartable(
     return 'the postmaster is the main process of its container, which would end with it';
   if (control.kind === 'commands') return null;
   // pg_ctl runs with the environment of the server that it replaces.
-  const start = postmaster === null ? null : await startEnvironmentOf(postmaster.pid);
-  return missingProgram('pg_ctl', control.binDir, (start?.environment ?? process.env)['PATH']);
+  const variables = postmaster === null ? null : await variablesOf(postmaster.pid);
+  return missingProgram('pg_ctl', control.binDir, (variables ?? process.env)['PATH']);
 }
 
 function endsContainer({ pid }: ProcessIdentity): boolean {

@@ -8,7 +8,7 @@ import { socketFile } from '../connection/local-sockets.ts';
 import { complaintIn } from '../control/log-complaint.ts';
 import { pause } from '../control/pause.ts';
 import { asAccount } from '../control/server-program.ts';
-import { startEnvironmentOf } from '../control/start-environment.ts';
+import { variablesOf } from '../control/start-environment.ts';
 import { clusterStateIn } from '../files/control-data.ts';
 import { type DataDirectory, dataDirectory } from '../files/data-directory.ts';
 import { exists } from '../files/exists.ts';
@@ -83,8 +83,8 @@ export async function commandOf(dataDir: string): Promise<readonly string[]> {
       "run the drill where PostgreSQL is installed; in a container, in the server's",
     );
   const lock = await readLockFile(dataDir);
-  const started = lock === null ? null : await startEnvironmentOf(lock.pid);
-  const variables = Object.entries(started?.environment ?? process.env).flatMap(([name, value]) =>
+  const inherited = lock === null ? null : await variablesOf(lock.pid);
+  const variables = Object.entries(inherited ?? process.env).flatMap(([name, value]) =>
     /^(LD_LIBRARY_PATH|LOCPATH|ICU_DATA)$/.test(name) ? [`${name}=${value ?? ''}`] : [],
   );
   return ['env', ...variables, program];
