@@ -3,6 +3,7 @@ import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
 import { maxLsn } from '../domain/lsn.ts';
+import { furthestInKey } from './member-position.ts';
 import { primariesIn } from './members.ts';
 
 /** There is no primary, and an operator or another tool has to promote a standby. */
@@ -39,7 +40,7 @@ function standbysDown({ members }: ClusterKeys): readonly string[] {
 
 function lackedBy({ members, status }: ClusterKeys, standby: string): bigint {
   const member = members.get(standby)?.value;
-  const received = maxLsn(member?.receiveLsn ?? 0n, member?.xlogLocation ?? 0n);
+  const received = member == null ? 0n : furthestInKey(member);
   return received === 0n ? 0n : maxLsn(status?.value?.optime ?? 0n, received) - received;
 }
 

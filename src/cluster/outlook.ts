@@ -13,6 +13,7 @@ import { awaitedLeaderIn } from './former-leader.ts';
 import { requestIn } from './handover.ts';
 import { afterHostLossMsIn } from './lease.ts';
 import { type ManualPromotion, manualPromotionIn } from './manual-promotion.ts';
+import { furthestInKey } from './member-position.ts';
 import { currentStatus, primariesIn } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { slotFix } from './outlook-fixes.ts';
@@ -288,13 +289,11 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
 /** How far this standby has received, by its own key or by its slot on the primary. */
 function receivedBy(keys: ClusterKeys, name: string, member: Member): Lsn {
   const slot = member.extras?.primarySlotName ?? memberSlotIn(keys, name);
-  const positions = [currentStatus(keys)?.slots.get(slot), member.receiveLsn, member.xlogLocation];
-  return positions.reduce<Lsn>((most, lsn) => maxLsn(most, lsn ?? 0n), 0n);
+  return maxLsn(currentStatus(keys)?.slots.get(slot) ?? 0n, furthestInKey(member));
 }
 
 function rivalOf(keys: ClusterKeys, name: string, member: Member): Rival {
-  // After a restart, a standby receives again from the start of a WAL file.
-  const known = maxLsn(member.receiveLsn ?? 0n, member.xlogLocation ?? 0n);
+  const known = furthestInKey(member);
   const replay = (member.extras?.bid ?? member.extras?.candidacy)?.replay;
   const last = lastSlotsOf(keys, member);
   // A receiver keeps reporting a stream from a dead host, so an operator must choose by the positions.

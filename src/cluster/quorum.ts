@@ -1,8 +1,8 @@
 import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import type { WalEnd } from '../domain/lead.ts';
-import { maxLsn } from '../domain/lsn.ts';
 import type { Reason } from '../domain/reason.ts';
+import { furthestInKey } from './member-position.ts';
 import { configIn } from './config.ts';
 import { silentStandbysIn } from './silent-standbys.ts';
 import { dataIdIn, knownReplaced, replacedBecause, synchronyIn } from './sync.ts';
@@ -47,9 +47,10 @@ export function supportsCandidate(
 }
 
 /** The end of a Patroni standby's WAL at its last loop. Without a stream it may not know its timeline. */
-export function walEndOfPatroni({ state, role, timeline, xlogLocation, receiveLsn }: Member): WalEnd | null {
+export function walEndOfPatroni(member: Member): WalEnd | null {
+  const { state, role, timeline } = member;
   if (state !== 'running' || role !== 'replica') return null;
-  return { timeline: timeline ?? 1, position: maxLsn(xlogLocation ?? 0n, receiveLsn ?? 0n) };
+  return { timeline: timeline ?? 1, position: furthestInKey(member) };
 }
 
 /** The end of a member's WAL by its final bid; null = it has made none, or its agent cannot vote. */
