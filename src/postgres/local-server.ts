@@ -33,7 +33,7 @@ import { defaultConnectionLimit, type LocalServerSettings } from './settings.ts'
 import { slotActions } from './slots/slot-actions.ts';
 import { unseenFiles, watchFilesOnDisk } from './look/slot-files-on-disk.ts';
 import { watchLogins } from './look/login-watch.ts';
-import { lookWithIdentities, watchSlotIdentities } from './look/slot-identity.ts';
+import { identifyLooks, watchSlotIdentities } from './look/slot-identity.ts';
 import type { LookRow } from './sql/look.ts';
 import { readBinaryFile } from './sql/read-binary-file.ts';
 import { switchesIn, timelineHistory } from './sql/timeline-history.ts';
@@ -123,7 +123,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     directory === null || settings.control === null
       ? null
       : watchRestartability(directory.root, settings.control, clock);
-  const slotIdentities = directory === null ? null : watchSlotIdentities(directory);
+  const withIdentities = identifyLooks(directory === null ? null : watchSlotIdentities(directory));
 
   const { slotNotes: report } = settings;
   const keeper = directory === null || report === null ? null : createSlotKeeper({ directory, clock, ask, report });
@@ -175,7 +175,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   const fileCopy = createFileCopy({ settings, directory, ask, remember, connect: (signal) => open({}, signal) });
 
   const lookWithFiles = async (signal: AbortSignal): Promise<{ row: LookRow; seen: SeenOnDisk }> => {
-    const { row, identities } = await lookWithIdentities(() => looker.look(signal), slotIdentities);
+    const { row, identities } = await withIdentities(() => looker.look(signal));
     known.major = majorOf(row.versionNum);
     const format = { major: majorOf(row.versionNum), segmentBytes: row.walSegmentBytes };
     const filesAt = (await filesOnDisk?.(format, restartPositions(row))) ?? (() => unseenFiles);

@@ -17,24 +17,41 @@ export interface SlotIdentities {
   readonly anyUnsure: boolean;
   /** Those of them that were created since the previous call, and did not just become readable. */
   readonly created: ReadonlySet<string>;
+  /** The slots that had a directory, and have none now. They keep their identity while PostgreSQL lists them. */
+  readonly vanished: ReadonlySet<string>;
 }
 
 type ReadIdentities = (names: readonly string[]) => Promise<SlotIdentities>;
 
+export interface IdentifiedLook {
+  readonly row: LookRow;
+  readonly identities: ReadonlyMap<string, string>;
+}
+
 /**
- * A look at the server in which no slot has the identity of another one of its name. A slot that was created during the second
- * attempt is left out, as it would have been a moment earlier. Without an identity, it would pass for its predecessor.
+ * Looks at the server in which no slot has the identity of another one of its name. A slot that cannot be identified is shown as
+ * it was a moment earlier: one that was created during the second attempt is left out, and one whose directory is gone keeps its
+ * previous row, because the listed one may be that of a short-lived successor.
  */
-export async function lookWithIdentities(
-  look: () => Promise<LookRow>,
+export function identifyLooks(
   readIdentities: ReadIdentities | null,
-): Promise<{ readonly row: LookRow; readonly identities: ReadonlyMap<string, string> }> {
-  const first = await look();
-  const found = await readIdentities?.(logicalSlotNames(first));
-  if (readIdentities === null || found?.anyUnsure !== true) return { row: first, identities: found?.sure ?? new Map() };
-  const row = await look();
-  const { sure, created } = await readIdentities(logicalSlotNames(row));
-  return { row: { ...row, slots: row.slots.filter(({ name }) => !created.has(name)) }, identities: sure };
+): (look: () => Promise<LookRow>) => Promise<IdentifiedLook> {
+  let previous: LookRow['slots'] = [];
+  return async (look) => {
+    let row = await look();
+    if (readIdentities === null) return { row, identities: new Map() };
+    let found = await readIdentities(logicalSlotNames(row));
+    if (found.anyUnsure) {
+      row = await look();
+      found = await readIdentities(logicalSlotNames(row));
+    }
+    const { sure, created, vanished } = found;
+    previous = row.slots.flatMap((slot) => {
+      if (created.has(slot.name)) return [];
+      return vanished.has(slot.name) ? previous.filter(({ name }) => name === slot.name) : [slot];
+    });
+    return { row: { ...row, slots: previous }, identities: sure };
+  };
 }
 
 /**
@@ -45,6 +62,7 @@ export async function lookWithIdentities(
 export function watchSlotIdentities(directory: DataDirectory): ReadIdentities {
   let last: ReadonlyMap<string, string> = new Map();
   let unreadable: ReadonlySet<string> = new Set();
+  let vanished = new Set<string>();
   let change: { readonly atNs: bigint | undefined; readonly seenAtMs: number } | null = null;
   /** Whether `last` was read so long after `change` that a later change must have another timestamp. */
   let isSettled = false;
@@ -55,16 +73,21 @@ export function watchSlotIdentities(directory: DataDirectory): ReadIdentities {
     if (change === null || parent === null || parent.ctimeNs !== change.atNs)
       change = { atNs: parent?.ctimeNs, seenAtMs: performance.now() };
     else if (isSettled && names.length === last.size && names.every((name) => last.has(name)))
-      return { sure: last, anyUnsure: false, created: new Set() };
+      return { sure: last, anyUnsure: false, created: new Set(), vanished };
     const isLate = performance.now() - change.seenAtMs > coarsestTimestampMs;
     isSettled = false;
     const withBirth = keepsBirthTimes(parent);
+    vanished = new Set();
     const found = await Promise.all(
       names.map(async (name) => {
         const identity = await stat(slotDirectory(directory, name), { bigint: true }).then(
           (seen) => (withBirth ? `${seen.ino}-${seen.birthtimeNs}` : `${seen.ino}`),
           // PostgreSQL lists a slot that it drops until after its directory is gone, and a new one only once it has a directory.
-          (error: unknown) => (hasCode(error, 'ENOENT') ? before.get(name) : undefined),
+          (error: unknown) => {
+            if (!hasCode(error, 'ENOENT') || !before.has(name)) return undefined;
+            vanished.add(name);
+            return before.get(name);
+          },
         );
         return identity === undefined ? [] : [[name, identity] as const];
       }),
@@ -74,7 +97,7 @@ export function watchSlotIdentities(directory: DataDirectory): ReadIdentities {
     const sure = new Map([...last].filter(([name, identity]) => before.get(name) === identity));
     const created = new Set([...last.keys()].filter((name) => !sure.has(name) && !unreadable.has(name)));
     unreadable = new Set(names.filter((name) => !last.has(name)));
-    return { sure, anyUnsure: sure.size < last.size, created };
+    return { sure, anyUnsure: sure.size < last.size, created, vanished };
   };
 }
 

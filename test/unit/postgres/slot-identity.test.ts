@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type DataDirectory, dataDirectory, slotDirectory } from '../../../src/postgres/files/data-directory.ts';
-import { lookWithIdentities, watchSlotIdentities } from '../../../src/postgres/look/slot-identity.ts';
+import { identifyLooks, watchSlotIdentities } from '../../../src/postgres/look/slot-identity.ts';
 import type { LookRow } from '../../../src/postgres/sql/look.ts';
 
 describe('the identity of a slot', () => {
@@ -25,7 +25,12 @@ describe('the identity of a slot', () => {
 
   test('is sure once it has been found twice', async () => {
     const look = watchSlotIdentities(directory);
-    expect(await look(['a'])).toEqual({ sure: new Map(), anyUnsure: true, created: new Set(['a']) });
+    expect(await look(['a'])).toEqual({
+      sure: new Map(),
+      anyUnsure: true,
+      created: new Set(['a']),
+      vanished: new Set(),
+    });
     const { sure, anyUnsure } = await look(['a']);
     expect([...sure.keys()]).toEqual(['a']);
     expect(anyUnsure).toBe(false);
@@ -45,7 +50,12 @@ describe('the identity of a slot', () => {
     const before = (await look(['a'])).sure.get('a');
     await rm(slotDirectory(directory, 'a'), { recursive: true });
     await mkdir(slotDirectory(directory, 'a'));
-    expect(await look(['a'])).toEqual({ sure: new Map(), anyUnsure: true, created: new Set(['a']) });
+    expect(await look(['a'])).toEqual({
+      sure: new Map(),
+      anyUnsure: true,
+      created: new Set(['a']),
+      vanished: new Set(),
+    });
     expect((await look(['a'])).sure.get('a')).not.toBe(before);
   });
 
@@ -53,13 +63,13 @@ describe('the identity of a slot', () => {
   const create = (name: string) => mkdir(slotDirectory(directory, name));
   /** Each step stands for one query: what happens before its result arrives, and the slots that it lists. */
   function poller() {
-    const identities = watchSlotIdentities(directory);
+    const withIdentities = identifyLooks(watchSlotIdentities(directory));
     return async (...steps: (() => Promise<string[]> | string[])[]) => {
       const look = async () => {
         const names = await (steps.length > 1 ? steps.shift()! : steps[0]!)();
         return { slots: names.map((name) => ({ name, type: 'logical' })) } as unknown as LookRow;
       };
-      const seen = await lookWithIdentities(look, identities);
+      const seen = await withIdentities(look);
       return new Map(seen.row.slots.map(({ name }) => [name, seen.identities.get(name)]));
     };
   }
@@ -74,6 +84,16 @@ describe('the identity of a slot', () => {
     const after = await poll(() => ['a']);
     expect(after.get('a')).toBeDefined();
     expect(after).not.toEqual(before);
+  });
+
+  test('does not get the position of a successor that was created and dropped within one poll', async () => {
+    const withIdentities = identifyLooks(watchSlotIdentities(directory));
+    const listing = (confirmedFlushLsn: bigint) => () =>
+      Promise.resolve({ slots: [{ name: 'a', type: 'logical', confirmedFlushLsn }] } as unknown as LookRow);
+    const before = await withIdentities(listing(1n));
+    expect(before.row.slots).toHaveLength(1);
+    await drop('a');
+    expect(await withIdentities(listing(2n))).toEqual(before);
   });
 
   test('is never missing from a slot that was replaced during a poll: that slot is left out', async () => {
@@ -99,6 +119,6 @@ describe('the identity of a slot', () => {
 
   test('is not known without a data directory', async () => {
     const look = watchSlotIdentities(dataDirectory(join(folder, 'absent')));
-    expect(await look(['a'])).toEqual({ sure: new Map(), anyUnsure: false, created: new Set() });
+    expect(await look(['a'])).toEqual({ sure: new Map(), anyUnsure: false, created: new Set(), vanished: new Set() });
   });
 });
