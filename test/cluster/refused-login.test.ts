@@ -1,3 +1,5 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import pg from 'pg';
 import { describe, expect, test } from 'vitest';
 import { leaderName } from '../../src/domain/cluster.ts';
@@ -119,10 +121,23 @@ describe('ha: manage, servers that refuse their agents', { timeout: 4 * timeoutM
 describe('ha: observe, a primary that refuses its agent', { timeout: 4 * timeoutMs }, () => {
   const cluster = useCluster({ members: [{ name: 'alpha', upstream: null }] });
 
-  test('keeps the leader key when the database is dropped, and when TLS fails after a restart', async () => {
+  test('reports a refusal of new logins while its session is open', async () => {
     const alpha = cluster().member('alpha');
     await cluster().startAgents();
     await untilWhole(cluster());
+    const path = join(alpha.server.configDir, 'pg_hba.conf');
+    const rules = await readFile(path, 'utf8');
+    await writeFile(path, `local postgres all reject\nhost postgres all all reject\n${rules}`);
+    await asClient(alpha, 'select pg_reload_conf()');
+    await untilProblem(alpha, 'login_refused', /open session works/);
+    expect(await statusOf(alpha, '/primary')).toBe(200);
+    await writeFile(path, rules);
+    await asClient(alpha, 'select pg_reload_conf()');
+    await untilLogin(cluster(), alpha, 'accepted');
+  });
+
+  test('keeps the leader key when the database is dropped, and when TLS fails after a restart', async () => {
+    const alpha = cluster().member('alpha');
     await asClient(alpha, 'drop database postgres with (force)');
     await untilLogin(cluster(), alpha, 'refused');
     expect(await statusOf(alpha, '/primary')).toBe(200);

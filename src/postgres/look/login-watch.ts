@@ -17,7 +17,7 @@ const shortPauseMs = 2_000;
 
 /**
  * The agent's open session survives a change of `pg_hba.conf` or of its password, but a promotion needs a new one. So a login is
- * tried now and then. It takes two refusals in a row to count, because a new password reaches the server before the agent.
+ * tried now and then. It takes two refusals without a login between them to count, because a new password reaches the server before the agent.
  */
 export function watchLogins(clock: Clock, logIn: (signal: AbortSignal) => Promise<Connection>): LoginWatch {
   const closing = new AbortController();
@@ -31,14 +31,16 @@ export function watchLogins(clock: Clock, logIn: (signal: AbortSignal) => Promis
       refusals = [];
     } catch (error) {
       const isRefused = hasState(error, sqlstate.invalidAuthorization) || hasState(error, sqlstate.invalidPassword);
-      refusals = isRefused ? [...refusals.slice(-1), error.message] : [];
+      // Any other error, such as a timeout, says nothing about the login.
+      if (isRefused) refusals = [...refusals.slice(-1), error.message];
     }
   };
 
   return {
     annotate: (look) => {
       const now = { atMs: clock.monotonicMs(), configReadAt: look.configReadAtWallMs };
-      last ??= now;
+      // The open session may be older than the last reload.
+      last ??= { ...now, configReadAt: undefined };
       const isUrgent = refusals.length > 0 || now.configReadAt !== last.configReadAt;
       if (running === null && now.atMs - last.atMs >= (isUrgent ? shortPauseMs : usualPauseMs)) {
         last = now;

@@ -25,16 +25,21 @@ async function changes(errorAt: (second: number) => string | null, reloadAt = In
 }
 
 test('a changed password is noticed within a minute, and its correction at once', async () => {
-  expect(await changes((second) => (second < 100 ? '28P01' : null))).toEqual([63, 101]);
+  expect(await changes((second) => (second > 5 && second < 100 ? '28P01' : null))).toEqual([65, 101]);
 });
 
 test('a changed pg_hba.conf is noticed after the reload', async () => {
-  expect(await changes(() => '28000', 10)).toEqual([13]);
+  expect(await changes((second) => (second < 10 ? null : '28000'), 10)).toEqual([13]);
+  expect(await changes(() => '28000', 0)).toEqual([5]);
 });
 
 test('neither one refusal nor a lack of connections counts', async () => {
-  expect(await changes((second) => (second === 60 ? '28P01' : null))).toEqual([]);
+  expect(await changes((second) => (second === 62 ? '28P01' : null))).toEqual([]);
   expect(await changes(() => '53300')).toEqual([]);
+});
+
+test('a refusal stands until a login succeeds', async () => {
+  expect(await changes((second) => (second < 70 ? '28P01' : second < 100 ? '53300' : null))).toEqual([5, 101]);
 });
 
 test('a standby that refuses new logins is not promoted', () => {
