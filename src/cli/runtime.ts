@@ -12,11 +12,9 @@ export function tuneRuntime(): void {
   setFlagsFromString('--heap-growing-percent=50');
   // There is so little to collect that waking other threads would cost more.
   setFlagsFromString('--no-parallel-scavenge');
-  // The planner has hundreds of small functions that are only warm. Inlining them into each other costs more than it saves.
-  setFlagsFromString('--max-inlined-bytecode-size-cumulative=100');
-  setFlagsFromString('--no-turbo-loop-peeling');
-  // Later versions give such functions to a cheaper compiler first, and no longer know this flag.
-  if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=300000');
+  // The planner has hundreds of small functions that are only warm. Optimizing them takes hours and 15 MiB, and saves CPU time
+  // only near the largest number of slots: about a tenth.
+  setFlagsFromString('--no-turbofan');
 }
 
 /** A running process cannot set the maximum, only stop the growth. V8 shrinks the space when idle, and then it may grow again. */
