@@ -126,8 +126,11 @@ async function mend(
       const known = serversIn(one.there.connection);
       const named = servers.map((server) => known.find((it) => isSame(it, server)) ?? server);
       await redirect(one.there, named, terminal.stop);
+      const result = one.there.subscription.enabled
+        ? 'reads from the primary'
+        : 'was redirected; it is disabled, so its connection was not tested';
       // With `--json`, standard output contains only JSON.
-      (json ? terminal.err : terminal.out)(`Success: ${nameOf(one)} reads from the primary`);
+      (json ? terminal.err : terminal.out)(`Success: ${nameOf(one)} ${result}`);
     } catch (error) {
       isDone = false;
       terminal.err(`Failed: ${nameOf(one)} (${redact(describeError(error))})`);

@@ -3,9 +3,11 @@ import { realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { shell } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
+import { listed } from '../../base/listed.ts';
 import { printable } from '../../base/printable.ts';
 import { decodeAgentConfig, type AgentConfig } from '../../config/agent.ts';
 import type { ConsulConfig } from '../../config/sections/consul.ts';
+import { sslVariables } from '../../postgres/connection/ssl-options.ts';
 import { agentConfig } from '../agent.ts';
 import { defaultConfigFile } from '../arguments/default-file.ts';
 import { diagnose, findingLines } from '../doctor/doctor.ts';
@@ -74,6 +76,7 @@ export async function init(options: InitOptions, terminal: Terminal): Promise<Ex
   for (const note of [
     ...notes,
     ...(tokenFile === null && consul.token !== null ? [tokenNotSaved] : []),
+    ...unsavedSsl(terminal),
     ...(dropped.length === 0 ? [] : [`these settings are no longer in the file: ${dropped.join(', ')}`]),
   ])
     terminal.out(printable(`  ! ${note}`));
@@ -83,6 +86,14 @@ export async function init(options: InitOptions, terminal: Terminal): Promise<Ex
 }
 
 const tokenNotSaved = 'the token in CONSUL_HTTP_TOKEN was not saved, because the agent should have a token of its own';
+
+/** The variables are the operator's, and may name files that the agent cannot read. */
+function unsavedSsl({ env }: Terminal): readonly string[] {
+  const given = Object.entries(sslVariables).filter(([, variable]) => (env[variable] ?? '') !== '');
+  if (given.length === 0) return [];
+  const [options, variables] = [listed(given.map(([option]) => option)), listed(given.map(([, name]) => name))];
+  return [`the agent does not inherit ${variables}; set ${options} in postgresql.authentication.superuser`];
+}
 
 /** How `init` reaches Consul. `ownToken`: the agent's token, if it is in no file yet. */
 async function consulAccess(

@@ -258,16 +258,18 @@ describe('init on real servers', () => {
       expect(said.join('\n')).not.toContain('hush');
     });
 
-    it('saves a password from the environment in the default mode, too', async () => {
-      const { terminal } = person([]);
+    it('saves a password from the environment in the default mode, too, and names the variables that it does not save', async () => {
+      const { terminal, said } = person([]);
       const configFile = file('observed');
       const hba = join(primary.configDir, 'pg_hba.conf');
       await writeOwned(hba, `local all keeper trust\n${await readFile(hba, 'utf8')}`);
       await primary.query('select pg_reload_conf()');
       const over = { ha: 'observe', username: 'keeper', name: 'sixth', configFile, yes: true };
-      expect(await init(options(over), { ...terminal, env: { PGPASSWORD: 'hush hush' } })).toBe(exitCodes.ok);
+      const env = { PGPASSWORD: 'hush hush', PGSSLMODE: 'prefer' };
+      expect(await init(options(over), { ...terminal, env })).toBe(exitCodes.ok);
       const { postgresql } = await agentConfig({ configFile, ha: null }, { env: {}, stop: never });
       expect(postgresql.credentials.password).toBe('hush hush');
+      expect(said.join('\n')).toContain('the agent does not inherit PGSSLMODE; set sslmode in');
     });
 
     it.each([false, true])('keeps a password that pg_hba.conf does not let it test (--yes: %s)', async (yes) => {

@@ -115,6 +115,18 @@ describe.each(postgresMajors())('slotkeeper subscriptions, PostgreSQL %i', (majo
     await subscriber.query('drop subscription "Orders"', [], 'Shop');
   });
 
+  it('does not claim that a disabled subscription reads from the primary', async () => {
+    await subscriber.query(
+      `create subscription resting connection 'user=postgres host=127.0.0.1 port=${gone} dbname=postgres' publication orders
+         with (connect = false, slot_name = none)`,
+      [],
+      'Shop',
+    );
+    const { said } = await command({ redirect: true, force: true });
+    await subscriber.query('drop subscription resting', [], 'Shop');
+    expect(said).toMatch(/Success: resting .* was redirected; it is disabled, so its connection was not tested/);
+  });
+
   if (major >= serversSince)
     it('redirects the foreign server that a subscription uses', async () => {
       await publisher.query("select pg_create_logical_replication_slot('orders', 'pgoutput')");
