@@ -216,7 +216,7 @@ export interface MemberExtras {
   readonly vote?: Vote;
   /** Leader: the standbys that have stopped confirming WAL, each with the bytes that it lacks; absent = none. */
   readonly silentStandbys?: ReadonlyMap<string, bigint>;
-  /** Primary with `ha: observe`: its standbys by slot, or by application name if they have none; absent = none or unknown. */
+  /** A primary whose synchronous standbys others choose: its standbys by slot, or else by application name; absent = none or unknown. */
   readonly commitRoles?: ReadonlyMap<string, CommitRole>;
   /** Present while `slot_history` lacks what this member knows from its time as the primary. */
   readonly formerPrimary?: FormerPrimaryReport;

@@ -1,3 +1,5 @@
+import { confirmsCommits } from './service.ts';
+
 /** The walsenders of a server, counted. A change of a count is a reason for a full look. */
 export interface SenderCounts {
   readonly all: number;
@@ -19,7 +21,7 @@ export function senderCounts(clients: readonly Sender[]): SenderCounts {
   return {
     all: clients.length,
     streaming: count(({ state }) => state === 'streaming'),
-    synchronous: count(({ syncState }) => syncState === 'sync' || syncState === 'quorum'),
+    synchronous: count(({ syncState }) => confirmsCommits(syncState)),
     behind: count(({ unconfirmedBytes = 0n }) => unconfirmedBytes > 0n),
   };
 }

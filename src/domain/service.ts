@@ -39,3 +39,8 @@ export function serviceName(scope: string): string {
 export function slotsCheckId(serviceId: string): string {
   return `${serviceId}:slots`;
 }
+
+/** Whether commits wait for a standby with this role, or with this `sync_state` in `pg_stat_replication`. */
+export function confirmsCommits(role: string | undefined): boolean {
+  return role === 'sync' || role === 'quorum';
+}

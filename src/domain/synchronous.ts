@@ -1,5 +1,6 @@
 import { parseCommitRule } from './commit-rule.ts';
 import type { ServerLook } from './server.ts';
+import { confirmsCommits } from './service.ts';
 
 /**
  * The name that Patroni reserves for strict mode without a standby. `*` would let any WAL receiver, such as a backup's,
@@ -32,8 +33,7 @@ export function synchronousStandbys(look: ServerLook): ReadonlySet<string> {
       // PostgreSQL ignores case here. A second server with this name, for example a copied machine, could confirm in its place.
       const rows = look.replication.filter((row) => row.applicationName.toLowerCase() === name.toLowerCase());
       return (
-        rows.length > 0 &&
-        rows.every(({ state, syncState }) => state === 'streaming' && ['sync', 'quorum'].includes(syncState))
+        rows.length > 0 && rows.every(({ state, syncState }) => state === 'streaming' && confirmsCommits(syncState))
       );
     }),
   );

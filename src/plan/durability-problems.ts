@@ -2,6 +2,7 @@ import { syncSays } from '../cluster/sync.ts';
 import { parseCommitRule, requiredCount } from '../domain/commit-rule.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
+import { confirmsCommits } from '../domain/service.ts';
 import { isOverruled } from '../view/lead/lead-memory.ts';
 import { configOf, findSlot, isUnconfirmed } from '../view/select.ts';
 import type { View } from '../view/view.ts';
@@ -42,7 +43,7 @@ function unconfirmedProblems(look: ServerLook): readonly Problem[] {
   const { synchronousStandbyNames: setting, synchronousCommit } = look.settings;
   if (look.role !== 'primary' || setting.trim() === '' || !look.privileges.monitor) return [];
   const count = requiredCount(setting);
-  const confirming = look.replication.filter(({ syncState }) => syncState === 'sync' || syncState === 'quorum');
+  const confirming = look.replication.filter(({ syncState }) => confirmsCommits(syncState));
   // `*` also matches a logical consumer, whose confirmation does not survive a failover.
   const isAny = parseCommitRule(setting).names.length === 0;
   const standbys = confirming.filter(({ slotName }) => !isAny || findSlot(look, slotName ?? '')?.type !== 'logical');

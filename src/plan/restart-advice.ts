@@ -9,6 +9,7 @@ import { splitIn } from '../cluster/split.ts';
 import { standbysUnder, syncLeaderIn, synchronyIn } from '../cluster/sync.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import { sentenceOf } from '../domain/reason.ts';
+import { confirmsCommits } from '../domain/service.ts';
 import type { View } from '../view/view.ts';
 
 /** Whether a server may be restarted now: without a cost, at the stated cost, or not. */
@@ -76,7 +77,7 @@ function commitsWait(keys: ClusterKeys, name: string): readonly string[] {
 function isListedByHand(keys: ClusterKeys, name: string): boolean {
   const roles = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.commitRoles;
   const role = roles?.get(keys.members.get(name)?.value?.extras?.primarySlotName ?? name) ?? roles?.get(name);
-  return role === 'sync' || role === 'quorum';
+  return confirmsCommits(role);
 }
 
 function failoverCosts(keys: ClusterKeys, name: string): readonly string[] {

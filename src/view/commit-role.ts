@@ -1,6 +1,7 @@
 import { listedRole } from '../cluster/quorum.ts';
 import { isSyncStandby, synchronyIn } from '../cluster/sync.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
+import type { ServerLook } from '../domain/server.ts';
 import type { CommitRole } from '../domain/service.ts';
 import { configOf, freshLook, ownUpstream, physicalSlots } from './select.ts';
 import type { View } from './view.ts';
@@ -18,7 +19,7 @@ const commitRoles: ReadonlyMap<string, CommitRole> = new Map([
  */
 export function reportedCommitRoles(view: View): ReadonlyMap<string, CommitRole> {
   const look = freshLook(view.local);
-  if (view.self.ha === 'manage' || look?.role !== 'primary') return new Map();
+  if (look?.role !== 'primary' || (view.self.ha === 'manage' && !isListOfOthers(view, look))) return new Map();
   const physical = new Set(physicalSlots(look).map(({ name }) => name));
   return new Map(
     look.replication.flatMap(({ slotName, applicationName, state, syncState }) => {
@@ -29,6 +30,10 @@ export function reportedCommitRoles(view: View): ReadonlyMap<string, CommitRole>
   );
 }
 
+function isListOfOthers(view: View, { settings }: ServerLook): boolean {
+  return configOf(view)?.lead.synchronousMode === false && settings.synchronousStandbyNames.trim() !== '';
+}
+
 /** Whether commits wait for this standby; null = unknown. */
 export function ownCommitRole(view: View, keys: ClusterKeys): CommitRole | null {
   const { name, ha } = view.self;
@@ -36,14 +41,19 @@ export function ownCommitRole(view: View, keys: ClusterKeys): CommitRole | null 
     const config = configOf(view);
     const { kind } = synchronyIn(keys, config);
     if (kind === 'unknown') return null;
-    if (kind === 'off' || !isSyncStandby(keys, name)) return 'async';
+    if (kind === 'off') return reportedRole(view, keys) ?? 'async';
+    if (!isSyncStandby(keys, name)) return 'async';
     return listedRole(keys, config) === 'quorum_standby' ? 'quorum' : 'sync';
   }
+  return reportedRole(view, keys);
+}
+
+function reportedRole(view: View, keys: ClusterKeys): CommitRole | null {
   const leader = leaderName(keys);
   if (leader === null) return null;
   const upstream = ownUpstream(view);
   // Commits never wait for a cascaded standby.
   if (upstream !== null && upstream !== leader) return 'async';
   const slot = view.local.look?.settings.primarySlotName ?? '';
-  return keys.members.get(leader)?.value?.extras?.commitRoles?.get(slot === '' ? name : slot) ?? null;
+  return keys.members.get(leader)?.value?.extras?.commitRoles?.get(slot === '' ? view.self.name : slot) ?? null;
 }

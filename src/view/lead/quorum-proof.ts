@@ -1,6 +1,7 @@
 import { promiseUnder } from '../../cluster/sync.ts';
 import { type CommitRule, commitRule, implies, parseCommitRule } from '../../domain/commit-rule.ts';
 import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
+import { confirmsCommits } from '../../domain/service.ts';
 import { freshLook } from '../select.ts';
 import type { LeadMemory, View } from '../view.ts';
 import { isOwnStream } from './member-streams.ts';
@@ -81,5 +82,5 @@ function proofAfter(
 }
 
 function isConfirming({ state, syncState }: ReplicationClient): boolean {
-  return state === 'streaming' && (syncState === 'quorum' || syncState === 'sync');
+  return state === 'streaming' && confirmsCommits(syncState);
 }

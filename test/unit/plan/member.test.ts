@@ -1,7 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { plan } from '../../../src/plan/plan.ts';
+import { restartAdvice } from '../../../src/plan/restart-advice.ts';
+import { ownCommitRole } from '../../../src/view/commit-role.ts';
 import type { View } from '../../../src/view/view.ts';
+import { managed, managedKeys } from '../../support/lead.ts';
 import { actionsOf, after, done, inTrouble, kindsOf, later, withKeys, withLook } from '../../support/situations.ts';
 import { aKey, aLogicalSlot, aView, nowMs, sessionOf, someKeys } from '../../support/turns.ts';
 
@@ -106,6 +109,18 @@ describe('the service', () => {
     const { member } = plan(withLook('alpha', { replication }));
     const members = new Map(someKeys().members).set('alpha', aKey(member, { session: sessionOf('alpha') }));
     expect(actionsOf(withKeys('beta', { members }), 'register_service')[0]?.service.tags).toEqual(tags);
+  });
+
+  test('with ha: manage, counts a standby that a hand-set list names as synchronous', () => {
+    const client = { applicationName: 'beta', state: 'streaming', syncState: 'sync', slotName: 'beta' };
+    const replication = [{ ...client, clientAddress: null, sentLsn: null, replayLsn: null, sinceWallMs: null }];
+    const settings = { ...aView('alpha').local.look!.settings, synchronousStandbyNames: 'beta' };
+    const { member } = plan(managed('alpha', { look: { replication, settings } }));
+    const members = new Map(someKeys().members).set('alpha', aKey(member, { session: sessionOf('alpha') }));
+    const keys = managedKeys({ members });
+    expect(ownCommitRole(managed('beta', { keys }), keys)).toBe('sync');
+    expect(restartAdvice(keys, 'beta').why).toContain('commits may wait until it is back');
+    expect(plan(managed('alpha')).member.extras?.commitRoles).toBeUndefined();
   });
 
   test('is registered once, and again when its role changes', () => {
