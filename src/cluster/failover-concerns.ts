@@ -5,11 +5,13 @@ import { sizeText } from '../base/size.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 import { type Concern, mostNames, ofCluster } from './concern.ts';
-import { isBesidePatroni, promotionHint } from './manual-promotion.ts';
+import { promotionHint } from './manual-promotion.ts';
 import { currentStatus } from './members.ts';
 import { fixInRunbook } from './outlook-fixes.ts';
 import { fateOf, isHarmless, type Outlook, type SlotOutlook } from './outlook.ts';
+import { isBesidePatroni } from './patroni-election.ts';
 import { missingMembersIn } from './roster.ts';
+import { hidesStream } from './silent-standbys.ts';
 
 /** What is wrong with the leader, and what the next failover would cost. */
 export function failoverConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[] {
@@ -68,7 +70,8 @@ export function abandonedLeader(keys: ClusterKeys): readonly Concern[] {
   const standbys = [...keys.members.values()].filter(
     ({ value }) => value?.state === 'running' && !value.tags.nostream && value.extras?.upstream === leader,
   );
-  if (standbys.some(({ value }) => value?.replicationState === 'streaming')) return [];
+  if (standbys.some(({ value }) => value !== null && (value.replicationState === 'streaming' || hidesStream(value))))
+    return [];
   if (standbys.every((standby) => hasOutlivedStream(keys, leader, standby))) return [];
   const found = `no standby streams from the leader, ${leader}; it may be down or unreachable`;
   return [ofCluster('streams', 'warning', found, "check its host, and the standbys' logs")];

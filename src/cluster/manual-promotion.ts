@@ -3,8 +3,11 @@ import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
 import { maxLsn } from '../domain/lsn.ts';
+import { type Reason, sentenceOf } from '../domain/reason.ts';
 import { furthestInKey } from './member-position.ts';
 import { primariesIn } from './members.ts';
+import { isBesidePatroni, patroniRefuses } from './patroni-election.ts';
+import { missingMembersIn } from './roster.ts';
 
 /** There is no primary, and an operator or another tool has to promote a standby. */
 export interface ManualPromotion {
@@ -12,10 +15,12 @@ export interface ManualPromotion {
   readonly command: 'slotkeeper promote' | 'patronictl failover';
   /** The standbys that still report a stream from outside the present members, so that the primary may be running; sorted. */
   readonly stillStreaming: readonly string[];
-  /** The other standbys whose servers are not running, and which may have received more; sorted. */
+  /** The other standbys whose servers or agents are not running, and which may have received more; sorted. */
   readonly down: readonly string[];
-  /** How many bytes the standby to promote lacks of the WAL that the primary has published. */
-  readonly lacks: bigint;
+  /** How many bytes the standby to promote lacks of the WAL that the primary has published; null = unknown. */
+  readonly lacks: bigint | null;
+  /** Why Patroni does not promote that standby by itself; null = it does, or there is no Patroni. */
+  readonly refusal: Reason | null;
 }
 
 /** Null = a member leads, or one reports a running primary. */
@@ -30,34 +35,42 @@ export function manualPromotionIn(keys: ClusterKeys, standby: string): ManualPro
     .map(([name]) => name)
     .sort();
   const command = isBesidePatroni(keys) ? 'patronictl failover' : 'slotkeeper promote';
-  return { command, stillStreaming, down: standbysDown(keys), lacks: lackedBy(keys, standby) };
+  const lacks = lackedBy(keys, standby);
+  return { command, stillStreaming, down: standbysDown(keys), lacks, refusal: patroniRefuses(keys, standby, lacks) };
 }
 
-function standbysDown({ members }: ClusterKeys): readonly string[] {
-  const down = [...members].filter(([, { value }]) => value?.role === 'replica' && value.state !== 'running');
-  return down.map(([name]) => name).sort();
+/** A missing member's role is not known, so all but the last primary count. */
+function standbysDown(keys: ClusterKeys): readonly string[] {
+  const stopped = [...keys.members].filter(([, { value }]) => value?.role === 'replica' && value.state !== 'running');
+  const primary = keys.leaderHistory?.value?.at(-1)?.leader;
+  const missing = primary === undefined ? [] : missingMembersIn(keys).filter(({ name }) => name !== primary);
+  return [...stopped.map(([name]) => name), ...missing.map(({ name }) => name)].sort();
 }
 
-function lackedBy({ members, status }: ClusterKeys, standby: string): bigint {
+function lackedBy({ members, status }: ClusterKeys, standby: string): bigint | null {
   const member = members.get(standby)?.value;
   const received = member == null ? 0n : furthestInKey(member);
-  return received === 0n ? 0n : maxLsn(status?.value?.optime ?? 0n, received) - received;
+  return received === 0n || status?.value == null ? null : maxLsn(status.value.optime, received) - received;
 }
 
-export function isBesidePatroni({ patroniCandidates }: ClusterKeys): boolean {
-  return patroniCandidates !== undefined;
-}
-
-export function promotionHint({ command, down, lacks }: ManualPromotion, standby: string): string {
-  const loss = lacks === 0n ? [] : [`${inProse(standby)} lacks at least ${sizeText(lacks)} of the primary's WAL`];
+export function promotionHint(promotion: ManualPromotion, standby: string): string {
+  const { down, lacks } = promotion;
+  const loss =
+    lacks === null
+      ? `it is not known how much of the primary's WAL ${inProse(standby)} has`
+      : `${inProse(standby)} lacks at least ${sizeText(lacks)} of the primary's WAL`;
   const others = listed(down.map(inProse));
   const better = down.length === 0 ? [] : [`if possible, first start ${others}, which may have more commits`];
-  return [...loss, ...better, howToPromote(command, standby)].join('; ');
+  return [...(lacks === 0n ? [] : [loss]), ...better, howToPromote(promotion, standby)].join('; ');
 }
 
-function howToPromote(command: ManualPromotion['command'], standby: string): string {
-  if (command === 'patronictl failover')
-    return `Patroni promotes once the primary has stopped; if it does not, run ${typed(shell`patronictl failover --candidate ${standby}`)}`;
-  const run = `run ${typed({ text: command })} on ${inProse(standby)}`;
-  return `unless another tool manages failover, make sure that the primary is stopped, then ${run}`;
+function howToPromote({ command, refusal }: ManualPromotion, standby: string): string {
+  if (command === 'slotkeeper promote') {
+    const run = `run ${typed({ text: command })} on ${inProse(standby)}`;
+    return `unless another tool manages failover, make sure that the primary is stopped, then ${run}`;
+  }
+  const run = `run ${typed(shell`patronictl failover --candidate ${standby}`)}`;
+  return refusal === null
+    ? `Patroni promotes once the primary has stopped; if it does not, ${run}`
+    : `Patroni does not promote ${inProse(standby)} (${sentenceOf(refusal)}); start the primary again, or to accept the loss, ${run}`;
 }

@@ -10,7 +10,7 @@ import { abandonedLeader } from './failover-concerns.ts';
 import { slotFix } from './outlook-fixes.ts';
 import { isRebuilding } from './progress.ts';
 import { type MissingMember, missingMembersIn } from './roster.ts';
-import { silentStandbysIn } from './silent-standbys.ts';
+import { hidesStream, silentStandbysIn } from './silent-standbys.ts';
 
 /** What is wrong with the members, the missing ones first. */
 export function memberConcerns(keys: ClusterKeys): readonly Concern[] {
@@ -128,6 +128,7 @@ function streamConcerns(keys: ClusterKeys, name: string, member: Member): readon
   }
   if (state !== 'running' || role !== 'replica' || leaderName(keys) === null || tags.nostream || extras === null)
     return [];
+  if (hidesStream(member)) return [];
   if (extras.upstream === null) {
     const fix = 'check primary_conninfo there: it must name a member by the address in its member key';
     return [concern('it is not known to stream from any member', fix)];

@@ -17,7 +17,8 @@ import { furthestInKey } from './member-position.ts';
 import { currentStatus, primariesIn } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { slotFix } from './outlook-fixes.ts';
-import { replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
+import { patroniRefuses } from './patroni-election.ts';
+import { hidesStream, replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
 import { slotRiskOf } from './slot-risk.ts';
 import { splitIn, type Split } from './split.ts';
 import { isSyncStandby, mayLackCommits } from './sync.ts';
@@ -204,9 +205,23 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
  */
 function unfitIn(keys: ClusterKeys, name: string): Reason | null {
   const known = whyNot(keys, name, { kind: 'election' });
-  if (known !== null || !promotesItself(keys) || requestIn(keys)?.candidate === name) return known;
+  if (known !== null) return known;
+  if (!promotesItself(keys)) return unfitForOthers(keys, name);
+  if (requestIn(keys)?.candidate === name) return null;
   const lacks = mayLackCommits(keys, configIn(keys), name);
   return lacks?.code === 'not_synchronous' ? lacks : null;
+}
+
+/** Where others promote, members publish no candidacy. Once the primary is gone, the promotion hint has Patroni's objections. */
+function unfitForOthers(keys: ClusterKeys, name: string): Reason | null {
+  const member = keys.members.get(name)?.value ?? null;
+  if (member?.extras?.problems.includes('diverged') === true) return { code: 'stray_wal_of_last' };
+  const status = currentStatus(keys);
+  if (member === null || status === null) return null;
+  const received = receivedBy(keys, name, member);
+  // A little of what a streaming standby lacks is in transit.
+  const isCutOff = received > 0n && replicationStateIn(keys, name) !== 'streaming' && !hidesStream(member);
+  return patroniRefuses(keys, name, lackingOn(keys, name) ?? (isCutOff ? status.optime - received : null));
 }
 
 /** Whether the consumer of the slot misses nothing. */

@@ -1,4 +1,4 @@
-import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
+import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts';
 
 /**
  * The members that have stopped confirming the leader's WAL, and those that stream through them, each with the bytes that it
@@ -17,4 +17,9 @@ export function silentStandbysIn(keys: ClusterKeys): ReadonlyMap<string, bigint>
 export function replicationStateIn(keys: ClusterKeys, name: string): string | null {
   const state = keys.members.get(name)?.value?.replicationState ?? null;
   return state === 'streaming' && silentStandbysIn(keys).has(name) ? null : state;
+}
+
+/** Whether the role of this member's agent may not see the WAL receiver. The agent reports that as a problem. */
+export function hidesStream({ extras }: Member): boolean {
+  return extras?.problems.includes('privilege_monitor') === true;
 }

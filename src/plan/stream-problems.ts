@@ -1,6 +1,7 @@
 import { shell, typed } from '../base/command.ts';
 import { currentStatus } from '../cluster/members.ts';
-import { formatLsn, type Lsn } from '../domain/lsn.ts';
+import { leaderName } from '../domain/cluster.ts';
+import { formatLsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../domain/server.ts';
@@ -16,16 +17,17 @@ const changeOverMs = 15_000;
 export function streamProblems(view: View): readonly Problem[] {
   const { vacant, streamless, followed } = view.memory.lead;
   const look = freshLook(view.local);
-  if (look === null || vacant !== null || streamless === null) return [];
+  if (look === null) return [];
+  const { keys } = view.consul;
+  const diverged = divergence(view, look);
+  // It matters most when a standby has to be chosen.
+  if (diverged.length > 0 && keys !== null && leaderName(keys) === null) return diverged;
+  if (vacant !== null || streamless === null) return [];
   const sinceMs = Math.max(streamless.sinceMs, followed?.atMs ?? -Infinity);
   // Another manager needs one round of its loop to change the upstream.
   const graceMs = changeOverMs + (view.self.ha === 'manage' ? 0 : timesOf(view).loopWait * 1_000);
   if (view.nowMs - sinceMs < graceMs) return [];
-  const branch = passedBranch(view, look);
-  if (branch !== null) {
-    const what = `the data has diverged from the leader's, which left timeline ${look.timeline} at ${formatLsn(branch)}`;
-    return [{ code: 'diverged', severity: 'error', what, fix: `use pg_rewind, or ${remedies(view).copy}` }];
-  }
+  if (diverged.length > 0) return diverged;
   const why = receivesNoWalBecause(view);
   if (why === null && !lacksWalOfIdleLeader(view, look, sinceMs + graceMs)) return [];
   const what =
@@ -44,11 +46,13 @@ function lacksWalOfIdleLeader(view: View, look: ServerLook, fromMs: number): boo
   return isAlive && !look.settings.restoresFromArchive && (furthestOf(look) ?? optime) < optime;
 }
 
-/** Where the cluster left this standby's timeline, if the standby has replayed beyond that. A managing agent repairs this itself. */
-function passedBranch({ self, consul }: View, look: ServerLook): Lsn | null {
-  if (self.ha === 'manage' || look.timelineMayBeStale === true) return null;
-  const branch = consul.keys?.history?.value?.find(({ timeline }) => timeline === look.timeline)?.lsn;
-  return branch !== undefined && (look.replayedLsn ?? 0n) > branch ? branch : null;
+/** The standby has replayed beyond the position at which the cluster left its timeline. A managing agent repairs this itself. */
+function divergence(view: View, look: ServerLook): readonly Problem[] {
+  if (view.self.ha === 'manage' || look.role !== 'standby' || look.timelineMayBeStale === true) return [];
+  const branch = view.consul.keys?.history?.value?.find(({ timeline }) => timeline === look.timeline)?.lsn;
+  if (branch === undefined || (look.replayedLsn ?? 0n) <= branch) return [];
+  const what = `the data has diverged from the leader's, which left timeline ${look.timeline} at ${formatLsn(branch)}`;
+  return [{ code: 'diverged', severity: 'error', what, fix: `use pg_rewind, or ${remedies(view).copy}` }];
 }
 
 function remedies(view: View): { readonly login: string; readonly copy: string } {

@@ -2,7 +2,7 @@ import { sizeText } from '../../base/size.ts';
 import { configIn } from '../../cluster/config.ts';
 import { type ShownRole, shownRoleIn } from '../../cluster/members.ts';
 import { isRebuilding } from '../../cluster/progress.ts';
-import { silentStandbysIn } from '../../cluster/silent-standbys.ts';
+import { hidesStream, silentStandbysIn } from '../../cluster/silent-standbys.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
 import { versionText } from '../../domain/version.ts';
 import { restartAdviceNow, sayRestart, type RestartAdvice } from '../../plan/restart-advice.ts';
@@ -64,6 +64,7 @@ function troubleOf(
   if (timeline !== null && value.timeline !== null && value.timeline !== timeline)
     return { text: `on timeline ${value.timeline}, the leader on ${timeline}`, isGrave: false };
   if (silentStandbysIn(keys).has(name)) return { text: 'does not confirm WAL', isGrave: false };
+  if (hidesStream(value)) return null;
   const isStill = value.role === 'replica' && value.replicationState !== 'streaming' && value.extras !== null;
   return isStill ? { text: value.replicationState ?? 'does not stream', isGrave: false } : null;
 }

@@ -280,6 +280,30 @@ describe('ha: observe with the primary dead', () => {
     expect(concerns[0]).toMatchObject({ code: 'no_leader', fix: hint });
   });
 
+  test('names a standby whose host is gone, but not the primary', () => {
+    const leaderHistory = aKey([{ leader: 'alpha' }]) as unknown as ClusterKeys['leaderHistory'];
+    const gone = aKey(new Map([...roster, ['alpha', { ...gamma, connUrl: null }]]));
+    const { outlook } = assess({ ...keysOf({ beta: published('beta') }), roster: gone, leaderHistory });
+    expect(sayOutlook(outlook)).toContain('Hint: if possible, first start gamma, which may have more commits;');
+  });
+
+  test('says so if the position of that standby is unknown', () => {
+    expect(say({ beta: { ...published('beta'), receiveLsn: null, xlogLocation: null } })).toContain(
+      "Hint: it is not known how much of the primary's WAL beta has;",
+    );
+  });
+
+  test('does not suggest a standby that has diverged', () => {
+    const history = aKey([{ timeline: 1, lsn: 0x900n, reason: '', timestamp: null, newLeader: null }]);
+    const lost = after(later(aView('beta'), 100), [{ kind: 'keys', keys: { ...leaderless, history } }]);
+    const look = aStandbyLook({ receiver: null, timeline: 1 });
+    const beta = plan(after(lost, [{ kind: 'look', look, startedAtMs: lost.nowMs }])).member;
+    expect(assess(keysOf({ beta })).outlook).toMatchObject({
+      successor: null,
+      standbys: [{ unfit: { code: 'stray_wal_of_last' } }],
+    });
+  });
+
   test('prefers more WAL to a ready slot', () => {
     const ahead = { ...withoutSlot, receiveLsn: 0x6000n };
     expect(say({ beta: ahead, gamma: published('beta', aStandbyLook()) })).toContain(

@@ -1,0 +1,65 @@
+import { describe, expect, test } from 'vitest';
+import { assess } from '../../../src/cluster/assessment.ts';
+import { outlookOf } from '../../../src/cluster/outlook.ts';
+import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
+import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
+import { sayOutlook } from '../../../src/plan/outlook-words.ts';
+import { aKey, aMember, sessionOf, someKeys } from '../../support/turns.ts';
+
+const megabyte = 1n << 20n;
+
+/** A primary and a standby beside Patroni. The primary has written `ahead` bytes more than the standby has. */
+function beside(settings: object, ahead: bigint, standby: Partial<Member> = {}): ClusterKeys {
+  const members = new Map([
+    ['alpha', aKey(aMember('alpha'), { session: sessionOf('alpha') })],
+    ['beta', aKey(aMember('beta', standby), { session: sessionOf('beta') })],
+  ]);
+  const keys = someKeys({ members, config: aKey(decodeDynamicConfig(JSON.stringify(settings)).config) });
+  const optime = aMember('beta').xlogLocation! + ahead;
+  return {
+    ...keys,
+    status: { ...keys.status!, value: { ...keys.status!.value!, optime } },
+    patroniCandidates: new Map(),
+  };
+}
+
+describe('the outlook beside Patroni', () => {
+  const cutOff = { replicationState: null };
+
+  test('has no successor beyond maximum_lag_on_failover', () => {
+    expect(outlookOf(beside({}, 2n * megabyte, cutOff)).standbys).toMatchObject([{ unfit: { code: 'lags' } }]);
+    expect(assess(beside({}, 20n * megabyte)).health).toBe('critical');
+    expect(outlookOf(beside({ maximum_lag_on_failover: 3_000_000 }, 2n * megabyte, cutOff)).successor).toBe('beta');
+  });
+
+  test('does not count WAL in transit', () => {
+    expect(outlookOf(beside({}, 2n * megabyte)).successor).toBe('beta');
+  });
+
+  test('has only the synchronous standbys as successors, under the names that Patroni gives them', () => {
+    const listing = (...standbys: string[]): ClusterKeys => ({
+      ...beside({ synchronous_mode: true }, 0n),
+      sync: aKey({ leader: 'alpha', standbys }),
+    });
+    expect(outlookOf(listing()).standbys).toMatchObject([{ unfit: { code: 'not_synchronous' } }]);
+    expect(outlookOf(listing('beta')).successor).toBe('beta');
+    const patroniCandidates = new Map([['second', aMember('beta').connUrl]]);
+    expect(outlookOf({ ...listing('second'), patroniCandidates }).successor).toBe('beta');
+  });
+
+  test('says why Patroni does not promote after the primary has died', () => {
+    const keys = beside({}, 2n * megabyte, cutOff);
+    const members = new Map([...keys.members].filter(([name]) => name !== 'alpha'));
+    expect(sayOutlook(outlookOf({ ...keys, leader: null, members }))).toContain(
+      'Patroni does not promote beta (it is 2 MB behind, and maximum_lag_on_failover allows 1 MB); start the primary again, ' +
+        'or to accept the loss, run `patronictl failover --candidate beta`',
+    );
+  });
+});
+
+test('a stream that the agent may not see is not reported as missing', () => {
+  const { extras } = aMember('beta');
+  const hidden = { replicationState: null, extras: { ...extras!, problems: ['privilege_monitor'] } };
+  const subjects = assess(beside({}, 2n * megabyte, hidden)).concerns.map(({ subject }) => subject);
+  expect(subjects).toEqual(['privilege_monitor']);
+});
