@@ -1,6 +1,8 @@
+import { onceForEach } from '../base/once.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
+import { parseConfigDocument } from '../domain/config-document.ts';
+import { defaultConfig } from '../domain/default-config.ts';
 import type { Reason } from '../domain/reason.ts';
-import { configIn } from './config.ts';
 import { mayLackCommits } from './sync.ts';
 
 export function isBesidePatroni({ patroniCandidates }: ClusterKeys): boolean {
@@ -12,13 +14,22 @@ export function isBesidePatroni({ patroniCandidates }: ClusterKeys): boolean {
  * primary's WAL, if that is known.
  */
 export function patroniRefuses(keys: ClusterKeys, name: string, lacks: bigint | null): Reason | null {
-  const config = configIn(keys);
-  if (!isBesidePatroni(keys) || config === null) return null;
-  const unlisted = mayLackCommits(keys, config, patroniNameOf(keys, name));
+  if (!isBesidePatroni(keys) || keys.configText === null) return null;
+  // Patroni empties the key `sync` when its synchronous mode is off.
+  const unlisted = mayLackCommits(keys, null, patroniNameOf(keys, name));
   if (unlisted?.code === 'not_synchronous') return unlisted;
-  const allowed = config.lead.maximumLagOnFailoverBytes;
+  const allowed = maximumLagIn(keys);
   return lacks !== null && lacks > allowed ? { code: 'lags', bytes: lacks, allowed } : null;
 }
+
+/** `maximum_lag_on_failover` as Patroni reads it. It comes from the text, because only a managing agent decodes such settings. */
+export const maximumLagIn = onceForEach((keys: ClusterKeys | null): number => {
+  const written = parseConfigDocument(keys?.configText ?? null)?.['maximum_lag_on_failover'];
+  const bytes = typeof written === 'string' && written.trim() !== '' ? Number(written) : written;
+  return typeof bytes === 'number' && Number.isFinite(bytes)
+    ? Math.round(bytes)
+    : defaultConfig.lead.maximumLagOnFailoverBytes;
+});
 
 /** An agent need not have the name of its Patroni. */
 function patroniNameOf({ members, patroniCandidates }: ClusterKeys, name: string): string {

@@ -84,7 +84,7 @@ function outlookGist(outlook: Outlook): readonly unknown[] {
       code(reason),
       code(slotsUnknown),
       writing,
-      promotion && { ...promotion, lacks: promotion.lacks !== 0n },
+      promotion && { ...promotion, lacks: promotion.lacks !== 0n, refusal: code(promotion.refusal) },
       unreadySlots,
     ],
     [outlook.takesOverMs, outlook.afterHostLossMs, outlook.replay, outlook.excluded],

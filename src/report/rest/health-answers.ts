@@ -1,3 +1,4 @@
+import { maximumLagIn } from '../../cluster/patroni-election.ts';
 import { listedRole } from '../../cluster/quorum.ts';
 import { isSyncStandby } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
@@ -9,9 +10,8 @@ import { receivesNoWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { configOf, freshLook, holdsLeader, isPaused, timesOf } from '../../view/select.ts';
 import { closedBecause } from '../../view/slots/positions.ts';
-import type { View, LocalView, Self, ConsulView } from '../../view/view.ts';
+import type { View, LocalView, Self } from '../../view/view.ts';
 import type { AnswerContext } from '../http/answer.ts';
-import { parseConfigDocument } from '../../domain/config-document.ts';
 import { ownDataReplaced } from '../../view/lead/own-data.ts';
 
 /** The result of a health check: `yes`, or the reason for a person who sees it fail. */
@@ -161,7 +161,11 @@ export function isReady(moment: AnswerContext, query: URLSearchParams): HealthAn
   const { view } = moment.turn;
   if (replicationState(view.local) !== 'streaming') return no('PostgreSQL does not stream from another server');
   if (view.consul.keys === null) return no('nothing has been read from Consul yet');
-  return isNear(view, query.get('mode') === 'write' ? 'write' : 'apply', lagLimit(query) ?? maximumLag(view.consul));
+  return isNear(
+    view,
+    query.get('mode') === 'write' ? 'write' : 'apply',
+    lagLimit(query) ?? BigInt(maximumLagIn(view.consul.keys)),
+  );
 }
 
 /** Whether the agent's loop still runs, by Patroni's limits: `ttl` on a primary, twice that on a standby. */
@@ -193,14 +197,6 @@ function lagLimit(query: URLSearchParams): bigint | null {
   const match = /^\s*([0-9]{1,15}(?:\.[0-9]{1,6})?)\s*([kMGT]?B)?\s*$/.exec(query.get('lag') ?? '');
   const factor = match === null ? undefined : units[match[2] ?? ''];
   return match === null || factor === undefined ? null : BigInt(Math.round(Number(match[1]) * factor));
-}
-
-/** Patroni's default if the configuration does not set it. */
-const defaultMaximumLag = 1_048_576n;
-
-function maximumLag(consul: ConsulView): bigint {
-  const configured = parseConfigDocument(consul.keys?.configText ?? null)?.['maximum_lag_on_failover'];
-  return typeof configured === 'number' && Number.isSafeInteger(configured) ? BigInt(configured) : defaultMaximumLag;
 }
 
 function isSwitchedOn(tag: unknown): boolean {

@@ -4,6 +4,8 @@ import { outlookOf } from '../../../src/cluster/outlook.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
+import { wantedCheck } from '../../../src/plan/service-check.ts';
+import { withKeys } from '../../support/situations.ts';
 import { aKey, aMember, sessionOf, someKeys } from '../../support/turns.ts';
 
 const megabyte = 1n << 20n;
@@ -14,7 +16,8 @@ function beside(settings: object, ahead: bigint, standby: Partial<Member> = {}):
     ['alpha', aKey(aMember('alpha'), { session: sessionOf('alpha') })],
     ['beta', aKey(aMember('beta', standby), { session: sessionOf('beta') })],
   ]);
-  const keys = someKeys({ members, config: aKey(decodeDynamicConfig(JSON.stringify(settings)).config) });
+  const configText = JSON.stringify(settings);
+  const keys = someKeys({ members, configText, config: aKey(decodeDynamicConfig(configText, 'beside').config) });
   const optime = aMember('beta').xlogLocation! + ahead;
   return {
     ...keys,
@@ -50,7 +53,9 @@ describe('the outlook beside Patroni', () => {
   test('says why Patroni does not promote after the primary has died', () => {
     const keys = beside({}, 2n * megabyte, cutOff);
     const members = new Map([...keys.members].filter(([name]) => name !== 'alpha'));
-    expect(sayOutlook(outlookOf({ ...keys, leader: null, members }))).toContain(
+    const leaderless = { ...keys, leader: null, members };
+    expect(wantedCheck(withKeys('beta', leaderless), []).output).toContain('Patroni does not promote beta');
+    expect(sayOutlook(outlookOf(leaderless))).toContain(
       'Patroni does not promote beta (it is 2 MB behind, and maximum_lag_on_failover allows 1 MB); start the primary again, ' +
         'or to accept the loss, run `patronictl failover --candidate beta`',
     );
