@@ -8,6 +8,8 @@ import { processTerminal, type Terminal } from './cli/terminal/terminal.ts';
 /** Null until the command line has been parsed. */
 let command: string | null = null;
 
+const lastOutputMs = 1_000;
+
 /** Runs the command of `process.argv`, and sets the exit code. */
 export async function main(): Promise<void> {
   // On Node.js 20, pg reads this global to detect its platform. That would load the whole implementation of fetch, which nothing uses.
@@ -29,6 +31,8 @@ export async function main(): Promise<void> {
     process.exitCode = await runCommandLine(words, terminal, (parsed) => prepareProcess(parsed, terminal));
   } catch (error) {
     process.exitCode = explainFailure(error, terminal, words.includes('--debug'));
+    // A failed daemon may still have open connections. Its service manager restarts it only after it has exited.
+    if (isDaemon()) setTimeout(() => process.exit(), lastOutputMs).unref();
   }
 }
 
@@ -71,6 +75,10 @@ function prepareProcess(parsed: string, terminal: Terminal): void {
     // With `slotkeeper slots | head`, the reader needs no more output. A daemon outlives the reader of its log.
     process.stdout.on('error', () => process.exit());
   }
+}
+
+function isDaemon(): boolean {
+  return command === 'agent' || command === 'connect';
 }
 
 function isUnheard({ code }: NodeJS.ErrnoException): boolean {

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { exitCodes } from '../../../src/cli/exit-code.ts';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 let folder = '';
@@ -66,6 +67,14 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
     const { code, err } = await slotkeeper(['--version'], { NODE_OPTIONS: `--import=${old}` });
     expect(err).toContain(`slotkeeper needs Node.js ${engines.node.replace('>=', '')} or later; this is `);
     expect(code).toBe(1);
+  });
+
+  it('ends an agent that has failed, whatever it still has open', async () => {
+    const busy = 'data:text/javascript,setInterval(()=>{},1000)';
+    const { code } = await slotkeeper(['agent', await file('broken.yml', 'scope: [')], {
+      NODE_OPTIONS: `--import=${busy}`,
+    });
+    expect(code).toBe(exitCodes.badConfiguration);
   });
 
   it('ends in order when nobody reads on, as with | head', async () => {
