@@ -1,5 +1,6 @@
 import { type ClusterKeys, type Key, leaderName, type Member, type Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
+import type { Lsn } from '../domain/lsn.ts';
 import { listedRole } from './quorum.ts';
 import { isSyncStandby } from './sync.ts';
 import { parseUrl, type UrlAddress } from '../domain/url.ts';
@@ -79,4 +80,10 @@ export function shownRoleIn(
   // An agent that only observes learns the role from a running server.
   if (member.role === 'uninitialized' && member.extras?.observes === true) return 'unknown';
   return roleIn(keys, config, name, key);
+}
+
+/** How far the standby that streams from the leader through this slot had flushed when `status` was made; 0 = it does not say. */
+export function flushedThrough(keys: ClusterKeys | null, slot: string): Lsn {
+  const report = currentStatus(keys)?.extras?.physical.get(slot);
+  return report?.active === true ? (report.restartLsn ?? 0n) : 0n;
 }

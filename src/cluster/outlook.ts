@@ -14,7 +14,7 @@ import { requestIn } from './handover.ts';
 import { afterHostLossMsIn } from './lease.ts';
 import { type ManualPromotion, manualPromotionIn } from './manual-promotion.ts';
 import { furthestInKey } from './member-position.ts';
-import { currentStatus, primariesIn } from './members.ts';
+import { currentStatus, flushedThrough, primariesIn } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { slotFix } from './outlook-fixes.ts';
 import { patroniRefuses } from './patroni-election.ts';
@@ -304,7 +304,8 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
 /** How far this standby has received, by its own key or by its slot on the primary. */
 function receivedBy(keys: ClusterKeys, name: string, member: Member): Lsn {
   const slot = member.extras?.primarySlotName ?? memberSlotIn(keys, name);
-  return maxLsn(currentStatus(keys)?.slots.get(slot) ?? 0n, furthestInKey(member));
+  const flushed = member.extras?.upstream === leaderName(keys) ? flushedThrough(keys, slot) : 0n;
+  return maxLsn(maxLsn(currentStatus(keys)?.slots.get(slot) ?? 0n, flushed), furthestInKey(member));
 }
 
 function rivalOf(keys: ClusterKeys, name: string, member: Member): Rival {

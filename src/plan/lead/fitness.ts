@@ -1,8 +1,10 @@
 import { isTaggedOut } from '../../cluster/candidates.ts';
 import { unknownConfigReason } from '../../cluster/config.ts';
+import { flushedThrough } from '../../cluster/members.ts';
 import { slotsToKeep } from '../../cluster/slot-risk.ts';
 import { mayLackCommits, synchronyIn } from '../../cluster/sync.ts';
-import type { Lsn } from '../../domain/lsn.ts';
+import { leaderName } from '../../domain/cluster.ts';
+import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import { codeOf, type Reason, type ReasonCode } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, isUnready, type SlotVerdict } from '../../domain/slot.ts';
@@ -14,7 +16,7 @@ import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { unprovenWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
 import { isStatusLost } from '../../view/lost-status.ts';
-import { configOf, freshLook, isPaused, logicalSlots } from '../../view/select.ts';
+import { configOf, freshLook, holdsLeader, isPaused, logicalSlots, ownUpstream } from '../../view/select.ts';
 import { declaredUnderPatroni } from '../../view/slots/declared-under-patroni.ts';
 import { drillFailureOf } from '../../view/slots/last-drill.ts';
 import type { View, ConsulView } from '../../view/view.ts';
@@ -174,6 +176,13 @@ function behind(view: View, look: ServerLook): Reason | null {
   return cause === null ? null : { code: 'lacks_data', cause, member: view.self.name };
 }
 
+/** The leader's `status` can be newer than the last look here. In an election, only that look counts. */
+function flushedAtLeader(view: View, { receiver, settings }: ServerLook): Lsn {
+  const { keys } = view.consul;
+  const isFed = keys !== null && receiver?.status === 'streaming' && ownUpstream(view) === leaderName(keys);
+  return isFed && !holdsLeader(view) ? flushedThrough(keys, settings.primarySlotName) : 0n;
+}
+
 /**
  * Which written WAL this standby lacks, or has in a different version (L2). Checked again while this member holds the leader key,
  * because it may have taken the key after missing another leader's whole term.
@@ -184,7 +193,7 @@ export function lacksBecause(view: View, look: ServerLook): Reason | null {
   if (isManualFailover(view)) return null;
   const { maximumLagOnFailoverBytes, checkTimeline } = config.lead;
   const position = furthest(look);
-  const lag = (view.memory.lastStatus?.optime ?? 0n) - position;
+  const lag = (view.memory.lastStatus?.optime ?? 0n) - maxLsn(position, flushedAtLeader(view, look));
   // Commits that a synchronous standby lacks were never acknowledged.
   const mayBeLost = synchronyIn(view.consul.keys, view.config).kind === 'off';
   if (mayBeLost && isStatusLost(view)) return { code: 'lags', bytes: null, allowed: maximumLagOnFailoverBytes };
