@@ -1,4 +1,4 @@
-import { shell, typed } from '../base/command.ts';
+import { shell, sql, typed } from '../base/command.ts';
 import { currentStatus } from '../cluster/members.ts';
 import { leaderName } from '../domain/cluster.ts';
 import { formatLsn } from '../domain/lsn.ts';
@@ -6,7 +6,7 @@ import type { Problem } from '../domain/problem.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../domain/server.ts';
 import { receivesNoWalBecause } from '../view/lead/receives-no-wal.ts';
-import { freshLook, timesOf } from '../view/select.ts';
+import { freshLook, ownUpstream, timesOf } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import { modeOf } from './advice.ts';
 
@@ -71,6 +71,14 @@ function remedies(view: View): { readonly login: string; readonly copy: string }
 }
 
 function streamFix(view: View, look: ServerLook): string {
+  const { keys } = view.consul;
+  const slot = look.settings.primarySlotName;
+  const upstream = ownUpstream(view);
+  const isMissing = slot !== '' && currentStatus(keys)?.extras?.physical.has(slot) === false;
+  if (isMissing && keys !== null && upstream === leaderName(keys)) {
+    const create = typed(sql`SELECT pg_create_physical_replication_slot(${slot}, true);`);
+    return `its physical slot does not exist; on the primary, run ${create}`;
+  }
   const { login, copy } = remedies(view);
   const ofLogin = `if the login fails, ${login}`;
   // A new copy would discard the past state that such a standby exists to keep.

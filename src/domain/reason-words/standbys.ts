@@ -24,8 +24,18 @@ export const standbyReasons = {
   no_physical_slot: ({ member }: { readonly member: string }) =>
     `${member} streams without a physical slot (primary_slot_name)`,
   upstream_unknown: ({ member }: { readonly member: string }) => `it is not known where ${member} streams from`,
-  no_feedback_received: ({ slot, upstream }: { readonly slot: string; readonly upstream: string }) =>
-    `the physical slot ${slot} on ${upstream} has no catalog_xmin from hot_standby_feedback yet`,
+  no_feedback_received: ({
+    slot,
+    upstream,
+    isMissing,
+  }: {
+    readonly slot: string;
+    readonly upstream: string;
+    readonly isMissing?: true;
+  }) =>
+    isMissing === true
+      ? `${upstream} has no physical slot ${slot}`
+      : `the physical slot ${slot} on ${upstream} has no catalog_xmin from hot_standby_feedback yet`,
   link_invalidated: ({
     slot,
     upstream,

@@ -270,7 +270,7 @@ export const standbyReasonEntries: Readonly<Record<keyof typeof standbyReasons, 
   no_feedback_received: {
     means:
       'The primary has not yet received feedback on which catalog rows this standby needs. That takes at most ten seconds.',
-    toDo: 'If this persists, check that the standby streams through the slot in the message.',
+    toDo: 'If this persists, check that the slot in the message exists, and that the standby streams through it.',
   },
   link_invalidated: {
     means:

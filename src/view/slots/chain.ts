@@ -41,6 +41,8 @@ export function protectionOf(view: View, catalogXmin: Xid): Protection {
     const link = upstream === leader ? status.extras.physical.get(slot) : upstreamLink(keys, upstream, slot);
     if (link?.invalidation !== undefined)
       return unprotected({ code: 'link_invalidated', slot, upstream, by: link.invalidation });
+    if (link === undefined && upstream === leader)
+      return unprotected({ code: 'no_feedback_received', slot, upstream, isMissing: true });
     if (link?.catalogXmin == null) return unprotected({ code: 'no_feedback_received', slot, upstream });
     if (!xidPrecedesOrEquals(link.catalogXmin, catalogXmin))
       return unprotected({ code: 'link_protects_less', slot, upstream, from: link.catalogXmin });

@@ -15,6 +15,8 @@ import type { ServerLook, ServerSettings, ServerTrouble } from '../../../src/dom
 import { restartCommand, setParameter } from '../../../src/plan/advice.ts';
 import { problemsOf } from '../../../src/plan/problems.ts';
 import { entryOf, runbookCodes } from '../../../src/report/manual/runbook.ts';
+import { type Reason, sentenceOf } from '../../../src/domain/reason.ts';
+import { protectionOf } from '../../../src/view/slots/chain.ts';
 import type { View } from '../../../src/view/view.ts';
 import { anyManagedView } from '../../support/arbitrary-lead.ts';
 import { anyView } from '../../support/arbitrary-view.ts';
@@ -212,6 +214,12 @@ describe('a standby without a stream, where others manage the server', () => {
     expect(fixOf(starved(24_000), 'no_stream')).toBeUndefined();
     expect(fixOf(starved(25_000), 'no_stream')).toMatch(/removed the required WAL, rebuild this standby/);
     expect(fixOf(beside(starved(25_000)), 'no_stream')).toMatch(/required WAL, run `patronictl reinit demo beta`$/);
+  });
+
+  test('is told to create its physical slot if the primary lacks it', () => {
+    const view = starved(25_000, { settings: { ...aStandbyLook().settings, primarySlotName: 'gone' } });
+    expect(fixOf(view, 'no_stream')).toContain("SELECT pg_create_physical_replication_slot('gone', true);");
+    expect(sentenceOf((protectionOf(view, 700) as { why: Reason }).why)).toBe('alpha has no physical slot gone');
   });
 
   test('is reported under an idle leader, once a dead one would have lost its key', () => {
