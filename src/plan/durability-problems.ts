@@ -35,7 +35,30 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
     switchedOff('full_page_writes', 'an operating system crash may leave partially written pages');
   const isOwnList =
     config?.lead.synchronousMode !== false || view.memory.lead.configured.plan?.synchronousStandbyNames != null;
-  return [...problems, ...managedProblems(view, look), ...(isOwnList ? [] : unconfirmedProblems(look))];
+  return [
+    ...problems,
+    ...managedProblems(view, look),
+    ...(isOwnList ? [] : [...unconfirmedProblems(look), ...ignoredListProblems(view, look)]),
+  ];
+}
+
+/** Elections know only the key `sync`. A single standby has every confirmed commit, but one of several need not. */
+function ignoredListProblems({ consul }: View, { role, settings }: ServerLook): readonly Problem[] {
+  const { synchronousStandbyNames: setting } = settings;
+  const members = [...(consul.keys?.members.keys() ?? [])].map((name) => name.toLowerCase());
+  if (role !== 'primary' || setting.trim() === '' || members.length < 3) return [];
+  const { names } = parseCommitRule(setting);
+  // A list of other receivers, such as a backup tool, promises nothing about the members.
+  if (names.length > 0 && !names.some((name) => members.includes(name.toLowerCase()))) return [];
+  return [
+    {
+      code: 'synchronous_standby_names',
+      subject: 'ignored',
+      severity: 'warning',
+      what: `synchronous_standby_names is '${setting}', but synchronous_mode is off, so a failover may promote a standby that lacks acknowledged commits`,
+      fix: '`slotkeeper edit-config --set synchronous_mode=true --set synchronous_mode_strict=true`',
+    },
+  ];
 }
 
 /** Too few standbys satisfy a `synchronous_standby_names` that an operator or Patroni has set. */

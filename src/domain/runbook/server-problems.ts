@@ -68,8 +68,8 @@ export const serverProblems = {
   },
   synchronous_standby_names: {
     means:
-      'The list of synchronous standbys that slotkeeper sets is overridden on this server. No standby is treated as synchronous, so none may take over.',
-    toDo: 'Remove the command-line option that sets `synchronous_standby_names`, then run `slotkeeper restart --rolling`.',
+      'The list of synchronous standbys that slotkeeper sets is overridden on this server. No standby is treated as synchronous, so none may take over. Or `synchronous_mode` is off, and elections ignore the list that you have set.',
+    toDo: 'Remove the command-line option that sets `synchronous_standby_names`, then run `slotkeeper restart --rolling`. To replace your own list, turn `synchronous_mode` on.',
   },
   no_synchronous_standby: {
     means:

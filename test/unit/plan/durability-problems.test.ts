@@ -91,6 +91,17 @@ describe('a synchronous_standby_names that an operator has set', () => {
     }
   });
 
+  test.each([
+    ['FIRST 1 (beta, gamma)', ['alpha', 'beta', 'gamma'], true],
+    ['*', ['alpha', 'beta', 'gamma'], true],
+    ['beta', ['alpha', 'beta'], false],
+    ['barman', ['alpha', 'beta', 'gamma'], false],
+  ])('%s among %j is reported as ignored by elections: %s', (list, members, isReported) => {
+    const keys = managedKeys({ members: membersKey(...members) });
+    const view = managed('alpha', { config: leadConfig({}), keys, look: lookWith(list, stream('beta', 'sync')) });
+    expect(codesOf(view).includes('synchronous_standby_names')).toBe(isReported);
+  });
+
   const sslOf = (mode: string) => ({ ssl: readSsl((name) => (name === 'sslmode' ? mode : null)) });
 
   test("must list the members' names before a takeover", () => {
