@@ -8,6 +8,7 @@ import { writeMinute } from '../domain/timestamp.ts';
 import { type Concern, ofCluster, type Subject } from './concern.ts';
 import { abandonedLeader } from './failover-concerns.ts';
 import { slotFix } from './outlook-fixes.ts';
+import { isBesidePatroni } from './patroni-election.ts';
 import { isRebuilding } from './progress.ts';
 import { type MissingMember, missingMembersIn } from './roster.ts';
 import { hidesStream, silentStandbysIn } from './silent-standbys.ts';
@@ -97,7 +98,10 @@ function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }
   if (state !== 'running' && !isRebuilding({ session, value })) {
     // A managed member without data has never started its server.
     const isEmpty = value.role === 'uninitialized' && extras !== null && extras.observes !== true;
-    const fix = `check the ${isEmpty ? "agent's" : 'PostgreSQL'} log on ${inProse(name)}`;
+    const logs = isBesidePatroni(keys)
+      ? "Patroni's log and the PostgreSQL log"
+      : `the ${isEmpty ? "agent's" : 'PostgreSQL'} log`;
+    const fix = `check ${logs} on ${inProse(name)}`;
     add('server', 'error', `PostgreSQL is not running (${state})`, fix);
   }
   const problems = extras?.problems ?? [];

@@ -106,17 +106,21 @@ function clusterProblems(view: View): Problem[] {
   }
   if (view.consul.keys !== null) problems.push(...unreadableKeys(view.consul.keys));
   problems.push(...configProblems(view), ...patroniProblems(view));
-  const initialize = view.consul.keys?.initialize?.value ?? null;
-  const identifier = view.local.look?.systemIdentifier ?? null;
-  if (initialize !== null && identifier !== null && initialize !== '' && initialize !== identifier) {
-    problems.push({
+  return [...problems, ...foreignProblems(view, view.local.look?.systemIdentifier ?? null)];
+}
+
+/** `identifier`: the system identifier of this member's data; null = unknown. */
+export function foreignProblems({ consul }: View, identifier: string | null): readonly Problem[] {
+  const initialize = consul.keys?.initialize?.value ?? '';
+  if (initialize === '' || identifier === null || initialize === identifier) return [];
+  return [
+    {
       code: 'system_identifier',
       severity: 'error',
       what: `this server belongs to another cluster: its system identifier is ${identifier}, the scope's is ${initialize}`,
       fix: `correct scope or namespace in the agent's configuration, or rebuild the server from the primary`,
-    });
-  }
-  return problems;
+    },
+  ];
 }
 
 function areAllThere({ consul: { keys }, self, local }: View, names: readonly string[]): boolean {
@@ -215,7 +219,9 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
 
 function standbyProblems(view: View, look: ServerLook): Problem[] {
   const followed = followedSlots(view) ?? [];
-  if (followed.length === 0 && !needsFeedback(view)) return [];
+  const physical = [...wantedPhysicalSlots(view).keys()].filter((name) => findSlot(look, name) === undefined).length;
+  if (followed.length === 0 && !needsFeedback(view))
+    return physical === 0 || hasRoom(look, physical) ? [] : [roomProblem(look)];
   const problems: Problem[] = [];
   // With `ha: manage`, slotkeeper sets `primary_slot_name` itself, unless `use_slots` is off.
   const isOurs = hasMemberSlots(view);
@@ -229,7 +235,7 @@ function standbyProblems(view: View, look: ServerLook): Problem[] {
       fix: slotNameFix(view),
     });
   }
-  const missing = followed.filter((slot) => findSlot(look, slot.name) === undefined).length;
+  const missing = physical + followed.filter((slot) => findSlot(look, slot.name) === undefined).length;
   const database = templateDatabase(view, look);
   const templates = database !== null && templateIn(look, database) === null ? 1 : 0;
   if (missing + templates > 0 && !hasRoom(look, missing + templates)) problems.push(roomProblem(look));

@@ -11,6 +11,7 @@ import type { ServerLook, ServerTrouble } from '../../domain/server.ts';
 import type { SlotVerdict } from '../../domain/slot.ts';
 import { versionText } from '../../domain/version.ts';
 import { modeOf } from '../../plan/advice.ts';
+import { hasRoom, roomProblem } from '../../plan/slots/budget.ts';
 import type { Turn } from '../../plan/plan.ts';
 import { accessOf, isOpenToAll } from '../../report/rest/access.ts';
 import { describeGate } from '../../report/summaries/explain.ts';
@@ -101,7 +102,13 @@ export function localFindings({ view, plan }: Turn): readonly Finding[] {
   const met = (look === null ? [] : prerequisites(look))
     .filter(({ unless }) => ![...codes].some((code) => unless.test(code)))
     .filter(({ subject }) => !isUnchecked || subject !== 'privileges')
-    .map(({ subject, found }): Finding => ({ member, subject, state: 'ok', found, fix: null }));
+    .map(({ subject, found, fix = null }): Finding => ({
+      member,
+      subject,
+      state: fix === null ? 'ok' : 'warning',
+      found,
+      fix,
+    }));
   return [
     ...agentFindings(view),
     ...sessionFindings(view),
@@ -155,6 +162,8 @@ interface Prerequisite {
   /** The codes of the problems that contradict this. */
   readonly unless: RegExp;
   readonly found: string;
+  /** Present if it is only just met. */
+  readonly fix?: string | null;
 }
 
 function prerequisites(look: ServerLook): readonly Prerequisite[] {
@@ -166,6 +175,7 @@ function prerequisites(look: ServerLook): readonly Prerequisite[] {
       subject: 'max_replication_slots',
       unless: /^max_replication_slots/,
       found: `${slots.length} of ${settings.maxReplicationSlots} are used`,
+      fix: hasRoom(look, 1) ? null : roomProblem(look).fix,
     },
     {
       subject: 'max_slot_wal_keep_size',

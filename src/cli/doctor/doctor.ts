@@ -22,6 +22,7 @@ import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { toJson } from '../terminal/json.ts';
 import { detailedConcerns } from '../status/detailed-concerns.ts';
 import { barrierFindings } from './barrier-checkup.ts';
+import { dataFindings } from './data-checkup.ts';
 import { restartFindings } from './restart-checkup.ts';
 import { memberFindings } from './member-checkup.ts';
 import { groupsFinding } from './server-groups.ts';
@@ -48,7 +49,7 @@ export async function doctor(
   const skipped: SkippedCheck[] = [...skippedIn(turn.view)];
   const checked = await diagnoseFrom(turn, config, terminal.stop, (check) => void skipped.push(check));
   const { health } = assessmentOfView(turn.view);
-  const takeover = await previewTakeover(options.configFile, config, terminal);
+  const takeover = await previewTakeover(options.configFile, config, turn, terminal);
   const streams = streamFindings(turn.view, config.postgresql.replicationCredentials ?? config.postgresql.credentials);
   const findings = [...checked, ...streams, ...(takeover?.findings ?? [])];
   const { scope, name } = config;
@@ -101,6 +102,7 @@ export async function diagnoseFrom(
     restFinding(config.name, config.restapi),
     ...(groups === null ? [] : [groups]),
     ...(await restartFindings(config)),
+    ...(await dataFindings(turn.view, config.postgresql.dataDir)),
     ...(await barrierFindings(config.name, config.postgresql.dataDir)),
     ...units.map((unit) => bootUnitFinding(config.name, unit)),
     ...(await consulFindings(config, signal, skip)),

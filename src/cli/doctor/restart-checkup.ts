@@ -1,3 +1,6 @@
+import { readFile } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { typed } from '../../base/command.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { withoutRestarts } from '../../plan/slots/restart-problems.ts';
 import { whyUnrestartable } from '../../postgres/control/unrestartable.ts';
@@ -20,7 +23,12 @@ export async function restartFindings({ name, managed, postgresql }: AgentConfig
   }
   // Without a server, this command's PATH would be judged in place of the agent's.
   const why = isHidden || postmaster !== null ? await whyUnrestartable(dataDir, control, 'unknown') : null;
-  if (why === null) return managed === null && control.kind === 'pg_ctl' ? unitFindings(name, dataDir) : [];
+  if (why === null && managed !== null) return [];
+  if (why === null && control.kind === 'pg_ctl') return unitFindings(name, dataDir);
+  if (why === null) {
+    const groups = postmaster === null ? '' : await readFile(`/proc/${postmaster.pid}/cgroup`, 'utf8').catch(() => '');
+    return control.kind === 'commands' ? strayFindings(name, control.stop, groups) : [];
+  }
   const found = `this agent cannot restart its server: ${why}`;
   if (managed !== null) return [{ ...finding, state: 'warning', found, fix: withoutRestarts.layout }];
   return (await hasTemplates(dataDir))
@@ -41,6 +49,22 @@ async function unitFindings(member: string, dataDir: string): Promise<readonly F
       state: (await hasTemplates(dataDir)) ? 'ok' : 'warning',
       found: `a file copy of slots would restart the server with pg_ctl, after which ${unit} could not stop it`,
       fix: `install polkitd, set postgresql.commands.start to "${start}" and postgresql.commands.stop to "${stop}" in the agent's file, and restart the agent`,
+    },
+  ];
+}
+
+/** A server that was started with pg_ctl, as by a managing agent, ignores its unit. `controlGroups`: the postmaster's; empty = unknown. */
+export function strayFindings(member: string, stop: readonly string[], controlGroups: string): readonly Finding[] {
+  const unit = stop.some((word) => basename(word) === 'systemctl') ? stop.at(-1) : undefined;
+  if (unit === undefined || controlGroups === '' || controlGroups.includes(`/${unit.replace(/\.service$/, '')}`))
+    return [];
+  return [
+    {
+      member,
+      subject: 'unit',
+      state: 'warning',
+      found: `the server runs outside ${unit}, so postgresql.commands.stop does not stop it`,
+      fix: `when it may be restarted, stop it with pg_ctl, then run ${typed({ text: byUnit(unit).start })}`,
     },
   ];
 }

@@ -28,6 +28,15 @@ const least: Readonly<Record<string, number>> = { max_wal_senders: 3, max_replic
 /** For standbys without a slot. The adapter translates the name for older versions. */
 const walKept: Readonly<Record<string, string>> = { wal_keep_size: '128MB' };
 
+export function isShared(name: string): boolean {
+  return Object.hasOwn(sharedDefaults, name);
+}
+
+/** Whether a default replaces the server's own value of this setting, unless the cluster configuration has one. */
+export function hasDefault(name: string): boolean {
+  return Object.hasOwn({ ...sharedDefaults, ...walKept }, name) && !['wal_level', 'wal_log_hints'].includes(name);
+}
+
 /** Everything that PostgreSQL's configuration should contain now. */
 export function wantedServerPlan(view: View, config: DynamicConfig): ServerPlan {
   const postgresql = clusterPostgresOf(view, config);
@@ -55,7 +64,6 @@ function wantedParameters(view: View, config: DynamicConfig): Readonly<Record<st
   const { managed, scope } = view.self;
   const dynamic = config.lead.postgresql.parameters;
   const configured = clusterPostgresOf(view, config).parameters;
-  const isShared = (name: string): boolean => Object.hasOwn(sharedDefaults, name);
   const shared = Object.entries({ ...sharedDefaults, ...dynamic }).filter(([name]) => isShared(name));
   const recovery = holdsLeader(view) ? (standbyClusterOf(view)?.recovery ?? {}) : {};
   return {

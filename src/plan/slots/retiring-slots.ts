@@ -141,7 +141,7 @@ export function retirementProblems(view: View): readonly Problem[] {
         code: 'slot_retiring',
         subject: name,
         severity: 'warning',
-        what: `the ${type} slot ${name} is no longer in the cluster configuration; its grace period lasts until ${deadline}; ${fate}`,
+        what: `the ${type} slot ${name} is no longer covered by the cluster configuration; its grace period lasts until ${deadline}; ${fate}`,
         fix: `to keep it, declare it again with \`slotkeeper edit-config\` or its slot key; to remove it now: ${typed(shell`slotkeeper edit-config --set slots.${name}=null`)}`,
       },
     ];

@@ -1,6 +1,6 @@
 import { printable } from '../../../base/printable.ts';
 
-/** One thing that would change if slotkeeper took this member over from Patroni. It contains no secret. */
+/** One thing that would change if slotkeeper took this member over. It contains no secret. */
 export interface Difference {
   readonly kind: 'setting' | 'authentication' | 'script' | 'service' | 'node' | 'configuration';
   /** A setting, a file, a service ID or a node. */

@@ -10,7 +10,7 @@ import type { CallbackCommands } from '../../../domain/server-commands.ts';
 import { clusterPostgresOf } from '../../../plan/lead/cluster-postgres.ts';
 import { wantedServerPlan } from '../../../plan/lead/server-plan.ts';
 import type { Turn } from '../../../plan/plan.ts';
-import { previewConf } from '../../../postgres/data/conf-preview.ts';
+import { type ConfPreview, previewConf } from '../../../postgres/data/conf-preview.ts';
 import { workOn } from '../../../postgres/conf/work-on.ts';
 import { redact } from '../../../base/redact.ts';
 import { configOf, freshLook } from '../../../view/select.ts';
@@ -21,6 +21,7 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { programVersion } from '../../version.ts';
 import { patroniKeys } from '../beside-patroni.ts';
 import type { Finding } from '../checkup.ts';
+import { defaultFindings } from './defaults.ts';
 import { difference, type Difference } from './difference.ts';
 import { hookFindings } from './hook.ts';
 import { serverDifferences } from './server-differences.ts';
@@ -29,51 +30,84 @@ import { serviceDifferences } from './service-differences.ts';
 export interface Takeover {
   /** Null = they could not all be determined; a finding says why. */
   readonly differences: readonly Difference[] | null;
-  /** Warnings only, because they do not affect the cluster while Patroni manages it. */
+  /** Warnings only, because they do not affect the cluster before the takeover. */
   readonly findings: readonly Finding[];
 }
 
-/** What `ha: manage` would change on this member; null = Patroni does not manage it. `config`: as read from `file`. */
+/**
+ * What `ha: manage` would change on this member; null = neither Patroni manages it, nor is its agent about to change from
+ * `observe`. `config`: as read from `file`. `turn`: made with `config`.
+ */
 export async function previewTakeover(
   file: string,
   config: AgentConfig,
+  turn: Turn,
   { env, stop }: Pick<Terminal, 'env' | 'stop'>,
 ): Promise<Takeover | null> {
   const keys = await patroniKeys(config, stop);
-  if (keys === null || keys.members.get(config.name)?.value?.extras != null) return null;
+  const isObserved = turn.view.consul.keys?.members.get(config.name)?.value?.extras?.observes === true;
+  if (keys === null)
+    return isObserved && config.ha === 'manage' ? tried(config, previewOfObserved(config, turn, stop), stop) : null;
+  if (keys.members.get(config.name)?.value?.extras != null) return null;
   const loaded = await loadAgentConfig(file, env, [['--ha', ['ha'], 'manage']]);
   if ('problems' in loaded)
     return { differences: null, findings: loaded.problems.map((problem) => obstacle(config.name, problem)) };
-  try {
-    return await previewWith(loaded.config, config.ha === 'manage', stop);
-  } catch (error) {
+  return tried(config, previewWith(loaded.config, config.ha === 'manage', stop), stop);
+}
+
+function tried({ name }: AgentConfig, preview: Promise<Takeover>, stop: AbortSignal): Promise<Takeover> {
+  return preview.catch((error: unknown) => {
     stop.throwIfAborted();
     const what = `the changes cannot be previewed: ${redact(describeError(error))}`;
     const fix = "run `slotkeeper doctor` as the server's user or as root, while the server is running";
-    return { differences: null, findings: [obstacle(config.name, { what, fix })] };
-  }
+    return { differences: null, findings: [obstacle(name, { what, fix })] };
+  });
+}
+
+/** Only the server's configuration changes. */
+async function previewOfObserved(config: AgentConfig, turn: Turn, signal: AbortSignal): Promise<Takeover> {
+  const cluster = configOf(turn.view);
+  const conf = cluster === null ? null : await confAfter(config, turn, cluster, signal);
+  if (cluster === null || conf === null) return { differences: null, findings: [] };
+  const findings = defaultFindings(config.name, conf.settings, cluster.lead.postgresql.parameters);
+  return { differences: serverDifferences(conf), findings: [...findings, ...refusals(config.name, conf)] };
+}
+
+/** Null = the agent does not manage a server. */
+async function confAfter(
+  config: AgentConfig,
+  turn: Turn,
+  cluster: DynamicConfig,
+  signal: AbortSignal,
+): Promise<ConfPreview | null> {
+  const server = (await import('../../../ports.ts')).managedServerSettings(config);
+  if (server === null) return null;
+  if (freshLook(turn.view.local) === null) throw new Error('PostgreSQL does not answer');
+  return previewConf(await workOn(server), wantedServerPlan(turn.view, cluster), alteredIn(turn), signal);
+}
+
+function refusals(member: string, { refused }: ConfPreview): readonly Finding[] {
+  return refused.map((name) =>
+    obstacle(member, { what: `PostgreSQL would not accept ${name}`, fix: 'correct it in postgresql.parameters' }),
+  );
 }
 
 /** `isDiagnosed`: the other findings were made with this configuration, and include its problems. */
 async function previewWith(config: AgentConfig, isDiagnosed: boolean, signal: AbortSignal): Promise<Takeover> {
   const { dryServices, dryTurn } = await import('../../../dry-turn.ts');
-  const { agentSettings, managedServerSettings } = await import('../../../ports.ts');
+  const { agentSettings } = await import('../../../ports.ts');
   const turn = await dryTurn(config, programVersion(), 'assumed', signal);
   const problems = isDiagnosed ? [] : turn.plan.problems.filter(({ code }) => /^config_|^server_start$/.test(code));
   const findings = problems.map((problem) => obstacle(config.name, problem));
-  const [cluster, server] = [configOf(turn.view), managedServerSettings(config)];
-  if (cluster === null || server === null) return { differences: null, findings };
-  if (freshLook(turn.view.local) === null) throw new Error('PostgreSQL does not answer');
+  const cluster = configOf(turn.view);
+  const conf = cluster === null ? null : await confAfter(config, turn, cluster, signal);
+  if (cluster === null || conf === null) return { differences: null, findings };
 
-  const conf = await previewConf(await workOn(server), wantedServerPlan(turn.view, cluster), alteredIn(turn), signal);
   const commands = effectiveCommands(turn.view.self.managed?.commands ?? {}, cluster.lead);
   const agent = agentSettings(config, programVersion());
   const ids = [agent.service.id, agent.service.monitoring?.id];
   const consul = createConsulClient({ ...config.consul, requestTimeoutMs: 5_000 });
   const services = await consul.localServices(signal).finally(() => consul.close());
-  const refused = conf.refused.map((name) =>
-    obstacle(config.name, { what: `PostgreSQL would not accept ${name}`, fix: 'correct it in postgresql.parameters' }),
-  );
   return {
     differences: [
       ...serverDifferences(conf),
@@ -88,7 +122,7 @@ async function previewWith(config: AgentConfig, isDiagnosed: boolean, signal: Ab
       ...switchDifferences(turn.view, cluster),
       ...config.unused.map((name) => difference('configuration', name, 'set', 'ignored')),
     ],
-    findings: [...hookFindings(config.name, commands.prePromote), ...findings, ...refused],
+    findings: [...hookFindings(config.name, commands.prePromote), ...findings, ...refusals(config.name, conf)],
   };
 }
 
