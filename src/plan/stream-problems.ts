@@ -20,8 +20,9 @@ export function streamProblems(view: View): readonly Problem[] {
   if (look === null) return [];
   const { keys } = view.consul;
   const diverged = divergence(view, look);
-  // It matters most when a standby has to be chosen.
-  if (diverged.length > 0 && keys !== null && leaderName(keys) === null) return diverged;
+  // In these two cases the time without a stream is not counted.
+  const isUntimed = (keys !== null && leaderName(keys) === null) || look.settings.restoresFromArchive;
+  if (diverged.length > 0 && isUntimed) return diverged;
   if (vacant !== null || streamless === null) return [];
   const sinceMs = Math.max(streamless.sinceMs, followed?.atMs ?? -Infinity);
   // Another manager needs one round of its loop to change the upstream.

@@ -239,12 +239,13 @@ describe('a standby without a stream, where others manage the server', () => {
   });
 
   test('is reported as diverged if it has replayed beyond the end of its timeline', () => {
-    const fixAt = (lsn: bigint) => {
-      const view = starved(25_000);
+    const fixAt = (lsn: bigint, over: Partial<ServerLook> = {}) => {
+      const view = starved(25_000, over);
       const history = aKey([{ timeline: aStandbyLook().timeline, lsn, reason: '', timestamp: null, newLeader: null }]);
       return fixOf({ ...view, consul: { ...view.consul, keys: { ...view.consul.keys!, history } } }, 'diverged');
     };
     expect(fixAt(0x900n)).toMatch(/^use pg_rewind, or rebuild/);
+    expect(fixAt(0x900n, { settings: { ...aStandbyLook().settings, restoresFromArchive: true } })).toBeDefined();
     expect(fixAt(0x1000n)).toBeUndefined();
   });
 
