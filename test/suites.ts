@@ -88,7 +88,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   patroni: {
     about: 'beside Patroni, and in one cluster with it',
     folder: 'suites/patroni',
-    ci: ['beside', 'beside-start-order', 'configuration'],
+    ci: ['beside', 'beside-start-order', 'configuration', 'lagging-standby'],
     timeoutMinutes: 10,
     needs: ['python3-pip'],
   },

@@ -4,9 +4,10 @@ import { sizeText } from '../base/size.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
 import { maxLsn } from '../domain/lsn.ts';
 import { type Reason, sentenceOf } from '../domain/reason.ts';
+import { isPausedIn } from './config.ts';
 import { furthestInKey } from './member-position.ts';
 import { primariesIn } from './members.ts';
-import { isBesidePatroni, patroniRefuses } from './patroni-election.ts';
+import { isBesidePatroni, patroniNameOf, patroniRefuses } from './patroni-election.ts';
 import { missingMembersIn } from './roster.ts';
 
 /** There is no primary, and an operator or another tool has to promote a standby. */
@@ -19,8 +20,10 @@ export interface ManualPromotion {
   readonly down: readonly string[];
   /** How many bytes the standby to promote lacks of the WAL that the primary has published; null = unknown. */
   readonly lacks: bigint | null;
-  /** Why Patroni does not promote that standby by itself; null = it does, or there is no Patroni. */
+  /** Why Patroni may refuse that standby; null = no obstacle is known. It judges the lag by its own, older position of the primary. */
   readonly refusal: Reason | null;
+  /** Patroni's name for that standby. */
+  readonly candidate: string;
 }
 
 /** Null = a member leads, or one reports a running primary. */
@@ -36,7 +39,9 @@ export function manualPromotionIn(keys: ClusterKeys, standby: string): ManualPro
     .sort();
   const command = isBesidePatroni(keys) ? 'patronictl failover' : 'slotkeeper promote';
   const lacks = lackedBy(keys, standby);
-  return { command, stillStreaming, down: standbysDown(keys), lacks, refusal: patroniRefuses(keys, standby, lacks) };
+  const isPaused = isBesidePatroni(keys) && isPausedIn(keys);
+  const refusal: Reason | null = isPaused ? { code: 'paused' } : patroniRefuses(keys, standby, lacks);
+  return { command, stillStreaming, down: standbysDown(keys), lacks, refusal, candidate: patroniNameOf(keys, standby) };
 }
 
 /** A missing member's role is not known, so all but the last primary count. */
@@ -64,13 +69,13 @@ export function promotionHint(promotion: ManualPromotion, standby: string): stri
   return [...(lacks === 0n ? [] : [loss]), ...better, howToPromote(promotion, standby)].join('; ');
 }
 
-function howToPromote({ command, refusal }: ManualPromotion, standby: string): string {
+function howToPromote({ command, refusal, candidate }: ManualPromotion, standby: string): string {
   if (command === 'slotkeeper promote') {
     const run = `run ${typed({ text: command })} on ${inProse(standby)}`;
     return `unless another tool manages failover, make sure that the primary is stopped, then ${run}`;
   }
-  const run = `run ${typed(shell`patronictl failover --candidate ${standby}`)}`;
+  const run = `run ${typed(shell`patronictl failover --candidate ${candidate}`)}`;
   return refusal === null
     ? `Patroni promotes once the primary has stopped; if it does not, ${run}`
-    : `Patroni does not promote ${inProse(standby)} (${sentenceOf(refusal)}); start the primary again, or to accept the loss, ${run}`;
+    : `Patroni may refuse ${inProse(standby)} (${sentenceOf(refusal)}); if it does, start the primary again, or to accept any loss, ${run}`;
 }

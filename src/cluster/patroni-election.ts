@@ -17,7 +17,7 @@ export function patroniRefuses(keys: ClusterKeys, name: string, lacks: bigint | 
   if (!isBesidePatroni(keys) || keys.configText === null) return null;
   // Patroni empties the key `sync` when its synchronous mode is off.
   const unlisted = mayLackCommits(keys, null, patroniNameOf(keys, name));
-  if (unlisted?.code === 'not_synchronous') return unlisted;
+  if (unlisted?.code === 'not_synchronous' && !usesQuorum(keys)) return unlisted;
   const allowed = maximumLagIn(keys);
   return lacks !== null && lacks > allowed ? { code: 'lags', bytes: lacks, allowed } : null;
 }
@@ -31,8 +31,14 @@ export const maximumLagIn = onceForEach((keys: ClusterKeys | null): number => {
     : defaultConfig.lead.maximumLagOnFailoverBytes;
 });
 
+/** With quorum commit, an unlisted standby can win the votes of the listed ones. */
+function usesQuorum({ configText }: ClusterKeys): boolean {
+  const mode = parseConfigDocument(configText)?.['synchronous_mode'];
+  return typeof mode === 'string' && mode.toLowerCase() === 'quorum';
+}
+
 /** An agent need not have the name of its Patroni. */
-function patroniNameOf({ members, patroniCandidates }: ClusterKeys, name: string): string {
+export function patroniNameOf({ members, patroniCandidates }: ClusterKeys, name: string): string {
   const connUrl = members.get(name)?.value?.connUrl ?? null;
   if (connUrl === null || patroniCandidates?.has(name) === true) return name;
   return [...(patroniCandidates ?? [])].find(([, url]) => url === connUrl)?.[0] ?? name;

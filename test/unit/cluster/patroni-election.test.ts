@@ -50,14 +50,31 @@ describe('the outlook beside Patroni', () => {
     expect(outlookOf({ ...listing('second'), patroniCandidates }).successor).toBe('beta');
   });
 
-  test('says why Patroni does not promote after the primary has died', () => {
+  test('does not rule out an unlisted standby with quorum commit', () => {
+    const keys = {
+      ...beside({ synchronous_mode: 'quorum' }, 0n),
+      sync: aKey({ leader: 'alpha', standbys: ['gamma'] }),
+    };
+    expect(outlookOf(keys).successor).toBe('beta');
+  });
+
+  test("names Patroni's pause, and gives patronictl the name that it knows", () => {
+    const keys = beside({ pause: true }, 0n, cutOff);
+    const members = new Map([...keys.members].filter(([name]) => name !== 'alpha'));
+    const patroniCandidates = new Map([['second', aMember('beta').connUrl]]);
+    expect(sayOutlook(outlookOf({ ...keys, leader: null, members, patroniCandidates }))).toMatch(
+      /Patroni may refuse beta \(.*paused.*--candidate second`/,
+    );
+  });
+
+  test('says why Patroni may not promote after the primary has died', () => {
     const keys = beside({}, 2n * megabyte, cutOff);
     const members = new Map([...keys.members].filter(([name]) => name !== 'alpha'));
     const leaderless = { ...keys, leader: null, members };
-    expect(wantedCheck(withKeys('beta', leaderless), []).output).toContain('Patroni does not promote beta');
+    expect(wantedCheck(withKeys('beta', leaderless), []).output).toContain('Patroni may refuse beta');
     expect(sayOutlook(outlookOf(leaderless))).toContain(
-      'Patroni does not promote beta (it is 2 MB behind, and maximum_lag_on_failover allows 1 MB); start the primary again, ' +
-        'or to accept the loss, run `patronictl failover --candidate beta`',
+      'Patroni may refuse beta (it is 2 MB behind, and maximum_lag_on_failover allows 1 MB); if it does, start the primary again, ' +
+        'or to accept any loss, run `patronictl failover --candidate beta`',
     );
   });
 });

@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest';
+import { oneStandby, useCluster } from '../../support/cluster.ts';
+import { editFile } from '../../support/member-file.ts';
+import { patroniOf, writeCommonFile } from '../../support/patroni/agent.ts';
+import { startBeside } from '../../support/patroni/beside.ts';
+import { fetchPatroni } from '../../support/patroni/fetch.ts';
+
+const waiting = { timeout: 60_000, interval: 500 };
+const cluster = useCluster({
+  members: oneStandby,
+  major: 17,
+  // The sandbox then leaves the servers to a manager.
+  ha: 'manage',
+  dynamicConfig: { ttl: 20, loop_wait: 1, retry_timeout: 3, maximum_lag_on_failover: 2 * 1024 * 1024 },
+});
+
+test('a standby beyond maximum_lag_on_failover is no successor, before and after the primary dies', async () => {
+  const [alpha, beta] = [cluster().member('alpha'), cluster().member('beta')];
+  const patroni = await fetchPatroni();
+  const ofAlpha = patroniOf(cluster().sandbox, patroni, alpha);
+  for (const member of [alpha, beta]) {
+    await writeCommonFile(member);
+    await editFile(member, (file) => {
+      delete file.ha;
+    });
+    await (member === alpha ? ofAlpha : patroniOf(cluster().sandbox, patroni, member)).start();
+    await expect.poll(async () => (await fetch(`${member.agent.restUrl}/health`)).status, waiting).toBe(200);
+  }
+  const besideAlpha = await startBeside(cluster().sandbox, alpha);
+  await startBeside(cluster().sandbox, beta);
+  const checkOfBeta = async () => {
+    const checks = JSON.parse(await cluster().consul.request('GET', '/v1/health/state/any')) as Record<
+      string,
+      string
+    >[];
+    return checks.find(({ CheckID = '' }) => /beta.*:slots$/.test(CheckID))?.['Output'];
+  };
+  await expect.poll(checkOfBeta, waiting).toMatch(/If the primary \(alpha\) died now.*beta/);
+
+  await alpha.server.query('alter role replicator nologin');
+  await alpha.server.query('select pg_terminate_backend(pid) from pg_stat_replication');
+  await expect.poll(() => alpha.server.query('select pid from pg_stat_replication'), waiting).toEqual([]);
+  await alpha.server.query('create table filler as select generate_series(1, 100000)');
+  await expect.poll(checkOfBeta, waiting).toMatch(/beta.* behind, and maximum_lag_on_failover allows 2 MB/);
+
+  await Promise.all([besideAlpha.kill(), ofAlpha.kill(), alpha.server.kill()]);
+  await expect.poll(checkOfBeta, waiting).toMatch(/Patroni may refuse beta .*allows 2 MB.*patronictl failover/);
+  expect(await beta.server.isInRecovery()).toBe(true);
+});
