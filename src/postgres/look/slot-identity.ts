@@ -37,6 +37,7 @@ export function identifyLooks(
   readIdentities: ReadIdentities | null,
 ): (look: () => Promise<LookRow>) => Promise<IdentifiedLook> {
   let previous: LookRow['slots'] = [];
+  let identities: ReadonlyMap<string, string> = new Map();
   return async (look) => {
     let row = await look();
     if (readIdentities === null) return { row, identities: new Map() };
@@ -48,9 +49,12 @@ export function identifyLooks(
     const { sure, created, vanished } = found;
     previous = row.slots.flatMap((slot) => {
       if (created.has(slot.name)) return [];
-      return vanished.has(slot.name) ? previous.filter(({ name }) => name === slot.name) : [slot];
+      if (!vanished.has(slot.name)) return [slot];
+      // The previous row is a predecessor's if this slot first appeared during this poll.
+      return previous.filter(({ name }) => name === slot.name && identities.get(name) === sure.get(name));
     });
-    return { row: { ...row, slots: previous }, identities: sure };
+    identities = sure;
+    return { row: { ...row, slots: previous }, identities };
   };
 }
 

@@ -77,7 +77,7 @@ describe.each(await eachPostgres())('the identity of a slot, PostgreSQL $version
       }
     });
     try {
-      while (positions.size < 20) {
+      while (positions.size < 200) {
         const slot = (await server.look(never)).slots.find(({ name }) => name === 's');
         if (slot?.type !== 'logical' || slot.confirmedFlushLsn === null || slot.identity === null) continue;
         // Each stays where it was made until it is dropped, and no two are made at the same place.

@@ -96,6 +96,15 @@ describe('the identity of a slot', () => {
     expect(await withIdentities(listing(2n))).toEqual(before);
   });
 
+  test("does not get its predecessor's row if it is dropped during the poll that first sees it", async () => {
+    const poll = poller();
+    await poll(() => ['a']);
+    await drop('a');
+    await create('a');
+    const dropping = () => drop('a').then(() => ['a']);
+    expect(await poll(() => ['a'], dropping)).toEqual(new Map());
+  });
+
   test('is never missing from a slot that was replaced during a poll: that slot is left out', async () => {
     const poll = poller();
     await poll(() => ['a']);
