@@ -24,6 +24,7 @@ import { localAddress } from './postgres/connection/local-address.ts';
 import { serverUserOf, type ServerUser } from './postgres/files/server-user.ts';
 import { createLocalServer } from './postgres/local-server.ts';
 import { keepLogin } from './postgres/connection/login.ts';
+import { createSharedSession } from './postgres/connection/shared-session.ts';
 import { createManagedServer } from './postgres/managed-server.ts';
 import { refuseOtherServer, refuseWithoutPrograms } from './postgres/conf/own-server.ts';
 import { whyUnrestartable } from './postgres/control/unrestartable.ts';
@@ -87,6 +88,7 @@ export function openPorts(
     replication: withLogin('replication', settings.replication),
     rewind: withLogin('rewind', settings.rewind),
   });
+  const session = createSharedSession();
   const { managed } = config;
   const peers = managed === null ? null : createPeers(() => (latest().managed ?? managed).peers);
   return {
@@ -96,32 +98,40 @@ export function openPorts(
       { ...config.consul, requestTimeoutMs: consulTimeoutMs, serviceFallbacks: serviceFallbacks(config.scope) },
       () => latest().consul,
     ),
-    server: createLocalServer({
-      member: config.name,
-      address: localAddress(postgresql),
-      replicationAddress: localAddress({ ...postgresql, address: postgresql.replicationAddress ?? postgresql.address }),
-      get credentials() {
-        return superuser();
+    server: createLocalServer(
+      {
+        member: config.name,
+        address: localAddress(postgresql),
+        replicationAddress: localAddress({
+          ...postgresql,
+          address: postgresql.replicationAddress ?? postgresql.address,
+        }),
+        get credentials() {
+          return superuser();
+        },
+        get replicationCredentials() {
+          return withLogin('replication', latest().postgresql.replicationCredentials);
+        },
+        dataDir: postgresql.dataDir,
+        control: postgresql.control,
+        isManaged: config.managed !== null,
+        connectionLimit: postgresql.connectionLimit,
+        timeouts: timeoutsOf(config),
+        clock: systemClock,
+        slotNotes,
       },
-      get replicationCredentials() {
-        return withLogin('replication', latest().postgresql.replicationCredentials);
-      },
-      dataDir: postgresql.dataDir,
-      control: postgresql.control,
-      isManaged: config.managed !== null,
-      connectionLimit: postgresql.connectionLimit,
-      timeouts: timeoutsOf(config),
-      clock: systemClock,
-      slotNotes,
-    }),
+      session,
+    ),
     managed:
       managedSettings === null
         ? null
         : onOwnData(
             postgresql.dataDir,
             config.name,
-            createManagedServer(managedSettings, () =>
-              withLogins(managedServerSettings(latest(), cluster()) ?? managedSettings),
+            createManagedServer(
+              managedSettings,
+              () => withLogins(managedServerSettings(latest(), cluster()) ?? managedSettings),
+              session,
             ),
           ),
     lifeline: null,

@@ -33,14 +33,14 @@ export function healthProblems(view: View): readonly Problem[] {
   ];
 }
 
-function newLoginProblems({ self, local }: View): readonly Problem[] {
+function newLoginProblems({ local }: View): readonly Problem[] {
   const refusal = freshLook(local)?.refusesNewLogins;
   if (refusal === undefined) return [];
   return [
     {
       code: 'login_refused',
-      severity: self.ha === 'manage' ? 'error' : 'warning',
-      what: `the agent's open session works, but PostgreSQL refuses a new one, which a promotion or a restart needs: ${refusal}`,
+      severity: 'warning',
+      what: `the agent's open session works, but PostgreSQL refuses a new one, which it needs for slots and after a restart: ${refusal}`,
       fix: loginFix('refused'),
     },
   ];

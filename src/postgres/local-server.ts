@@ -27,6 +27,7 @@ import { publicationAccess } from './look/publication-access.ts';
 import { watchPublications } from './look/publication-watch.ts';
 import { findServer } from './files/server-processes.ts';
 import { createPool } from './connection/pool.ts';
+import { createSharedSession, type SharedSession } from './connection/shared-session.ts';
 import { type LocalServer, ServerError } from './port.ts';
 import { settingActions } from './setting-actions.ts';
 import { defaultConnectionLimit, type LocalServerSettings } from './settings.ts';
@@ -53,7 +54,10 @@ const connectionsOutsidePool = 3;
  * The real server beside the agent. Nothing is connected before the first call. Without a data directory there is no
  * file copy, and the ledger is lost when the agent ends. A slot's `identity` and the state of its files are then null.
  */
-export function createLocalServer(settings: LocalServerSettings): LocalServer {
+export function createLocalServer(
+  settings: LocalServerSettings,
+  session: SharedSession = createSharedSession(),
+): LocalServer {
   const { address, replicationAddress = address, timeouts, clock, member } = settings;
   const directory = settings.dataDir === null ? null : dataDirectory(settings.dataDir);
   const open = (
@@ -74,7 +78,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
   const onLost = (): void => {
     for (const heard of lostHeard) heard();
   };
-  const looker = createLooker((signal) => open({ onLost }, signal));
+  const looker = createLooker((signal) => open({ onLost }, signal).then(session.offer));
   const known: KnownServer = {};
   let limitedDatabases: readonly string[] = [];
   const pool = createPool({
@@ -86,7 +90,10 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     connect: (database, signal) => open({ statementTimeoutMs: timeouts.advanceMs, known }, signal, database),
   });
   const ask = <Result>(statement: Statement<Result>, signal: AbortSignal): Promise<Result> =>
-    pool.run(address.database, statement, signal);
+    pool.run(address.database, statement, signal).catch((error: unknown) => {
+      const borrowed = session.borrow(error);
+      return borrowed.run(statement, signal).finally(() => borrowed.close());
+    });
   const replicationConnection = (signal: AbortSignal, database?: string): Promise<Connection> =>
     open({ replication: true }, signal, database);
   const withEitherRole = (signal: AbortSignal): Promise<Connection> =>
@@ -243,7 +250,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     },
     passPositions: async (beyond, signal, warn) => {
       // The longer timeout, because switching one segment takes up to a second on a slow disk.
-      const connection = await open({ statementTimeoutMs: timeouts.advanceMs }, signal);
+      const connection = await open({ statementTimeoutMs: timeouts.advanceMs }, signal).catch(session.borrow);
       try {
         return await passWithReserve(connection, beyond, clock, signal, warn);
       } finally {
@@ -252,7 +259,7 @@ export function createLocalServer(settings: LocalServerSettings): LocalServer {
     },
     commitsIn: (range) => (directory === null ? Promise.resolve('unknown') : commitsIn(directory, range)),
     reserveWal: async (reserve, signal) => {
-      const connection = await open({}, signal);
+      const connection = await open({}, signal).catch(session.borrow);
       try {
         await setReserve(connection, reserve, clock, signal);
       } finally {

@@ -1,5 +1,6 @@
 import { refuseNewerFiles } from './files/newer-files.ts';
 import { readWorkingSettings, type WorkingSettings, writeWorkingSettings } from './conf/working-settings.ts';
+import { createSharedSession, type SharedSession } from './connection/shared-session.ts';
 import { givenUp, serverError } from './connection/trouble.ts';
 import type { ManagedServer } from './managed-port.ts';
 import { bootstrapServer } from './rebuild/bootstrap.ts';
@@ -13,7 +14,8 @@ import { removeData } from './rebuild/empty-directory.ts';
 import { createUrgentStop } from './server/urgent-stop.ts';
 import { followUpstream } from './server/follow.ts';
 import { inspect } from './data/inspect.ts';
-import { type ManagedContext, oneAtATime } from './control/managed-context.ts';
+import { oneAtATime } from '../base/one-at-a-time.ts';
+import type { ManagedContext } from './control/managed-context.ts';
 import { layoutOf } from './conf/layout.ts';
 import { checkpointForHandover } from './server/password-check.ts';
 import { oneSource } from './remote/one-source.ts';
@@ -28,7 +30,7 @@ import { keptConfig } from './data/kept-layout.ts';
 import { recordOwner } from './data/volumes.ts';
 import { readSavedConfig, writeSavedConfig } from './files/saved-config.ts';
 import { serverUserOf } from './files/server-user.ts';
-import { connectLocally } from './conf/own-server.ts';
+import { connectOrBorrow } from './conf/own-server.ts';
 import { configOptions } from './conf/server-conf.ts';
 import { startObstacle } from './conf/start-check.ts';
 import type { ManagedServerSettings } from './managed-settings.ts';
@@ -46,6 +48,7 @@ import { createArchiver, hasPendingWal, spoolBeforeFollowing } from './data/pend
 export function createManagedServer(
   settings: ManagedServerSettings,
   latest: () => ManagedServerSettings = () => settings,
+  session: SharedSession = createSharedSession(),
 ): ManagedServer {
   const place = placeOf(settings);
   const alone = oneAtATime();
@@ -64,7 +67,7 @@ export function createManagedServer(
       urgentStop.expectNoneAbandoned();
       const user = await serverUserOf(place.directory.root, settings.user);
       const layout = await layoutOf(place, settings.configDir, user);
-      return await act({ settings: latest(), place: { ...place, ...layout }, alone, user });
+      return await act({ settings: latest(), place: { ...place, ...layout }, alone, user, session });
     } catch (error) {
       throw error instanceof Error && error.name === 'AbortError' ? givenUp(verb) : serverError(verb, error);
     }
@@ -155,7 +158,7 @@ export function createManagedServer(
           urgentStop.stopWith(() => stopImmediately(place.directory, settings.clock)),
     promote: (term, newestTimeline, skip, signal, warn) =>
       fenced('promote', signal, (work, limited) =>
-        withoutReplayConflicts({ clock: settings.clock, connect: (over) => connectLocally(work, over) }, () =>
+        withoutReplayConflicts({ clock: settings.clock, connect: (over) => connectOrBorrow(work, over) }, () =>
           promoteServer(work, term, newestTimeline, skip, limited, warn),
         ),
       ),

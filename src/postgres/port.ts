@@ -133,6 +133,18 @@ export class ServerError extends Error {
   }
 }
 
+/** No session could be opened. */
+export class LoginError extends ServerError {
+  constructor({ message, trouble, sqlstate, cause }: ServerError) {
+    super(message, trouble, sqlstate, { cause });
+  }
+}
+
+/** Whether a running server has rejected a login, or the agent lacks what it asks for, such as a password. */
+export function isRefusedLogin(error: unknown): error is LoginError {
+  return error instanceof LoginError && (error.trouble === 'refused' || error.trouble === 'other');
+}
+
 /** A file copy has failed before it could interrupt the server, for example at the login to the primary. */
 export class CopyNotBegunError extends ServerError {
   constructor({ message, trouble, sqlstate, cause }: ServerError) {

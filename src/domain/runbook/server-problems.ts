@@ -8,7 +8,7 @@ export const serverProblems = {
   },
   login_refused: {
     means:
-      'PostgreSQL accepts connections, but the agent cannot log in or run its query. The server keeps its role and its clients. A standby cannot be promoted. Once the open session has ended, slots are not maintained on the server, and no synchronous standby is added.',
+      'PostgreSQL accepts connections, but the agent cannot log in or run its query. The server keeps its role and its clients. Slots are not maintained on it. A promotion uses the open session. Once that has ended, a standby cannot be promoted, and no synchronous standby is added.',
     toDo: "After a timeout, check the server's load, storage and locks. If the server refuses the login, correct what the message names: `pg_hba`, the password, the role, the database, TLS or the connection limit. After changing the agent's file, run `slotkeeper reload`. Neither that nor `slotkeeper edit-config` needs a database connection.",
   },
   server_broken: {

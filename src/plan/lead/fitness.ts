@@ -51,7 +51,6 @@ export function unfitBecause(view: View): Reason | null {
     unlistedBecause(view) ??
     tagged(view) ??
     unguarded(view) ??
-    refusedLogin(look) ??
     failedPromotion(view) ??
     paused(view);
   return why ?? handedOver(view) ?? behind(view, look);
@@ -120,15 +119,6 @@ function tagged({ self: { tags } }: View): Reason | null {
 /** Without the configuration it is not known whether commits must wait for a standby, or whether this site may accept writes. */
 function unconfigured(view: View): Reason | null {
   return configOf(view) === null ? unknownConfigReason(view.consul.keys) : null;
-}
-
-function refusedLogin({ role, refusesNewLogins }: ServerLook): Reason | null {
-  if (role !== 'standby' || refusesNewLogins === undefined) return null;
-  return {
-    code: 'told',
-    as: 'locked_out',
-    text: `a promotion needs a new login, which is refused: ${refusesNewLogins}`,
-  };
 }
 
 function unguarded({ reported }: View): Reason | null {

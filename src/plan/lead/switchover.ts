@@ -133,6 +133,12 @@ function verdictOn(view: View): SwitchoverAnswer {
   const occasion = { ...occasionOf(request, configOf(view)), isDue: true };
   const refusal = occasion.kind === 'switchover' ? byPasswords(view) : null;
   if (refusal !== null) return refusal;
+  // The former leader is restarted, which ends the only session that its agent has.
+  if (occasion.kind === 'switchover' && look.refusesNewLogins !== undefined)
+    return {
+      kind: ifBlocked,
+      why: { code: 'told', as: 'locked_out', text: `a new login is refused: ${look.refusesNewLogins}` },
+    };
   // Clients cannot write while the successor replays. A manual failover accepts that.
   const needsReplay = (name: string): boolean =>
     occasion.kind === 'switchover' && look.role === 'primary' && !isDelayedOnPurpose(keys, name);

@@ -20,6 +20,15 @@ export function connectLocally(
   return connect(address, credentials, { ...usual, ...options }, signal);
 }
 
+/** As `connectLocally`, but a refused login yields the session of the polls, with its statement timeout. */
+export async function connectOrBorrow(
+  work: ManagedContext,
+  signal: AbortSignal,
+  options: Partial<ConnectOptions> = {},
+): Promise<Connection> {
+  return connectLocally(work, signal, options).catch(work.session?.borrow);
+}
+
 /**
  * Throws when a server runs that the agent would lead with, and could not stop. Its processes may not be visible. Or it
  * runs on another data directory, because the configuration is wrong or dates from before an upgrade.

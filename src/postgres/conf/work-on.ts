@@ -1,6 +1,7 @@
 import { serverUserOf } from '../files/server-user.ts';
 import { layoutOf } from './layout.ts';
-import { type ManagedContext, oneAtATime } from '../control/managed-context.ts';
+import { oneAtATime } from '../../base/one-at-a-time.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
 import { placeOf } from '../files/place.ts';
 import type { ManagedServerSettings } from '../managed-settings.ts';
 

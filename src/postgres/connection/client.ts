@@ -6,7 +6,7 @@ import { NamedSocket } from './named-socket.ts';
 import { negotiate } from './negotiation.ts';
 import { noteOwnSession } from './own-sessions.ts';
 import { passwordIn } from './passfile.ts';
-import { ServerError } from '../port.ts';
+import { LoginError, ServerError } from '../port.ts';
 import { computeScramInline } from './scram.ts';
 import { sessionOptions, withoutNewerTimeouts } from './session.ts';
 import type { Address, Credentials, LoginSecrets } from '../settings.ts';
@@ -72,7 +72,7 @@ export interface OpenConnection extends Connection {
 }
 
 /**
- * Connects, or throws ServerError. Unless `forPerson` is set, the session overrides the defaults of the server, the
+ * Connects, or throws LoginError. Unless `forPerson` is set, the session overrides the defaults of the server, the
  * database and the role: see `session.ts`.
  */
 export async function connect(
@@ -84,7 +84,7 @@ export async function connect(
   const login = credentials.login ?? keepLogin(() => credentials);
   return login
     .attempt(address, (secrets, limit) => connectWith(secrets, address, credentials, options, limit), signal)
-    .catch((error: unknown) => Promise.reject(serverError(connectVerb(address), error)));
+    .catch((error: unknown) => Promise.reject(new LoginError(serverError(connectVerb(address), error))));
 }
 
 function connectVerb({ host, port, database }: Address): string {

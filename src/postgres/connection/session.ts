@@ -67,3 +67,8 @@ WHERE pg_catalog.current_setting(name, true) IS NOT NULL`,
     read: nothing,
   };
 }
+
+/** Restores the settings with which the session began. */
+export function resetSettings(): Statement<null> {
+  return { verb: "reset the session's settings", text: 'RESET ALL', values: [], read: nothing };
+}

@@ -1,4 +1,6 @@
+import type { InTurn } from '../../base/one-at-a-time.ts';
 import type { Measured } from '../../domain/progress.ts';
+import type { SharedSession } from '../connection/shared-session.ts';
 import type { Place } from '../files/place.ts';
 import type { ServerUser } from '../files/server-user.ts';
 import type { ManagedServerSettings } from '../managed-settings.ts';
@@ -12,17 +14,9 @@ export interface ManagedContext {
   readonly place: Place;
   readonly user: ServerUser;
   /** Configuration files are written by one work at a time. */
-  readonly alone: <T>(write: () => Promise<T>) => Promise<T>;
+  readonly alone: InTurn;
+  /** Absent = nothing polls the server. */
+  readonly session?: SharedSession;
   /** Sets how the running copy is measured from now on. Absent = nobody asks. */
   readonly measureBy?: (measure: Measure) => void;
-}
-
-/** Runs the tasks one after the other, even if one fails. */
-export function oneAtATime(): ManagedContext['alone'] {
-  let last: Promise<unknown> = Promise.resolve();
-  return (write) => {
-    const next = last.then(write);
-    last = next.catch(() => undefined);
-    return next;
-  };
 }

@@ -1,8 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Connection } from '../connection/client.ts';
-import { hasState } from '../connection/expected-error.ts';
-import { sqlstate } from '../connection/sqlstate.ts';
+import { isRefusedLogin } from '../port.ts';
 
 export interface LoginWatch {
   /** Adds `refusesNewLogins`. Never waits for a login. */
@@ -16,7 +15,7 @@ const usualPauseMs = 60_000;
 const shortPauseMs = 2_000;
 
 /**
- * The agent's open session survives a change of `pg_hba.conf` or of its password, but a promotion needs a new one. So a login is
+ * The agent's open session survives a change of `pg_hba.conf` or of its password, but slots and restarts need new ones. So a login is
  * tried now and then. It takes two refusals without a login between them to count, because a new password reaches the server before the agent.
  */
 export function watchLogins(clock: Clock, logIn: (signal: AbortSignal) => Promise<Connection>): LoginWatch {
@@ -30,9 +29,8 @@ export function watchLogins(clock: Clock, logIn: (signal: AbortSignal) => Promis
       await (await logIn(closing.signal)).close();
       refusals = [];
     } catch (error) {
-      const isRefused = hasState(error, sqlstate.invalidAuthorization) || hasState(error, sqlstate.invalidPassword);
       // Any other error, such as a timeout, says nothing about the login.
-      if (isRefused) refusals = [...refusals.slice(-1), error.message];
+      if (isRefusedLogin(error)) refusals = [...refusals.slice(-1), error.message];
     }
   };
 

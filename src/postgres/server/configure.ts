@@ -11,7 +11,7 @@ import type { Statement } from '../connection/statement.ts';
 import { allowStart } from '../conf/start-permission.ts';
 import { controlText } from '../data/inspect.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { connectLocally, majorOf } from '../conf/own-server.ts';
+import { connectOrBorrow, majorOf } from '../conf/own-server.ts';
 import { pause } from '../control/pause.ts';
 import { writePgpass } from '../conf/pgpass.ts';
 import { isStandbyOnDisk, markPrimary, unmarkPrimary } from '../files/recovery-signal.ts';
@@ -145,9 +145,9 @@ export async function signalReload(work: ManagedContext): Promise<void> {
   await reloadPostmaster(work.place.directory);
 }
 
-/** On a new connection, which begins with the configuration that the postmaster has read. */
+/** A new connection begins with the configuration that the postmaster has read. A borrowed one reads it after the postmaster. */
 async function ask<Result>(work: ManagedContext, statement: Statement<Result>, signal: AbortSignal): Promise<Result> {
-  const connection = await connectLocally(work, signal);
+  const connection = await connectOrBorrow(work, signal);
   try {
     return await connection.run(statement, signal);
   } finally {

@@ -20,7 +20,7 @@ import { allowStart } from '../conf/start-permission.ts';
 import { controlData, controlText } from '../data/inspect.ts';
 import { clearLeftLock } from './left-lock.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { connectLocally, majorOf } from '../conf/own-server.ts';
+import { connectLocally, connectOrBorrow, majorOf } from '../conf/own-server.ts';
 import { lastComplaint } from '../control/last-complaint.ts';
 import { pause } from '../control/pause.ts';
 import { type Postmaster, launch } from './postmaster.ts';
@@ -160,7 +160,7 @@ const notingMs = 1_000;
 async function noteStandbys(work: ManagedContext, signal: AbortSignal): Promise<readonly Walsender[] | null> {
   const limit = withTimeout(signal, notingMs);
   try {
-    const connection = await connectLocally(work, limit);
+    const connection = await connectOrBorrow(work, limit);
     try {
       return await connection.run(physicalWalsenders(), limit);
     } finally {
@@ -247,7 +247,7 @@ async function untilPromoted(work: ManagedContext, signal: AbortSignal): Promise
 /** Asks on one connection until the server is a primary; false = the connection has failed. */
 async function isPrimaryNow(work: ManagedContext, signal: AbortSignal): Promise<boolean> {
   try {
-    const connection = await connectLocally(work, signal);
+    const connection = await connectOrBorrow(work, signal);
     try {
       while (await connection.run(isInRecovery(), signal)) await pause(work.settings.clock, askEveryMs, signal);
       return true;

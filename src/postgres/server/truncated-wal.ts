@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { withTimeout } from '../../base/with-timeout.ts';
-import { connectLocally, majorOf } from '../conf/own-server.ts';
+import { connectLocally, connectOrBorrow, majorOf } from '../conf/own-server.ts';
 import { pinSettings, unpinSettings } from '../conf/pinned-settings.ts';
 import { configOptions } from '../conf/server-conf.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
@@ -61,7 +61,7 @@ export async function withoutTruncatedWal(
 /** A `restore_command` that fails for truncated files; null = the promotion needs none. */
 async function sparingCommand(work: ManagedContext, signal: AbortSignal): Promise<string | null> {
   const { directory } = work.place;
-  const connection = await connectLocally(work, signal);
+  const connection = await connectOrBorrow(work, signal);
   const ask = async () => ({
     ...(await connection.run(recoveryTarget(), signal)),
     ...(await connection.run(recoveryProgress(), signal)),

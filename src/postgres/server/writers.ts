@@ -8,7 +8,7 @@ import { passWithReserve } from '../wal/wal-reserve.ts';
 import { writeClosedFile } from '../conf/closed-file.ts';
 import { reloadServer, signalReload } from './configure.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { connectLocally } from '../conf/own-server.ts';
+import { connectOrBorrow } from '../conf/own-server.ts';
 import { textOf } from '../conf/server-conf.ts';
 
 /** Makes transactions read-only by default. Clients can override that, so it is no barrier. */
@@ -42,7 +42,7 @@ export async function promoteClosed(
     await writeClosedFile(work, 'open');
     await signalReload(work);
   };
-  const connection = await connectLocally(work, signal, { statementTimeoutMs: 0 });
+  const connection = await connectOrBorrow(work, signal, { statementTimeoutMs: 0 });
   try {
     const { place, settings } = work;
     await promoteBeyond(
@@ -70,7 +70,7 @@ export async function openForWrites(
   signal: AbortSignal,
   warn?: SkipWarning,
 ): Promise<Lsn> {
-  const connection = await connectLocally(work, signal, { statementTimeoutMs: 0 });
+  const connection = await connectOrBorrow(work, signal, { statementTimeoutMs: 0 });
   try {
     const before = await passWithReserve(connection, beyond, work.settings.clock, signal, warn);
     // Also when the file is empty: an earlier agent may have been killed before the reload.

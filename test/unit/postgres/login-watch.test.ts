@@ -1,10 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Clock } from '../../../src/base/clock.ts';
-import { unfitBecause } from '../../../src/plan/lead/fitness.ts';
 import type { Connection } from '../../../src/postgres/connection/client.ts';
 import { watchLogins } from '../../../src/postgres/look/login-watch.ts';
-import { ServerError } from '../../../src/postgres/port.ts';
-import { managed, vacantKeys } from '../../support/lead.ts';
+import { LoginError, ServerError } from '../../../src/postgres/port.ts';
 import { aPrimaryLook } from '../../support/turns.ts';
 
 /** Polls once a second for 150 seconds. Resolves to the seconds at which a refusal appears or disappears. */
@@ -12,7 +10,10 @@ async function changes(errorAt: (second: number) => string | null, reloadAt = In
   let second = 0;
   const watch = watchLogins({ monotonicMs: () => second * 1_000 } as Clock, () => {
     const sqlstate = errorAt(second);
-    if (sqlstate !== null) return Promise.reject(new ServerError('no', 'refused', sqlstate));
+    if (sqlstate !== null)
+      return Promise.reject(
+        new LoginError(new ServerError('no', sqlstate === '57014' ? 'timeout' : 'refused', sqlstate)),
+      );
     return Promise.resolve({ close: () => Promise.resolve() } as Connection);
   });
   const found: number[] = [];
@@ -33,17 +34,15 @@ test('a changed pg_hba.conf is noticed after the reload', async () => {
   expect(await changes(() => '28000', 0)).toEqual([5]);
 });
 
-test('neither one refusal nor a lack of connections counts', async () => {
+test('neither one refusal nor a timeout counts', async () => {
   expect(await changes((second) => (second === 62 ? '28P01' : null))).toEqual([]);
-  expect(await changes(() => '53300')).toEqual([]);
+  expect(await changes(() => '57014')).toEqual([]);
 });
 
 test('a refusal stands until a login succeeds', async () => {
-  expect(await changes((second) => (second < 70 ? '28P01' : second < 100 ? '53300' : null))).toEqual([5, 101]);
+  expect(await changes((second) => (second < 70 ? '28P01' : second < 100 ? '57014' : null))).toEqual([5, 101]);
 });
 
-test('a standby that refuses new logins is not promoted', () => {
-  const standby = (look: object) => managed('beta', { keys: vacantKeys(), look });
-  expect(unfitBecause(standby({}))).toBeNull();
-  expect(unfitBecause(standby({ refusesNewLogins: 'no entry' }))).toMatchObject({ as: 'locked_out' });
+test('a lasting lack of connections counts', async () => {
+  expect(await changes(() => '53300')).toEqual([5]);
 });

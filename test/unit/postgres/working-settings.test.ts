@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { type ManagedContext, oneAtATime } from '../../../src/postgres/control/managed-context.ts';
+import { oneAtATime } from '../../../src/base/one-at-a-time.ts';
+import type { ManagedContext } from '../../../src/postgres/control/managed-context.ts';
 import { recordWorkingSettings } from '../../../src/postgres/conf/working-settings.ts';
 
 test('a connection that waits, as behind the write barrier, does not block other changes of the configuration', async () => {
