@@ -196,3 +196,8 @@ export function unknownConfigReason(keys: ClusterKeys | null): Reason {
 function pauseIn(text: string | null): boolean | null {
   return truthOf(parseConfigDocument(text)?.['pause']);
 }
+
+/** `maximum_lag_on_failover` for a health check, which needs a limit also while the configuration is unknown. */
+export function maximumLagOf(config: DynamicConfig | null): number {
+  return (config ?? defaultConfig).lead.maximumLagOnFailoverBytes;
+}

@@ -221,7 +221,8 @@ function unfitForOthers(keys: ClusterKeys, name: string): Reason | null {
   const received = receivedBy(keys, name, member);
   // A little of what a streaming standby lacks is in transit.
   const isCutOff = received > 0n && replicationStateIn(keys, name) !== 'streaming' && !hidesStream(member);
-  return patroniRefuses(keys, name, lackingOn(keys, name) ?? (isCutOff ? status.optime - received : null));
+  const lasting = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.laggingStandbys?.get(name) ?? null;
+  return patroniRefuses(keys, name, lackingOn(keys, name) ?? (isCutOff ? status.optime - received : lasting));
 }
 
 /** Whether the consumer of the slot misses nothing. */

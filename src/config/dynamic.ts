@@ -37,7 +37,7 @@ import {
 import { catalogName, failoverSlots } from './failover-slots.ts';
 import { hasOnlySlots, invalidSlotNames, slotEntryOf, withLastGoodSlots } from './invalid-slots.ts';
 import { issuesOf } from './issues.ts';
-import { leadSettings } from './lead.ts';
+import { leadSettings, observedLead } from './lead.ts';
 import { misplacedFinding, misplacedKeys, withMisplacedValues, type MisplacedKey } from './misplaced-keys.ts';
 import { reportUnknownKeys, withLastGoodValues } from './misspelled-keys.ts';
 import { reservedSlotName } from './names.ts';
@@ -52,7 +52,7 @@ import { reportFalseStrings } from './truthy-switches.ts';
 /**
  * Who reads: an agent with its setting `ha`, or a reader that does not know the agents' setting (null), such as a
  * command. `beside`: a Patroni uses the same configuration. Some settings count only where slotkeeper leads. With
- * `observe` they are ignored, whatever they contain; if `ha` is not known, mistakes in them are warnings.
+ * `observe` mistakes in them are ignored; if `ha` is not known, mistakes in them are warnings.
  */
 export type Reader = Ha | null;
 
@@ -71,15 +71,12 @@ function examine(document: ConfigDocument, reader: Reader): Examined {
   const findings: Finding[] = [];
   const place: Place = { path: [], secret: false, report: (finding) => findings.push(finding) };
   const advice: Finding[] = [];
+  const lead =
+    reader === null ? leadSettings(document, { ...place, report: (finding) => advice.push(finding) }) : wrong;
   const config =
     reader === 'manage'
       ? clusterConfig(document, place)
-      : withLead(
-          readConfig(document, place),
-          reader === 'observe' || reader === 'beside'
-            ? wrong
-            : leadSettings(document, { ...place, report: (finding) => advice.push(finding) }),
-        );
+      : withLead(readConfig(document, place), lead === wrong ? observedLead(document, reader !== 'observe') : lead);
   checkKeys(document, place, reader);
   reportFalseStrings(document, place);
   const misplaced = misplacedKeys(document, settingPaths(reader), ['slots', ...olderSlotKeys]);
@@ -223,11 +220,8 @@ function clusterConfig(document: Readonly<Record<string, unknown>>, place: Place
   return lead === wrong ? wrong : withLead(config, lead);
 }
 
-function withLead(
-  config: Omit<DynamicConfig, 'lead'> | typeof wrong,
-  lead: LeadConfig | typeof wrong,
-): DynamicConfig | typeof wrong {
-  return config === wrong ? wrong : { ...config, lead: lead === wrong ? defaultConfig.lead : lead };
+function withLead(config: Omit<DynamicConfig, 'lead'> | typeof wrong, lead: LeadConfig): DynamicConfig | typeof wrong {
+  return config === wrong ? wrong : { ...config, lead };
 }
 
 /** Patroni takes every empty value in a matcher for "any"; an unknown key would make it match far too much. */

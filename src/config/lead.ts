@@ -1,5 +1,5 @@
 import { truthOf } from '../base/truth.ts';
-import { holdsAnything } from '../domain/config-document.ts';
+import { type ConfigDocument, holdsAnything, namesSourceCluster } from '../domain/config-document.ts';
 import type { LeadConfig, StandbyClusterConfig } from '../domain/config.ts';
 import { defaultConfig } from '../domain/default-config.ts';
 import { slotNamePattern } from '../domain/slot.ts';
@@ -26,6 +26,7 @@ import {
   valueAt,
   wrong,
   type Field,
+  type Place,
 } from './field.ts';
 import { clusterMethodNames } from './sections/replica-methods.ts';
 import { recoveryParameters } from './server-parameters.ts';
@@ -240,3 +241,20 @@ export const leadSettings: Field<LeadConfig> = described((document, place) => {
     standbyCluster: read.standby_cluster,
   };
 }, leadFields.about ?? {});
+
+/**
+ * The settings for leading where slotkeeper does not lead. `/readiness` uses the maximum lag. Beside Patroni the synchronous mode
+ * says whom Patroni would promote. An invalid value has its default, as it has there.
+ */
+export function observedLead(document: ConfigDocument, hasPatroni: boolean): LeadConfig {
+  const unreported: Place = { path: [], secret: false, report: () => undefined };
+  const read = (key: string): LeadConfig => {
+    const lead = leadSettings({ [key]: ownValue(document, key) }, unreported);
+    return lead === wrong ? defaults : lead;
+  };
+  const lead = { ...defaults, maximumLagOnFailoverBytes: read('maximum_lag_on_failover').maximumLagOnFailoverBytes };
+  if (!hasPatroni || namesSourceCluster(document)) return lead;
+  const { synchronousMode, quorumCommit } = read('synchronous_mode');
+  const { synchronousModeStrict } = read('synchronous_mode_strict');
+  return { ...lead, synchronousMode, synchronousModeStrict, ...(quorumCommit === undefined ? {} : { quorumCommit }) };
+}

@@ -216,6 +216,8 @@ export interface MemberExtras {
   readonly vote?: Vote;
   /** Leader: the standbys that have stopped confirming WAL, each with the bytes that it lacks; absent = none. */
   readonly silentStandbys?: ReadonlyMap<string, bigint>;
+  /** Leader beside Patroni: the same for those that stay further behind than `maximum_lag_on_failover`. */
+  readonly laggingStandbys?: ReadonlyMap<string, bigint>;
   /** A primary whose synchronous standbys others choose: its standbys by slot, or else by application name; absent = none or unknown. */
   readonly commitRoles?: ReadonlyMap<string, CommitRole>;
   /** Present while `slot_history` lacks what this member knows from its time as the primary. */

@@ -92,7 +92,7 @@ export interface StandbyClusterConfig {
   readonly createReplicaMethods: readonly string[];
 }
 
-/** Settings that count only with `ha: manage`; Patroni's names and defaults. */
+/** Settings for `ha: manage`, with Patroni's names and defaults. Other modes read only a few (`observedLead`). */
 export interface LeadConfig {
   readonly maximumLagOnFailoverBytes: number;
   /** How long a crashed primary may take to come back before another one may take over, in seconds. */

@@ -14,7 +14,7 @@ import { detailsEveryMs } from '../domain/status-pace.ts';
 import { reportedCommitRoles } from '../view/commit-role.ts';
 import { answeringServer } from '../view/health.ts';
 import { ownRollCall } from '../view/lead/handover.ts';
-import { silentStandbys } from '../view/lead/replies.ts';
+import { laggingStandbys, silentStandbys } from '../view/lead/replies.ts';
 import { ownConsent } from '../view/lead/seen-lease.ts';
 import { statusTokens } from '../view/memory.ts';
 import { ownProgress } from '../view/progress.ts';
@@ -64,6 +64,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const { witness } = view.memory.lead.lease;
   const last = lastVerdicts(view);
   const silent = silentStandbys(view.memory.lead.replies);
+  const lagging = laggingStandbys(view.memory.lead.replies);
   const consumers = publishedConsumers(view);
   const progress = ownProgress(view);
   const commitRoles = reportedCommitRoles(view);
@@ -117,6 +118,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(dataId === undefined ? {} : { dataId }),
       ...(vote === null ? {} : { vote }),
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),
+      ...(lagging.size === 0 ? {} : { laggingStandbys: lagging }),
       ...(commitRoles.size === 0 ? {} : { commitRoles }),
       ...(consumers.size === 0 ? {} : { consumers }),
       ...(progress === null ? {} : { progress }),
@@ -245,6 +247,7 @@ function withoutDetails(member: Member): unknown {
             candidacy: member.extras.candidacy?.unfitCode ?? member.extras.candidacy?.unfit != null,
             replay: member.extras.candidacy?.replay ?? null,
             silentStandbys: [...(member.extras.silentStandbys?.keys() ?? [])].sort(),
+            laggingStandbys: [...(member.extras.laggingStandbys?.keys() ?? [])].sort(),
             consumers: null,
             // The first figures are written at once.
             progress: [member.extras.progress?.operation, (member.extras.progress?.bytesPerSecond ?? null) === null],

@@ -1,5 +1,6 @@
 import { shell, sql, typed } from '../base/command.ts';
 import { currentStatus } from '../cluster/members.ts';
+import { patroniNameOf } from '../cluster/patroni-election.ts';
 import { leaderName } from '../domain/cluster.ts';
 import { formatLsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
@@ -58,6 +59,7 @@ function divergence(view: View, look: ServerLook): readonly Problem[] {
 
 function remedies(view: View): { readonly login: string; readonly copy: string } {
   const { scope, name } = view.self;
+  const patroni = view.consul.keys === null ? name : patroniNameOf(view.consul.keys, name);
   return {
     manage: {
       login: 'correct postgresql.authentication.replication.password and run `slotkeeper reload`',
@@ -65,7 +67,7 @@ function remedies(view: View): { readonly login: string; readonly copy: string }
     },
     beside: {
       login: "correct the replication password in Patroni's file",
-      copy: `run ${typed(shell`patronictl reinit ${scope} ${name}`)}`,
+      copy: `run ${typed(shell`patronictl reinit ${scope} ${patroni}`)}`,
     },
     observe: { login: 'correct primary_conninfo', copy: 'rebuild this standby from a new base backup' },
   }[modeOf(view) ?? 'observe'];

@@ -6,7 +6,7 @@ import type { Slot } from '../domain/slot.ts';
 import { withGuard } from './lead/lead-memory.ts';
 import { rememberLease, withLeaseEvent } from './lead/lease-memory.ts';
 import { leaseDeadlineMs } from './lead/lease.ts';
-import { awaitsReply, repliesAfter, silentStandbys } from './lead/replies.ts';
+import { awaitsReply, laggingStandbys, repliesAfter, silentStandbys } from './lead/replies.ts';
 import { ownConsent } from './lead/seen-lease.ts';
 import { statusTokens } from './memory.ts';
 import type { Observation } from './observation.ts';
@@ -56,11 +56,12 @@ export function confirmed(view: View, observation: Observation): View | null {
   }
 }
 
-/** Replies are compared from poll to poll. A missed one is news, and so is the end of a silence. */
+/** Replies are compared from poll to poll. A missed one is news, and so is the end of a silence, or a lag that has lasted. */
 function withReplies(view: View, look: ServerLook): View | null {
   const { memory } = view;
   const replies = repliesAfter(view, look);
-  if (awaitsReply(replies) || silentStandbys(replies).size !== silentStandbys(memory.lead.replies).size) return null;
+  const hasChanged = [silentStandbys, laggingStandbys].some((of) => of(replies).size !== of(memory.lead.replies).size);
+  if (awaitsReply(replies) || hasChanged) return null;
   return { ...view, memory: { ...memory, lead: { ...memory.lead, replies } } };
 }
 

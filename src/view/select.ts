@@ -32,7 +32,11 @@ export function timesOf({ config }: View): ClusterTimes {
  * servers and publish as soon as they can. In other modes, and once a standby is synchronous, they save looks and writes.
  */
 export function reportsPromptly(view: View): boolean {
-  return configOf(view)?.lead.synchronousMode === true && !isSyncStandby(view.consul.keys, view.self.name);
+  const config = configOf(view);
+  // Patroni chooses its synchronous standbys without these reports.
+  return (
+    config?.lead.synchronousMode === true && config.patroni === null && !isSyncStandby(view.consul.keys, view.self.name)
+  );
 }
 
 /** The newest look, only while the server answers. */

@@ -17,17 +17,21 @@ import { lsnToJson, mapToJson } from './writing.ts';
 
 const knownRoles: readonly CommitRole[] = ['sync', 'quorum', 'async'];
 
-type ReplicationExtras = Pick<MemberExtras, 'knowsQuorum' | 'dataId' | 'vote' | 'silentStandbys' | 'commitRoles'>;
+type ReplicationExtras = Pick<
+  MemberExtras,
+  'knowsQuorum' | 'dataId' | 'vote' | 'silentStandbys' | 'laggingStandbys' | 'commitRoles'
+>;
 
 /** The fields of a member key's `slotkeeper` object for synchronous and silent standbys. */
 export function readReplicationExtras(object: JsonObject, complain: Complain): ReplicationExtras {
   const place = 'slotkeeper';
   const vote = readVote(objectField(object, 'vote', complain, place), complain);
   const dataId = textField(object, 'data_id', complain, place);
-  const silent = objectField(object, 'silent_standbys', complain, place);
-  const silentStandbys = readMap(silent, `${place}.silent_standbys`, (bytes, _name, at) =>
-    readLsn(bytes, complain, at),
-  );
+  const bytesIn = (field: string): ReadonlyMap<string, bigint> =>
+    readMap(objectField(object, field, complain, place), `${place}.${field}`, (bytes, _name, at) =>
+      readLsn(bytes, complain, at),
+    );
+  const [silentStandbys, laggingStandbys] = [bytesIn('silent_standbys'), bytesIn('lagging_standbys')];
   const roles = objectField(object, 'commit_roles', complain, place);
   // A role that a later version adds counts as unknown.
   const commitRoles = readMap(
@@ -41,17 +45,19 @@ export function readReplicationExtras(object: JsonObject, complain: Complain): R
     ...(dataId === null ? {} : { dataId }),
     ...(vote === null ? {} : { vote }),
     ...(silentStandbys.size === 0 ? {} : { silentStandbys }),
+    ...(laggingStandbys.size === 0 ? {} : { laggingStandbys }),
   };
 }
 
 export function replicationExtrasToJson(extras: ReplicationExtras): JsonObject {
-  const { knowsQuorum, dataId, vote, silentStandbys, commitRoles } = extras;
+  const { knowsQuorum, dataId, vote, silentStandbys, laggingStandbys, commitRoles } = extras;
   return {
     commit_roles: commitRoles === undefined ? null : mapToJson(commitRoles, (role) => role),
     data_id: dataId ?? null,
     knows_quorum: knowsQuorum ?? null,
     vote: vote === undefined ? null : { term: vote.term, timeline: vote.timeline, position: lsnToJson(vote.position) },
     silent_standbys: silentStandbys === undefined ? null : mapToJson(silentStandbys, lsnToJson),
+    lagging_standbys: laggingStandbys === undefined ? null : mapToJson(laggingStandbys, lsnToJson),
   };
 }
 

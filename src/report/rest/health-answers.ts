@@ -1,4 +1,5 @@
-import { maximumLagIn } from '../../cluster/patroni-election.ts';
+import { maximumLagOf } from '../../cluster/config.ts';
+import { patroniNameOf } from '../../cluster/patroni-election.ts';
 import { listedRole } from '../../cluster/quorum.ts';
 import { isSyncStandby } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
@@ -130,7 +131,8 @@ export function isInSyncKey({ turn: { view } }: AnswerContext): HealthAnswer {
   if (view.consul.contact.kind !== 'good') return no('Consul does not answer, so the synchronous standbys are unknown');
   const replaced = ownDataReplaced(view);
   if (replaced !== null) return no(sentenceOf(replaced));
-  return isSyncStandby(view.consul.keys, view.self.name)
+  const { keys } = view.consul;
+  return keys !== null && isSyncStandby(keys, patroniNameOf(keys, view.self.name))
     ? yes
     : no('this member is not listed as a synchronous standby');
 }
@@ -164,7 +166,7 @@ export function isReady(moment: AnswerContext, query: URLSearchParams): HealthAn
   return isNear(
     view,
     query.get('mode') === 'write' ? 'write' : 'apply',
-    lagLimit(query) ?? BigInt(maximumLagIn(view.consul.keys)),
+    lagLimit(query) ?? BigInt(maximumLagOf(configOf(view))),
   );
 }
 

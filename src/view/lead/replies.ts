@@ -1,8 +1,9 @@
+import { isBesidePatroni } from '../../cluster/patroni-election.ts';
 import { leaderName, type Member } from '../../domain/cluster.ts';
 import { maxLsn } from '../../domain/lsn.ts';
 import { isStreamOf } from '../../domain/member-stream.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
-import { findSlot } from '../select.ts';
+import { configOf, findSlot } from '../select.ts';
 import type { LeadMemory, View } from '../view.ts';
 import type { Replies } from './sync-memory.ts';
 
@@ -26,6 +27,7 @@ export function repliesAfter(view: View, look: ServerLook): LeadMemory['replies'
   const { keys } = view.consul;
   const after = new Map<string, Replies>();
   if (keys === null || leaderName(keys) !== view.self.name) return after;
+  const allowed = isBesidePatroni(keys) ? configOf(view)?.lead.maximumLagOnFailoverBytes : undefined;
   for (const [name, { value }] of keys.members) {
     if (value === null || name === view.self.name) continue;
     const before = view.memory.lead.replies.get(name);
@@ -34,7 +36,10 @@ export function repliesAfter(view: View, look: ServerLook): LeadMemory['replies'
     // A standby that was set up by hand has a slot and an application name of its own.
     const slot = isDirect ? (value.extras?.primarySlotName ?? null) : null;
     const sample = connected(look, name, slot) ?? (isExpected ? disconnected(look, value, before) : null);
-    if (sample !== null) after.set(name, withSample(before, sample, view.nowMs));
+    if (sample === null) continue;
+    const isBehind = allowed !== undefined && sample.unconfirmedBytes > allowed;
+    const behind = isBehind ? { behindSinceMs: before?.behindSinceMs ?? view.nowMs } : {};
+    after.set(name, { ...withSample(before, sample, view.nowMs), ...behind });
   }
   return after;
 }
@@ -64,6 +69,14 @@ export function awaitsAbsentStandby(replies: LeadMemory['replies']): boolean {
 export function silentStandbys(replies: LeadMemory['replies']): ReadonlyMap<string, bigint> {
   const silent = [...replies].filter(([, { silentUntil }]) => silentUntil !== null);
   return new Map(silent.map(([name, { unconfirmedBytes }]) => [name, unconfirmedBytes]));
+}
+
+/** The standbys whose lag has lasted, each with the bytes that it has not confirmed. Any standby is behind for a moment after a WAL switch. */
+export function laggingStandbys(replies: LeadMemory['replies']): ReadonlyMap<string, bigint> {
+  const lagging = [...replies].filter(
+    ([, { behindSinceMs = Infinity, polledAtMs }]) => polledAtMs - behindSinceMs >= silentMs,
+  );
+  return new Map(lagging.map(([name, { unconfirmedBytes }]) => [name, unconfirmedBytes]));
 }
 
 function followsDirectly({ state, tags, extras }: Member, leader: string): boolean {

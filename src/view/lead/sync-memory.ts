@@ -14,6 +14,8 @@ export interface Replies {
   readonly waitedMs: number;
   /** The standby counts as silent until it confirms this position; null = it is not silent. */
   readonly silentUntil: Lsn | null;
+  /** Since when each poll has shown it further behind than `maximum_lag_on_failover`. Only beside Patroni. */
+  readonly behindSinceMs?: number;
   /** When recent delays ended by themselves. */
   readonly falseAlarmsAtMs: readonly number[];
 }

@@ -14,7 +14,7 @@ const cluster = useCluster({
   dynamicConfig: { ttl: 20, loop_wait: 1, retry_timeout: 3, maximum_lag_on_failover: 2 * 1024 * 1024 },
 });
 
-test('a standby beyond maximum_lag_on_failover is no successor, before and after the primary dies', async () => {
+test("the health checks follow Patroni's synchronous mode, and a standby beyond maximum_lag_on_failover is no successor", async () => {
   const [alpha, beta] = [cluster().member('alpha'), cluster().member('beta')];
   const patroni = await fetchPatroni();
   const ofAlpha = patroniOf(cluster().sandbox, patroni, alpha);
@@ -27,7 +27,7 @@ test('a standby beyond maximum_lag_on_failover is no successor, before and after
     await expect.poll(async () => (await fetch(`${member.agent.restUrl}/health`)).status, waiting).toBe(200);
   }
   const besideAlpha = await startBeside(cluster().sandbox, alpha);
-  await startBeside(cluster().sandbox, beta);
+  const besideBeta = await startBeside(cluster().sandbox, beta);
   const checkOfBeta = async () => {
     const checks = JSON.parse(await cluster().consul.request('GET', '/v1/health/state/any')) as Record<
       string,
@@ -36,6 +36,17 @@ test('a standby beyond maximum_lag_on_failover is no successor, before and after
     return checks.find(({ CheckID = '' }) => /beta.*:slots$/.test(CheckID))?.['Output'];
   };
   await expect.poll(checkOfBeta, waiting).toMatch(/If the primary \(alpha\) died now.*beta/);
+
+  const setSynchronous = async (isOn: boolean): Promise<void> => {
+    const body = JSON.stringify({ synchronous_mode: isOn });
+    await fetch(`${alpha.agent.restUrl}/config`, { method: 'PATCH', body });
+    const statusOf = async (path: string) => (await fetch(`${besideBeta.restUrl}${path}`)).status;
+    await expect
+      .poll(() => Promise.all(['/sync', '/async'].map(statusOf)), waiting)
+      .toEqual(isOn ? [200, 503] : [503, 200]);
+  };
+  await setSynchronous(true);
+  await setSynchronous(false);
 
   await alpha.server.query('alter role replicator nologin');
   await alpha.server.query('select pg_terminate_backend(pid) from pg_stat_replication');

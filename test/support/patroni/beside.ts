@@ -10,10 +10,10 @@ export async function startBeside(
   sandbox: Sandbox,
   { name, agent }: SandboxMember,
   ...words: readonly string[]
-): Promise<SandboxProcess> {
+): Promise<SandboxProcess & { readonly restUrl: string }> {
   // The port after Patroni's, which it would take by itself, may be a neighbour's here.
   const restapi = `127.0.0.1:${await freePort()}`;
-  return sandbox.spawn({
+  const agentProcess = await sandbox.spawn({
     name: `beside-${name}`,
     command: process.execPath,
     args: [slotkeeperScript(), 'agent', agent.configFile, ...words],
@@ -22,6 +22,7 @@ export async function startBeside(
     reads: [slotkeeperScript()],
     env: { PATRONI_RESTAPI_LISTEN: restapi, PATRONI_RESTAPI_CONNECT_ADDRESS: restapi },
   });
+  return Object.assign(agentProcess, { restUrl: `http://${restapi}` });
 }
 
 /** The members on which the slot is ready, as `slotkeeper slots` says. */

@@ -39,6 +39,14 @@ describe('the outlook beside Patroni', () => {
     expect(outlookOf(beside({}, 2n * megabyte)).successor).toBe('beta');
   });
 
+  test('has no successor that streams, but stays behind', () => {
+    const keys = beside({}, 2n * megabyte);
+    const alpha = aMember('alpha');
+    const extras = { ...alpha.extras!, laggingStandbys: new Map([['beta', 2n * megabyte]]) };
+    const members = new Map(keys.members).set('alpha', aKey({ ...alpha, extras }, { session: sessionOf('alpha') }));
+    expect(outlookOf({ ...keys, members }).standbys).toMatchObject([{ unfit: { code: 'lags' } }]);
+  });
+
   test('has only the synchronous standbys as successors, under the names that Patroni gives them', () => {
     const listing = (...standbys: string[]): ClusterKeys => ({
       ...beside({ synchronous_mode: true }, 0n),

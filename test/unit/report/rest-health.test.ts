@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { Member } from '../../../src/domain/cluster.ts';
 import { noTags } from '../../../src/domain/config.ts';
 import { tagsFrom } from '../../../src/domain/tags.ts';
@@ -171,11 +172,16 @@ describe('filters', () => {
     expect((await rest.get(path)).status).toBe(status);
   });
 
-  test('maximum_lag_on_failover is the limit of readiness where none is given', async () => {
+  test.for([
+    [200, 503],
+    ['200', 503],
+    [300, 200],
+    ['plenty', 200],
+  ])('maximum_lag_on_failover: %j is the limit of readiness where none is given', async ([lag, status]) => {
     const rest = await startRest();
-    const keys = someKeys({ configText: '{"maximum_lag_on_failover": 200}' });
-    rest.server.show(aTurn('beta', { view: { consul: { contact: { kind: 'good', atMs: nowMs }, keys } } }));
-    expect((await rest.get('/readiness')).status).toBe(503);
+    const { config } = decodeDynamicConfig(JSON.stringify({ maximum_lag_on_failover: lag }), 'observe');
+    rest.server.show(aTurn('beta', { view: { config } }));
+    expect((await rest.get('/readiness')).status).toBe(status);
   });
 
   test('a member tagged noloadbalance is no replica', async () => {

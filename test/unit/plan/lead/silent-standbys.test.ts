@@ -7,7 +7,7 @@ import type { ReplicationClient } from '../../../../src/domain/server.ts';
 import { wantedStandbys } from '../../../../src/plan/lead/sync-choice.ts';
 import { sayOutlook } from '../../../../src/plan/outlook-words.ts';
 import { wantedMember } from '../../../../src/plan/publish.ts';
-import { isSilent, repliesAfter } from '../../../../src/view/lead/replies.ts';
+import { isSilent, laggingStandbys, repliesAfter } from '../../../../src/view/lead/replies.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { leadConfig, managed, managedKeys, memberKeyOf, membersKey, withLead } from '../../../support/lead.ts';
 import { aKey, aMember, aPrimaryLook } from '../../../support/turns.ts';
@@ -51,6 +51,15 @@ test('an idle or slow standby stays, also after a stall of the leader', () => {
   expect(wanted(run(run(start, 60_000, idle), 1_000, cut, idle))).toEqual(['beta']);
   expect(wanted(run(start, 60_000, slow, idle))).toEqual(['beta']);
   expect(wanted(run(start, 20_000, cut, idle, 10_000))).toEqual(['beta']);
+});
+
+test('beside Patroni, a lag beyond maximum_lag_on_failover counts once it has lasted', () => {
+  const beside = managed('alpha', { config, keys: { ...keys, patroniCandidates: new Map() } });
+  const behind: Behaviour = (nowMs) => ({ ...slow(nowMs), unconfirmedBytes: 2_000_000n });
+  const lagging = ({ memory }: View) => [...laggingStandbys(memory.lead.replies).keys()];
+  expect(lagging(run(beside, 8_000, behind, slow))).toEqual(['beta']);
+  expect(lagging(run(run(run(beside, 5_000, behind), 250, idle), 5_000, behind))).toEqual([]);
+  expect(lagging(run(start, 8_000, behind))).toEqual([]);
 });
 
 test('a standby that stalls repeatedly gets more time', () => {
