@@ -86,7 +86,12 @@ export function plan(view: View): Plan {
 function planRole(view: View): readonly Intent[] {
   return view.self.ha === 'manage'
     ? [...planFailsafe(view), ...planLead(view), ...planLease(view), ...planEviction(view), ...planServer(view)]
-    : [...((refusalOf(view) ?? severalPrimaries(view)) === null ? planPositions(view) : []), ...planLeadership(view)];
+    : [...(maySkipWal(view) ? planPositions(view) : []), ...planLeadership(view)];
+}
+
+/** The key of a dead primary lasts as long as its session. Meanwhile its consumers would miss what clients write on its successor. */
+function maySkipWal(view: View): boolean {
+  return refusalOf(view) === null && (view.memory.promotion !== null || severalPrimaries(view) === null);
 }
 
 /** What to change on this server; nothing if slotkeeper can't work with it (S7). */

@@ -1,5 +1,6 @@
 import pg from 'pg';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { leaderName } from '../../src/domain/cluster.ts';
 import { parseLsn } from '../../src/domain/lsn.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { timeoutMs, untilLeads, untilNoProblem, untilProblem, untilReady } from '../support/cluster-state.ts';
@@ -78,11 +79,15 @@ describe('ha: manage, servers that refuse new logins', { timeout: 4 * timeoutMs 
 describe('ha: observe, servers that refuse new logins', { timeout: 4 * timeoutMs }, () => {
   const cluster = useCluster({ members: oneStandby, major: postgres!.major });
 
-  test('the WAL is skipped on the open session', async () => {
+  test('the WAL is skipped on the open session, while the key of the dead primary is still there', async () => {
     const [old, next] = await refuseLogins(cluster());
     const ceiling = await ceilingOf(cluster());
     await lose(old);
-    await (await sessionOn(next)).query('select pg_promote()');
+    const session = await sessionOn(next);
+    await session.query('select pg_promote()');
+    const skipped = `select where pg_current_wal_insert_lsn() - '0/0' >= ${ceiling}`;
+    await eventually(async () => (await session.query(skipped)).rowCount === 1, { what: 'the skip', timeoutMs });
+    expect(leaderName(await cluster().read())).toBe(old.name);
     await expectSkipped(cluster(), next, ceiling);
   });
 });
