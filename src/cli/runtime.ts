@@ -12,9 +12,11 @@ export function tuneRuntime(): void {
   setFlagsFromString('--heap-growing-percent=50');
   // There is so little to collect that waking other threads would cost more.
   setFlagsFromString('--no-parallel-scavenge');
-  // The planner has hundreds of small functions that are only warm. Optimizing them takes hours and 15 MiB, and saves CPU time
+  // The planner has hundreds of small functions that are only warm. Optimizing them takes hours and 12 MiB, and saves CPU time
   // only near the largest number of slots: about a tenth.
   setFlagsFromString('--no-turbofan');
+  // For the thread of the REST interface, which cannot be given this flag.
+  setFlagsFromString('--expose-gc');
 }
 
 /** A running process cannot set the maximum, only stop the growth. V8 shrinks the space when idle, and then it may grow again. */

@@ -32,7 +32,13 @@ export interface LifelineProcess extends Lifeline {
 }
 
 /** The heap stays small, and one thread is enough: it only ever handles a few lines a second. */
-const nodeOptions = ['--max-old-space-size=16', '--max-semi-space-size=1', '--single-threaded', '--v8-pool-size=0'];
+const nodeOptions = [
+  '--max-old-space-size=16',
+  '--max-semi-space-size=1',
+  '--single-threaded',
+  '--v8-pool-size=0',
+  '--expose-gc',
+];
 /** A lifeline that does not answer within this time is replaced. */
 const answerMs = 2_000;
 /** How long `close` waits for the end of a lifeline that guards nothing. */

@@ -16,6 +16,8 @@ let handled: Promise<void> = Promise.resolve();
 for (const name of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(name, () => undefined);
 stdout.on('error', () => undefined);
 stayWhenMemoryIsShort();
+// There is so little garbage that V8 would let it accumulate for hours. A collection takes milliseconds.
+setInterval(() => globalThis.gc?.(), 300_000).unref();
 
 const reply = (message: Reply): void => {
   if (isAgentThere) stdout.write(asLine(message));
