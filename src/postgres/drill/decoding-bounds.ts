@@ -1,8 +1,7 @@
 import { sizeText } from '../../base/size.ts';
 import type { WalRange } from '../../domain/drill.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import { sqlstate } from '../connection/sqlstate.ts';
-import { ServerError } from '../port.ts';
+import { exceedsTempFileLimit } from '../connection/expected-error.ts';
 import { DrillLimit } from './limit.ts';
 
 // Decoding writes two kinds of files on the primary, and no query tells how much disk is free there. `--max-wal` bounds both.
@@ -33,7 +32,7 @@ export function spillRisk(restartLsn: Lsn, { from, to }: WalRange, maxWalBytes: 
 
 /** The limit that an error of decoding stands for, if it is about `temp_file_limit`. */
 export function tooMuchOutput(error: unknown, where: string): DrillLimit | null {
-  if (!(error instanceof ServerError) || error.sqlstate !== sqlstate.configurationLimitExceeded) return null;
+  if (!exceedsTempFileLimit(error)) return null;
   return new DrillLimit(
     `on ${where}, the decoded output exceeds the limit on temporary files`,
     "drill again when the consumer has passed the large transactions, or raise --max-wal; the limit is four times that, or the primary's temp_file_limit",

@@ -1,5 +1,5 @@
 import type { Connection } from '../connection/client.ts';
-import { unless } from '../connection/expected-error.ts';
+import { unless, unlessTooMuchOutput } from '../connection/expected-error.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
 import { copyToPeek, peekPublication, progressHere, publicationsHere } from '../sql/publications.ts';
 import { limitPeeks } from '../sql/temp-files.ts';
@@ -53,7 +53,7 @@ export function publicationAccess(
             .run(peekPublication(publication, from + peekBytes), signal)
             .then(() => false, unless(sqlstate.undefinedObject, true))
             // There was output, so pgoutput has found the publication.
-            .catch(unless(sqlstate.configurationLimitExceeded, false))
+            .catch(unlessTooMuchOutput(false))
         );
       }),
   };

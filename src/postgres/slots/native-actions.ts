@@ -1,6 +1,6 @@
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Connection } from '../connection/client.ts';
-import { hasState, unless } from '../connection/expected-error.ts';
+import { hasState, unless, unlessTooMuchOutput } from '../connection/expected-error.ts';
 import { type LocalServer, ServerError } from '../port.ts';
 import { type Ask, requireMajor } from '../required-version.ts';
 import { alterReplicationSlot, begin, limitTransactions } from '../sql/alter-replication-slot.ts';
@@ -83,5 +83,5 @@ export function nativeActions({ ask, patient, replicationConnection }: NativeCon
 async function hasChanges(connection: Connection, name: string, end: Lsn, signal: AbortSignal): Promise<boolean> {
   await connection.run(limitPeeks(), signal).catch(unless(sqlstate.insufficientPrivilege, null));
   // Only output can exceed the limit.
-  return connection.run(changesWait(name, end), signal).catch(unless(sqlstate.configurationLimitExceeded, true));
+  return connection.run(changesWait(name, end), signal).catch(unlessTooMuchOutput(true));
 }

@@ -1,8 +1,7 @@
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import type { Connection } from '../connection/client.ts';
-import { unless } from '../connection/expected-error.ts';
-import { sqlstate } from '../connection/sqlstate.ts';
+import { unlessTooMuchOutput } from '../connection/expected-error.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { pause } from '../control/pause.ts';
 import type { PrivateServer } from '../server/private-server.ts';
@@ -146,7 +145,7 @@ export async function expectDrained(
       const isBehind = await connection
         .run(hasChangesWaiting(slot.name, from), signal)
         // Only changes make that much output.
-        .catch(unless(sqlstate.configurationLimitExceeded, true));
+        .catch(unlessTooMuchOutput(true));
       if (isBehind) behind.push(slot);
       else if (major >= broughtOverSince) await connection.run(moveToEnd(slot.name), signal);
     };

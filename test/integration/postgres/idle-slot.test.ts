@@ -82,6 +82,29 @@ describe.each(await eachPostgres())('an idle slot on PostgreSQL $version', (post
     expect(await position(slot.name)).toBe(before);
   });
 
+  test('is not moved past more output than a check may write', async () => {
+    const slot = await create('wide');
+    await primary.query(`select pg_logical_emit_message(false, 'p', repeat('x', 20000000))`);
+    await foreignWal();
+    expect(await server.moveIdleSlot(slot, never)).toBeNull();
+    expect(await primary.logTail(50)).toContain('temp_file_limit');
+    await primary.query(`select pg_drop_replication_slot('wide')`);
+  });
+
+  test('reports that no slot is free for the check', async () => {
+    const slot = await create('crowded');
+    await foreignWal();
+    await lookUntil(server, ({ slots }) => slots.every(({ temporary }) => !temporary));
+    await primary.withClient(async (client) => {
+      await client.query(`
+        select pg_create_physical_replication_slot('filler_' || n, false, true)
+        from generate_series(1, current_setting('max_replication_slots')::int - (select count(*)::int from pg_replication_slots)) n`);
+      await expect(server.moveIdleSlot(slot, never)).rejects.toThrow(/all replication slots are in use/);
+    });
+    await lookUntil(server, ({ slots }) => slots.every(({ temporary }) => !temporary));
+    await primary.query(`select pg_drop_replication_slot('crowded')`);
+  });
+
   test('is not moved past what was published once, whatever is published now', async () => {
     await primary.query('create publication gone for table t');
     const slot = await create('unpublished', 'pgoutput');
