@@ -48,7 +48,7 @@ export function manualPromotionIn(keys: ClusterKeys, standby: string): ManualPro
 function standbysDown(keys: ClusterKeys): readonly string[] {
   const stopped = [...keys.members].filter(([, { value }]) => value?.role === 'replica' && value.state !== 'running');
   const primary = keys.leaderHistory?.value?.at(-1)?.leader;
-  const missing = primary === undefined ? [] : missingMembersIn(keys).filter(({ name }) => name !== primary);
+  const missing = missingMembersIn(keys).filter(({ name }) => name !== primary);
   return [...stopped.map(([name]) => name), ...missing.map(({ name }) => name)].sort();
 }
 

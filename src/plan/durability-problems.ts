@@ -1,3 +1,4 @@
+import { missingMembersIn } from '../cluster/roster.ts';
 import { syncSays } from '../cluster/sync.ts';
 import { parseCommitRule, requiredCount } from '../domain/commit-rule.ts';
 import type { Problem } from '../domain/problem.ts';
@@ -45,7 +46,8 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
 /** Elections know only the key `sync`. A single standby has every confirmed commit, but one of several need not. */
 function ignoredListProblems({ consul }: View, { role, settings }: ServerLook): readonly Problem[] {
   const { synchronousStandbyNames: setting } = settings;
-  const members = [...(consul.keys?.members.keys() ?? [])].map((name) => name.toLowerCase());
+  const missing = consul.keys === null ? [] : missingMembersIn(consul.keys).map(({ name }) => name);
+  const members = [...(consul.keys?.members.keys() ?? []), ...missing].map((name) => name.toLowerCase());
   if (role !== 'primary' || setting.trim() === '' || members.length < 3) return [];
   const { names } = parseCommitRule(setting);
   // A list of other receivers, such as a backup tool, promises nothing about the members.

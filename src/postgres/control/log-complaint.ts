@@ -10,7 +10,7 @@ const formats = [
 
 /** These end one session or one stream, not the server. */
 const ofSession =
-  /^(the database system is|terminating |connection to client|could not (connect to|receive data from|start WAL streaming)|(streaming replication receiver|no pg_hba\.conf entry|sorry, too many))|authentication failed|^(role|database) ".*" does not exist/;
+  /^(the database system is|terminating |connection to client|could not (connect to|receive data from|start WAL streaming)|(streaming replication receiver|no pg_hba\.conf entry|pg_hba\.conf rejects|sorry, too many|too many connections|remaining connection slots))|authentication failed|^(role|database) ".*" (does not exist|is not)/;
 const runBegins = /^starting PostgreSQL|^database system is ready to accept/;
 const startupFailed = /^startup process \(PID \d+\) exited/;
 const killed = /\(PID \d+\) was terminated by signal/;

@@ -47,12 +47,15 @@ export function identifyLooks(
       found = await readIdentities(logicalSlotNames(row));
     }
     const { sure, created, vanished } = found;
-    previous = row.slots.flatMap((slot) => {
-      if (created.has(slot.name)) return [];
-      if (!vanished.has(slot.name)) return [slot];
-      // The previous row is a predecessor's if this slot first appeared during this poll.
-      return previous.filter(({ name }) => name === slot.name && identities.get(name) === sure.get(name));
-    });
+    const isSettled = created.size + vanished.size === 0;
+    previous = isSettled
+      ? row.slots
+      : row.slots.flatMap((slot) => {
+          if (created.has(slot.name)) return [];
+          if (!vanished.has(slot.name)) return [slot];
+          // The previous row is a predecessor's if this slot first appeared during this poll.
+          return previous.filter(({ name }) => name === slot.name && identities.get(name) === sure.get(name));
+        });
     identities = sure;
     return { row: { ...row, slots: previous }, identities };
   };

@@ -35,8 +35,13 @@ describe.each(Object.entries(formats))('the reason for an exit in %s', (_, forma
   });
 
   test('is not taken from an earlier run, or from a refused client', () => {
-    const refused: Message = ['FATAL', 'password authentication failed for user "app"'];
-    expect(complaint(['FATAL', wrongSize], ...startupExit, ready, refused)).toBeNull();
+    for (const refusal of [
+      'password authentication failed for user "app"',
+      'role "app" is not permitted to log in',
+      'database "shop" is not currently accepting connections',
+      'too many connections for role "app"',
+    ])
+      expect(complaint(['FATAL', wrongSize], ...startupExit, ready, ['FATAL', refusal])).toBeNull();
   });
 
   test('contains no command and no password', () => {

@@ -67,8 +67,9 @@ function tried({ name }: AgentConfig, preview: Promise<Takeover>, stop: AbortSig
 /** Only the server's configuration changes. */
 async function previewOfObserved(config: AgentConfig, turn: Turn, signal: AbortSignal): Promise<Takeover> {
   const cluster = configOf(turn.view);
-  const conf = cluster === null ? null : await confAfter(config, turn, cluster, signal);
-  if (cluster === null || conf === null) return { differences: null, findings: [] };
+  if (cluster === null) throw new Error('the cluster configuration is not known');
+  const conf = await confAfter(config, turn, cluster, signal);
+  if (conf === null) return { differences: null, findings: [] };
   const findings = defaultFindings(config.name, conf.settings, cluster.lead.postgresql.parameters);
   return { differences: serverDifferences(conf), findings: [...findings, ...refusals(config.name, conf)] };
 }
