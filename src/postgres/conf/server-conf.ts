@@ -1,4 +1,4 @@
-import { readFile, rename, rm } from 'node:fs/promises';
+import { link, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { equal } from '../../base/equal.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
@@ -77,7 +77,9 @@ async function writeFiles(
   if (ident !== null) changes.push(await write(identName, fileOf(ident)));
   // The plan now stands for the file that a failed start has set aside.
   if (hba !== null) await rm(join(configDir, hbaName + storedFiles.rejectedVersion.name), { force: true });
-  const present = (await textOf(join(configDir, mainName))) ?? '';
+  const found = await textOf(join(configDir, mainName));
+  // The operator's original is included, so its settings are not former ones of slotkeeper.
+  const present = found === null || found === (await textOf(join(configDir, baseName))) ? '' : found;
   const presentOfMember = present.includes(storedFiles.memberConf.name)
     ? await textOf(join(configDir, storedFiles.memberConf.name))
     : null;
@@ -218,7 +220,8 @@ async function keepOriginal({ settings, place }: ManagedContext): Promise<void> 
     const former = place.otherConf === null ? '' : fileOf(await reading(place.otherConf));
     await replaceFile(base, former, await ownershipOf(place.directory));
   } else {
-    await rename(main, base);
+    // The server needs `postgresql.conf` until the new one is written. Not every user and file system can make the link.
+    await link(main, base).catch(() => rename(main, base));
     await syncDirectory(place.configDir);
   }
 }

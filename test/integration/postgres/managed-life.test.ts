@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { appendFile, chmod, readFile, stat, writeFile } from 'node:fs/promises';
+import { appendFile, chmod, mkdir, readFile, rmdir, stat, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -259,6 +259,12 @@ describe.each(await completePostgres())('a managed server, PostgreSQL $version',
       join(four.dataDir, 'postgresql.auto.conf'),
       "primary_conninfo = 'host=nowhere'\nwork_mem = '9MB'\n",
     );
+    // A directory in place of the draft interrupts the first attempt.
+    const draft = join(four.dataDir, 'pgsql_tmp.postgresql.conf');
+    await mkdir(draft);
+    await expect(four.server.start(four.plan(one), null, never)).rejects.toThrow(/directory/);
+    expect(await readFile(join(four.dataDir, 'postgresql.conf'), 'utf8')).toContain('77MB');
+    await rmdir(draft);
     await four.server.start(four.plan(one), null, never);
     const [row] = await four.query<Record<string, string>>(
       `select current_setting('maintenance_work_mem') as kept, current_setting('work_mem') as altered,

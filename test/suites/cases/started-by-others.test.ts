@@ -53,6 +53,10 @@ describe.each([
     await serverOf(first).query('create table orders (id int)');
     await eventually(() => hasSlot(first), { what: 'the slot', timeoutMs });
     const { agent, server } = cluster().member(first);
+    await eventually(() => existsSync(join(server.dataDir, 'standby.signal')), {
+      what: 'its data to be marked',
+      timeoutMs,
+    });
     const second = first === 'alpha' ? 'beta' : 'alpha';
     await Promise.all([agent.kill(), server.kill()]);
     await untilWritable(second);
