@@ -98,3 +98,9 @@ export function remainsOf(slot: LedgerSlot): LedgerSlot {
   const incarnation = slot.incarnation ?? slot.firstRestartLsn;
   return { made: false, decodable: false, firstRestartLsn: null, incarnation, identity: slot.identity };
 }
+
+/** Lists these slots as the cluster's. One that the primary drops before the first start would otherwise pass for a consumer's own. */
+export function withClusterSlots(ledger: Ledger, { slots }: FirstSlots): Ledger {
+  const names = new Set([...(ledger.clusterSlots ?? []), ...slots.map(({ name }) => name)]);
+  return { ...ledger, clusterSlots: [...names].sort() };
+}

@@ -1,7 +1,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { withTimeout } from '../../base/with-timeout.ts';
-import type { CopyResult, FirstSlots } from '../../domain/local.ts';
+import { type CopyResult, type FirstSlots, withClusterSlots } from '../../domain/local.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import { backupStart, isUnstartedCopy } from '../files/backup-label.ts';
 import type { Connection } from '../connection/client.ts';
@@ -198,7 +198,7 @@ async function remember(
     return { name, restartLsn: state.restartLsn, made, incarnation };
   });
   const ledger = await readLedgerFile(directory, { member, systemIdentifier });
-  await writeLedgerFile(directory, withPlacedSlots(ledger, placed));
+  await writeLedgerFile(directory, withPlacedSlots(withClusterSlots(ledger, request), placed));
 }
 
 /** Removes the slots after a failed first start, so that they cannot make the next one fail. */

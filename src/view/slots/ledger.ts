@@ -6,7 +6,7 @@ import { slotsWithKeys } from '../../cluster/slot-keys.ts';
 import type { Outcome } from '../../domain/action.ts';
 import type { LogicalSlotReport, StatusExtras } from '../../domain/cluster.ts';
 import type { Ledger, LedgerSlot } from '../../domain/local.ts';
-import { remainsOf } from '../../domain/local.ts';
+import { remainsOf, withClusterSlots } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { AlterableSetting, ServerLook, SettingChange } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
@@ -169,17 +169,20 @@ export function ledgerAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
       const reports = currentStatus(view.consul.keys)?.extras?.logical;
       const copied = result !== null && typeof result === 'object' && 'copied' in result ? result.copied : [];
       const planned = new Map(action.request.slots.map(({ name, incarnation }) => [name, incarnation]));
-      return copied.reduce((next, slot) => {
-        return withSlot(next, slot.name, {
-          made: reports?.get(slot.name)?.made ?? false,
-          // Its snapshot was copied too, or the primary has none there, and decoding starts as it would on the primary.
-          decodable: true,
-          ...(slot.mayLackMappings === true ? {} : { mappingsFrom: slot.restartLsn }),
-          firstRestartLsn: slot.restartLsn,
-          incarnation: planned.get(slot.name) ?? null,
-          identity: null,
-        });
-      }, ledger);
+      return copied.reduce(
+        (next, slot) => {
+          return withSlot(next, slot.name, {
+            made: reports?.get(slot.name)?.made ?? false,
+            // Its snapshot was copied too, or the primary has none there, and decoding starts as it would on the primary.
+            decodable: true,
+            ...(slot.mayLackMappings === true ? {} : { mappingsFrom: slot.restartLsn }),
+            firstRestartLsn: slot.restartLsn,
+            incarnation: planned.get(slot.name) ?? null,
+            identity: null,
+          });
+        },
+        action.kind === 'bring_slots' ? withClusterSlots(ledger, action.request) : ledger,
+      );
     }
     case 'copy_from_template': {
       const report = currentStatus(view.consul.keys)?.extras?.logical.get(action.slot);

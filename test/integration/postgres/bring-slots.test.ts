@@ -60,6 +60,7 @@ describe.each(await completePostgres())('slots before the first start, PostgreSQ
     const { control } = (await two.server.inspect(never)) as Extract<DiskState, { kind: 'cluster' }>;
     const owner = { member: two.name, systemIdentifier: control.systemIdentifier };
     const ledger = await readLedgerFile(dataDirectory(two.dataDir), owner);
+    expect(ledger.clusterSlots).toEqual(['busy', 'idle', 'nowhere']);
     expect(ledger.slots.get('idle')).toMatchObject({ made: true, decodable: true, incarnation: 0x1000n });
     await two.server.start(two.plan(one), null, never);
     expect(await slots()).toEqual(['busy', 'idle']);
