@@ -147,7 +147,11 @@ export function relationOfStandby(view: View, timeline: number, position: Lsn): 
  */
 export function conflictWithoutLeader(view: View, disk: Cluster): Reason | null {
   const own = listedTerm(view, disk.term, disk.control.systemIdentifier);
-  if (own !== null) return supersededBecause(view.self, own, listedTerms(view.consul));
+  if (own !== null) {
+    // The term does not account for what was written on a later timeline.
+    const isLater = own.timeline !== null && timelineOf(view.consul, disk) > own.timeline;
+    return supersededBecause(view.self, own, listedTerms(view.consul)) ?? (isLater ? doubtOf(view, disk) : null);
+  }
   const isNewest = disk.term !== null && listedTerms(view.consul).every(({ term }) => term < (disk.term?.term ?? 0));
   return isNewest ? null : doubtOf(view, disk);
 }
