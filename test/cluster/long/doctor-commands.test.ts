@@ -146,7 +146,11 @@ describe('the commands of doctor, up to PostgreSQL 15', { timeout: 3 * timeoutMs
   test('idle_slot_xmin: what a standby that is gone has left', async () => {
     await untilAllRun(cluster());
     await cluster().member('gamma').server.stop();
-    await expectMended(cluster(), 'idle_slot_xmin', 'beta');
+    // The slot is in use for a moment whenever the agent advances it.
+    await eventually(() => expectMended(cluster(), 'idle_slot_xmin', 'beta').then(() => true), {
+      what: 'the drop',
+      timeoutMs,
+    });
   });
 });
 

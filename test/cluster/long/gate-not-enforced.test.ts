@@ -34,9 +34,7 @@ describe.each(postgresMajorsBefore(nativeSince))('a gate that nothing enforces, 
     });
     expect(await slotkeeper(alpha(), 'slots')).toContain('Gate: not enforced: the primary has neither');
     const doctor = await run(process.execPath, [slotkeeperScript(), 'doctor', alpha().agent.configFile]);
-    expect(doctor).toMatch(
-      /warning gate: not enforced: .*\n *fix: upgrade to PostgreSQL 17, or load pg_failover_slots/,
-    );
+    expect(doctor).toMatch(/warning gate_not_enforced: .*\n *fix: add pg_failover_slots .* upgrade to PostgreSQL 17/);
   });
 
   test('is no problem any more when it is not asked for', async () => {

@@ -26,6 +26,8 @@ describe.each(await completePostgres())('the outlook, PostgreSQL $version', { ti
   const rows = overlappingTransactions({ findPrimary: () => cluster().primaryUrl(), table: table.name, writers: 2 });
   /** What each slot has given so far. */
   const given = new Map<string, Set<number>>();
+  /** The last row that a slot need not give. A slot of an earlier round may still be in its grace period. */
+  const since = new Map<string, number>();
   afterAll(() => rows.stop());
 
   const declare = (member: string, setting: string): Promise<string> =>
@@ -90,7 +92,7 @@ describe.each(await completePostgres())('the outlook, PostgreSQL $version', { ti
     const late = `late_${round}`;
     await declare(old, `slots.${late}=${JSON.stringify(decoded)}`);
     await delay(Math.random() * longestMs);
-    const since = rows.lastIssued();
+    since.set(late, rows.lastIssued());
     const said = await refereeOf(cluster()).killPrimary(old, others[0]);
     const leader = await untilWhole(cluster(), others);
     await untilRecorded(leader);
@@ -103,7 +105,7 @@ describe.each(await completePostgres())('the outlook, PostgreSQL $version', { ti
     for (const { slot, outcome } of promised) {
       if (outcome === 'goes_on' || outcome === 'repeats') {
         const all = await take(slot, leader);
-        const wanted = there.map(({ id }) => Number(id)).filter((id) => slot !== late || id > since);
+        const wanted = there.map(({ id }) => Number(id)).filter((id) => id > (since.get(slot) ?? 0));
         expect(
           wanted.filter((id) => !all.has(id)),
           slot,

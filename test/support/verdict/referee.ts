@@ -258,7 +258,10 @@ export class Referee {
     const entry = history.find((each) => each.leader === next.server && each.timeline > timeline);
     if (entry === undefined) return outcome;
     const ready = entry.slots.filter(({ verdict }) => verdict.kind === 'ready').map(({ slot }) => slot);
-    return { ...outcome, slots: { withGap: entry.gaps.map(({ slot }) => slot), ready } };
+    // A slot that is still lost has an open gap from an earlier failover.
+    const earlier = history.slice(0, history.indexOf(entry)).flatMap(({ gaps }) => gaps);
+    const open = earlier.filter(({ slot, to }) => to === null && !entry.slots.some((each) => each.slot === slot));
+    return { ...outcome, slots: { withGap: [...entry.gaps, ...open].map(({ slot }) => slot), ready } };
   }
 
   /** Without synchronous mode, rows may be lost if the server that acknowledged them was replaced as the primary. */
