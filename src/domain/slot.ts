@@ -67,7 +67,7 @@ export interface LogicalSlot {
    * checked, since the snapshot exists, or the agent could not check.
    */
   readonly startsWithoutSnapshot: boolean | null;
-  /** Whether the WAL segment with `restartLsn` is on this server's disk; null = the agent could not check. */
+  /** Whether the WAL segment with `restartLsn` is on disk, and on a standby all replayed ones after it; null = the agent could not check. */
   readonly walOnDisk: boolean | null;
   /** Absent on a primary, and where the agent cannot read the data directory. */
   readonly mappings?: MappingState;

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
+import { parseLsn } from '../domain/lsn.ts';
 import { defaultWalSegmentBytes } from '../domain/server.ts';
 import { majorOf } from '../domain/version.ts';
 import { storedFiles } from '../domain/stored-files.ts';
@@ -185,7 +186,8 @@ export function createLocalServer(
     const { row, identities } = await withIdentities(() => looker.look(signal));
     known.major = majorOf(row.versionNum);
     const format = { major: majorOf(row.versionNum), segmentBytes: row.walSegmentBytes };
-    const filesAt = (await filesOnDisk?.(format, restartPositions(row))) ?? (() => unseenFiles);
+    const replayedLsn = row.inRecovery ? parseLsn(row.replayedLsn ?? '') : null;
+    const filesAt = (await filesOnDisk?.(format, restartPositions(row), replayedLsn)) ?? (() => unseenFiles);
     const plugins = row.slots.flatMap(({ plugin }) => plugin ?? []);
     const lacking = await missingAmong(plugins, signal);
     return { row, seen: { filesAt, identities, missingPlugins: lacking } };

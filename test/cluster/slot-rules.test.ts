@@ -161,7 +161,7 @@ describe.each(clusterMajors())('what is done with slots and what is not, Postgre
     const wal = join(serverOf('beta').dataDir, 'pg_wal');
     expect(await readdir(wal)).toContain(file);
     await rm(join(wal, file));
-    await untilVerdict(cluster(), 'beta', 'second', 'lost', /WAL at its restart position/);
+    await untilVerdict(cluster(), 'beta', 'second', 'lost', /WAL from its restart position/);
     expect((await cluster().read()).members.get('beta')?.value?.slots.get('orders')?.verdict.kind).not.toBe('lost');
 
     await configure({ orders: logical, second: logical });

@@ -37,7 +37,7 @@ export const slotReasons = {
     `PostgreSQL invalidated it${on === null ? '' : on === 'here' ? ' here' : ' on the primary'}: ${by}`,
   wal_removed: () => 'its WAL was removed',
   wal_missing: ({ restartLsn }: { readonly restartLsn: Lsn | null }) =>
-    `the WAL at its restart position ${restartLsn === null ? '?' : formatLsn(restartLsn)} is not on this standby`,
+    `some WAL from its restart position ${restartLsn === null ? '?' : formatLsn(restartLsn)} is not on this standby`,
   changes_lost: ({ why, from }: { readonly why: string; readonly from: Lsn }) =>
     `${why}; changes from ${formatLsn(from)} on`,
 

@@ -50,7 +50,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   wal_missing: {
     means:
-      "This standby lacks the WAL at the slot's restart position. After a promotion, the consumer could not read from the slot.",
+      "This standby lacks a WAL file at or after the slot's restart position. After a promotion, the consumer could not read from the slot.",
     byItself: 'The slot is recreated.',
   },
   changes_lost: {

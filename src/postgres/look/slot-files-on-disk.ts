@@ -1,5 +1,5 @@
 import { readdir, stat } from 'node:fs/promises';
-import { type Lsn, snapshotFileName } from '../../domain/lsn.ts';
+import { type Lsn, minLsn, snapshotFileName } from '../../domain/lsn.ts';
 import { type DataDirectory, isWalFile, walFileSuffix } from '../files/data-directory.ts';
 import { type WalFiles, type WalFormat, watchDecodingStarts } from './decoding-starts.ts';
 
@@ -23,23 +23,56 @@ export type FilesAt = (restartLsn: Lsn | null) => FilesOnDisk;
  */
 export function watchFilesOnDisk(
   directory: DataDirectory,
-): (format: WalFormat, positions: readonly Lsn[]) => Promise<FilesAt> {
+): (format: WalFormat, positions: readonly Lsn[], replayedLsn?: Lsn | null) => Promise<FilesAt> {
   const snapshots = listing(directory.snapshots, (names): ReadonlySet<string> => new Set(names));
   const wal = listing(directory.wal, walFiles);
   const decodingStarts = watchDecodingStarts(directory);
-  return async (format, positions) => {
+  const lastHole = watchHoles(directory);
+  return async (format, positions, replayedLsn = null) => {
     const [snapshotNames, files] = await Promise.all([snapshots(), wal()]);
     const hasSnapshot = (lsn: Lsn): boolean | null => snapshotNames?.has(snapshotFileName(lsn)) ?? null;
     const bare = positions.filter((lsn) => hasSnapshot(lsn) !== true);
     const starts = await decodingStarts(bare, files ?? new Map(), format);
+    const hole = files === null || replayedLsn === null ? null : await lastHole(files, format, positions, replayedLsn);
     return (restartLsn) => {
       if (restartLsn === null) return unseenFiles;
       return {
         snapshotOnDisk: hasSnapshot(restartLsn),
         startsWithoutSnapshot: starts.get(restartLsn) ?? null,
-        walOnDisk: files?.has(walFileSuffix(restartLsn, format.segmentBytes)) ?? null,
+        walOnDisk:
+          hole !== null && restartLsn < hole
+            ? false
+            : (files?.has(walFileSuffix(restartLsn, format.segmentBytes)) ?? null),
       };
     };
+  };
+}
+
+/** Finds the start of the newest segment that is missing between the oldest position and the segment being replayed; null = none. */
+function watchHoles(
+  directory: DataDirectory,
+): (files: WalFiles, format: WalFormat, positions: readonly Lsn[], replayedLsn: Lsn) => Promise<Lsn | null> {
+  let kept: { readonly files: WalFiles; readonly range: string; readonly hole: Lsn | null } | null = null;
+  return async (files, { segmentBytes }, positions, replayedLsn) => {
+    const segment = BigInt(segmentBytes);
+    const [first, last] = [positions.reduce(minLsn, replayedLsn) / segment, replayedLsn / segment];
+    const range = `${first} ${last}`;
+    if (kept?.files === files && kept.range === range) return kept.hole;
+    const holeIn = (present: WalFiles): Lsn | null => {
+      for (let at = last - 1n; at > first; at -= 1n)
+        if (!present.has(walFileSuffix(at * segment, segmentBytes))) return at * segment;
+      return null;
+    };
+    // A copy is replaced for this, and the listing may have missed a file of the same clock tick.
+    const hole =
+      holeIn(files) === null
+        ? null
+        : await readdir(directory.wal).then(
+            (names) => holeIn(walFiles(names)),
+            () => null,
+          );
+    kept = { files, range, hole };
+    return hole;
   };
 }
 

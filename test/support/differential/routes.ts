@@ -14,7 +14,7 @@ import { signalProcess } from '../../sandbox/system.ts';
 import { archiveAll, copyOwned, restoreSlots, unpackBackup } from '../backups/restored-server.ts';
 import { timeoutMs, untilReady, untilSlots, untilVerdict } from '../cluster-state.ts';
 import { cascade, oneStandby, slotkeeper, twoStandbys } from '../cluster.ts';
-import { removeSegment } from '../drill/removed-segment.ts';
+import { damageSegment } from '../drill/damaged-segment.ts';
 import { eventually } from '../eventually.ts';
 import { untilWhole } from '../managed-cluster.ts';
 import {
@@ -128,9 +128,9 @@ async function missingWal(trial: Trial): Promise<void> {
   await cluster.member('beta').agent.start();
   await untilReady(cluster, namesOf(slots), ['beta'], 'alpha');
   await trial.work(primary, slots, 1);
-  const file = await removeSegment(standby, primary);
+  const file = await damageSegment(standby, primary);
   const backlogs = await backlogsOf(primary, slots);
-  const error = new RegExp(`${file} has already been removed`);
+  const error = new RegExp(`invalid magic number 0000 in .*${file}`);
   const [found] = await trial.drill(cluster.member('beta'), primary, slots);
   expect([found?.outcome, found?.reason]).toEqual(['not_usable', expect.stringMatching(error)]);
   await untilVerdict(cluster, 'beta', slots[0]!.name, 'not_ready', error);

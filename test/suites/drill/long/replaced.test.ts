@@ -1,11 +1,11 @@
-import { rm } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { Method } from '../../../../src/domain/slot.ts';
 import { timeoutMs, untilReady, untilVerdict } from '../../../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../../../support/cluster.ts';
 import { drill } from '../../../support/drill/command.ts';
-import { removeSegment } from '../../../support/drill/removed-segment.ts';
+import { damageSegment } from '../../../support/drill/damaged-segment.ts';
 import { eventually } from '../../../support/eventually.ts';
 
 describe.each<[Method, number]>([
@@ -24,13 +24,14 @@ describe.each<[Method, number]>([
     });
     await cluster().startAgents();
     await untilReady(cluster(), ['orders'], ['beta'], 'alpha');
-    const file = await removeSegment(standby, primary);
+    const file = await damageSegment(standby, primary);
     const { code, slots } = await drill(place, '--wait', '0');
     const advised = `SELECT pg_drop_replication_slot('orders') WHERE pg_is_in_recovery()`;
     expect(code).toBe(1);
     expect(slots[0]?.remedy).toContain(advised);
     await untilVerdict(cluster(), 'beta', 'orders', 'not_ready', new RegExp(file));
 
+    await writeFile(join(standby.dataDir, 'pg_wal', file), await readFile(join(primary.dataDir, 'pg_wal', file)));
     const drop = (): Promise<unknown> => standby.query(advised);
     if (method === 'native') {
       await expect(drop()).rejects.toThrow(/cannot drop/);

@@ -102,7 +102,7 @@ describe('a slot that PostgreSQL synchronises', () => {
     [
       'is lost when its WAL is not here',
       { slots: [aSyncedSlot({ walOnDisk: false })] },
-      'lost: the WAL at its restart position 0/2000 is not on this standby',
+      'lost: some WAL from its restart position 0/2000 is not on this standby',
     ],
     [
       'is not ready on another timeline than the primary',
