@@ -20,6 +20,8 @@ export async function play(page: string, hosts: readonly Host[]): Promise<void> 
     if (isAgain || whyNotRun(step.command) !== undefined) continue;
     typed.add(step.command);
     const [first, ...others] = hosts;
+    // A page may pause more than once.
+    if (step.command.startsWith('slotkeeper pause')) await first?.type('slotkeeper resume');
     if (first !== undefined) await take(step, page, first);
     // A page shows what the first one says.
     if (everywhere.test(step.command)) for (const host of others) await take({ ...step, shown: [] }, page, host);
@@ -30,10 +32,13 @@ async function take(step: Step, page: string, host: Host): Promise<void> {
   const command = wordsFor(step.command);
   const shown = whyNotAnAnswer(step.shown) === undefined ? step.shown : [];
   const where = `${page}: ${host.name}: ${command}`;
+  // The README has declared a slot by its own key.
+  const refusal = command.includes('--downgrade-to') ? /does not read\s+config\/slots\/audit/ : null;
   const once = async (): Promise<true> => {
     const { text, code } = await host.type(isEndless.test(command) ? `timeout 3 ${command}` : command, answers);
     expect({ missing: missingIn(text, shown), text }, where).toEqual({ missing: [], text });
-    expect({ code, text }, where).toEqual({ code: isEndless.test(command) ? 124 : 0, text });
+    expect({ code, text }, where).toEqual({ code: isEndless.test(command) ? 124 : refusal === null ? 0 : 1, text });
+    if (refusal !== null) expect(text, where).toMatch(refusal);
     return true;
   };
   await (isLook.test(command) ? eventually(once, { what: where, timeoutMs: 60_000, intervalMs: 500 }) : once());
