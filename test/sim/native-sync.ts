@@ -118,6 +118,8 @@ function update(
   const isBehind = source.restart < local.restart || source.catalogXmin < local.catalogXmin;
   const isAhead =
     source.confirmed > local.confirmed || source.restart > local.restart || source.catalogXmin > local.catalogXmin;
+  // The primary's slot may have been created again since the last synchronization.
+  if (!isBehind) Object.assign(local, { database: source.database, plugin: source.plugin });
   // Version 17 copies the flag `two_phase`, but not the position.
   if (!isBehind && source.twoPhaseAt !== undefined)
     local.twoPhaseAt = majorOf(standby.setup.versionNum) >= 18 ? source.twoPhaseAt : (local.twoPhaseAt ?? 0n);
