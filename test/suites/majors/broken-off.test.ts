@@ -22,6 +22,7 @@ import {
 } from '../../support/major-upgrade.ts';
 import { untilWhole } from '../../support/managed-cluster.ts';
 import { rowsThrough } from '../../support/rows-through.ts';
+import { refereeOf } from '../../support/verdict/referee.ts';
 
 const binDir = await targetPrograms();
 /** One whose slots pg_upgrade brings over, and one whose slots it forgets. */
@@ -199,6 +200,7 @@ describe.each(await upgradableMajors(named))('an upgrade from PostgreSQL %i that
   });
 
   test('back to the old data: what is written then reaches the consumer, too', async () => {
+    refereeOf(cluster()).expect({ exempt: { rowsKept: '--undo discards what was written since the upgrade' } });
     await startOldByHand();
     const undone = slotkeeper(member(), 'upgrade', '--undo', '--force');
     const [port] = await Promise.all([takePort(), expect(undone).rejects.toThrow()]);
