@@ -54,6 +54,12 @@ test("the health checks follow Patroni's synchronous mode, and a standby beyond 
   await alpha.server.query('create table filler as select generate_series(1, 100000)');
   await expect.poll(checkOfBeta, waiting).toMatch(/beta.* behind, and maximum_lag_on_failover allows 2 MB/);
 
+  // Patroni judges by the position that it has published itself.
+  const [written] = await alpha.server.query<{ at: string }>(`select pg_current_wal_lsn() - '0/0' as at`);
+  const published = async () =>
+    (JSON.parse(await cluster().consul.request('GET', '/v1/kv/service/test/status?raw')) as { optime: number }).optime;
+  await expect.poll(published, waiting).toBeGreaterThanOrEqual(Number(written!.at));
+
   await Promise.all([besideAlpha.kill(), ofAlpha.kill(), alpha.server.kill()]);
   await expect.poll(checkOfBeta, waiting).toMatch(/Patroni may refuse beta .*allows 2 MB.*patronictl failover/);
   expect(await beta.server.isInRecovery()).toBe(true);
