@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { oneAtATime } from '../base/one-at-a-time.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import { parseLsn } from '../domain/lsn.ts';
 import { defaultWalSegmentBytes } from '../domain/server.ts';
@@ -162,12 +163,7 @@ export function createLocalServer(
    * Ledger writes run one after the other. Two at once would delete each other's temporary file, and one would lose the
    * other's new entries.
    */
-  let ledgerWritten: Promise<void> = Promise.resolve();
-  const afterOthers = (write: () => Promise<void>): Promise<void> => {
-    const written = ledgerWritten.then(write);
-    ledgerWritten = written.catch(() => undefined);
-    return written;
-  };
+  const afterOthers = oneAtATime();
 
   const remember = async (placed: readonly PlacedSlot[]): Promise<void> => {
     if (directory === null || systemIdentifier === null || placed.length === 0) return;

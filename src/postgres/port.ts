@@ -140,9 +140,14 @@ export class LoginError extends ServerError {
   }
 }
 
+/** Failed TLS handshakes have many codes, so this excludes the failures that other secrets cannot cure. */
+export function mayBeRefusal(error: unknown): error is ServerError {
+  return error instanceof ServerError && !['not_running', 'starting', 'stopping', 'timeout'].includes(error.trouble);
+}
+
 /** Whether a running server has rejected a login, or the agent lacks what it asks for, such as a password. */
 export function isRefusedLogin(error: unknown): error is LoginError {
-  return error instanceof LoginError && (error.trouble === 'refused' || error.trouble === 'other');
+  return error instanceof LoginError && mayBeRefusal(error);
 }
 
 /** A file copy has failed before it could interrupt the server, for example at the login to the primary. */

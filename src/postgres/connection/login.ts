@@ -1,7 +1,7 @@
 import type { Credential } from '../../credentials/credential.ts';
 import { CredentialError } from '../../credentials/files.ts';
 import { literal, rotating, type Source } from '../../credentials/rotating.ts';
-import { ServerError } from '../port.ts';
+import { mayBeRefusal } from '../port.ts';
 import type { Address, Credentials, Login, LoginSecrets } from '../settings.ts';
 import { roleTls } from './tls-files.ts';
 
@@ -104,9 +104,4 @@ function withNewestLists(previous: LoginSecrets, { tls }: LoginSecrets): LoginSe
 
 function isSame(a: LoginSecrets, b: LoginSecrets): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
-}
-
-/** Failed TLS handshakes have many codes, so this excludes the failures that other secrets cannot cure. */
-function mayBeRefusal(error: unknown): error is ServerError {
-  return error instanceof ServerError && !['not_running', 'starting', 'stopping', 'timeout'].includes(error.trouble);
 }
