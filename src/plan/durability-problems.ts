@@ -46,9 +46,10 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
 /** Elections know only the key `sync`. A single standby has every confirmed commit, but one of several need not. */
 function ignoredListProblems({ consul }: View, { role, settings }: ServerLook): readonly Problem[] {
   const { synchronousStandbyNames: setting } = settings;
+  if (role !== 'primary' || setting.trim() === '') return [];
   const missing = consul.keys === null ? [] : missingMembersIn(consul.keys).map(({ name }) => name);
   const members = [...(consul.keys?.members.keys() ?? []), ...missing].map((name) => name.toLowerCase());
-  if (role !== 'primary' || setting.trim() === '' || members.length < 3) return [];
+  if (members.length < 3) return [];
   const { names } = parseCommitRule(setting);
   // A list of other receivers, such as a backup tool, promises nothing about the members.
   if (names.length > 0 && !names.some((name) => members.includes(name.toLowerCase()))) return [];
