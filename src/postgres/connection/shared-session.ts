@@ -2,6 +2,7 @@ import { oneAtATime } from '../../base/one-at-a-time.ts';
 import { isRefusedLogin } from '../port.ts';
 import type { Connection } from './client.ts';
 import { resetSettings, withoutNewerTimeouts } from './session.ts';
+import { givenUp } from './trouble.ts';
 
 /**
  * The session on which the server is polled. It survives a changed password or `pg_hba.conf`, and a lack of free connections, so a
@@ -17,6 +18,8 @@ export interface SharedSession {
 
 interface Offered {
   readonly connection: Connection;
+  /** For borrowers. An abort ends only the wait, because ending a statement would close the session. */
+  readonly run: Connection['run'];
   borrowers: number;
 }
 
@@ -28,7 +31,15 @@ export function createSharedSession(): SharedSession {
     offer: (own) => {
       const inTurn = oneAtATime();
       const connection: Connection = { ...own, run: (statement, signal) => inTurn(() => own.run(statement, signal)) };
-      offered = { connection, borrowers: 0 };
+      const run: Connection['run'] = (statement, signal) =>
+        new Promise((resolve, reject) => {
+          const giveUp = (): void => reject(givenUp(statement.verb));
+          signal.addEventListener('abort', giveUp, { once: true });
+          inTurn(() => own.run(statement, signal.aborted ? signal : new AbortController().signal))
+            .finally(() => signal.removeEventListener('abort', giveUp))
+            .then(resolve, reject);
+        });
+      offered = { connection, run, borrowers: 0 };
       return connection;
     },
     borrow: (error) => {
@@ -50,5 +61,5 @@ function lend(offered: Offered): Connection {
     await Promise.all(statements.map((each) => connection.run(each, signal))).catch(() => connection.close());
   };
   offered.borrowers += 1;
-  return { ...connection, close: () => (returned ??= giveBack()) };
+  return { ...connection, run: offered.run, close: () => (returned ??= giveBack()) };
 }

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { describeError } from '../../../src/base/errors.ts';
 import { connect as logIn } from '../../../src/postgres/connection/client.ts';
+import { createSharedSession } from '../../../src/postgres/connection/shared-session.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { defaultTimeouts } from '../../../src/postgres/settings.ts';
 import { isInRecovery } from '../../../src/postgres/sql/recovery-state.ts';
@@ -34,6 +35,32 @@ describe.each(await postgresUnderTest())('connections to PostgreSQL $version', (
   afterAll(async () => {
     await Promise.all(open.map((server) => server.close()));
     await sandbox.close();
+  });
+
+  test('stay open when a borrower gives up, and skip its queued statement', async () => {
+    const address = { host: primary.host, port: primary.port, database: 'postgres' };
+    const limits = { connectTimeoutMs: 20_000, statementTimeoutMs: 20_000 };
+    const session = createSharedSession();
+    const own = session.offer(await logIn(address, { ...superuser, password }, limits, never));
+    const borrowed = await logIn(address, { ...superuser, password: 'wrong' }, limits, never).catch(session.borrow);
+    const sql = (text: string) => ({ verb: 'test', text, values: [], read: (rows: readonly unknown[]) => rows });
+    await primary.withClient(async (blocker) => {
+      await blocker.query('SELECT pg_advisory_lock(1)');
+      const abort = new AbortController();
+      const answers = Promise.allSettled(
+        ['SELECT pg_advisory_xact_lock(1)', 'CREATE TABLE public.abandoned ()'].map((text) =>
+          borrowed.run(sql(text), abort.signal),
+        ),
+      );
+      await eventually(async () => (await blocker.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === 1, {
+        what: 'the wait for the lock',
+      });
+      abort.abort();
+      expect(await answers).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }]);
+    });
+    await borrowed.close();
+    expect(await own.run(sql(`SELECT to_regclass('public.abandoned') AS found`), never)).toEqual([{ found: null }]);
+    await own.close();
   });
 
   test('take the password from the settings or from a password file', async () => {
