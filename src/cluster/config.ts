@@ -197,7 +197,10 @@ function pauseIn(text: string | null): boolean | null {
   return truthOf(parseConfigDocument(text)?.['pause']);
 }
 
-/** `maximum_lag_on_failover` for a health check, which needs a limit also while the configuration is unknown. */
-export function maximumLagOf(config: DynamicConfig | null): number {
+/** `maximum_lag_on_failover` for a health check. A whole number counts also while the rest of the configuration is invalid. */
+export function maximumLagOf(config: DynamicConfig | null, keys: ClusterKeys | null): number {
+  const written =
+    keys?.config?.problem == null ? null : parseConfigDocument(keys.configText)?.['maximum_lag_on_failover'];
+  if (typeof written === 'number' && Number.isSafeInteger(written)) return written;
   return (config ?? defaultConfig).lead.maximumLagOnFailoverBytes;
 }

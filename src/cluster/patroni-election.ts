@@ -13,9 +13,12 @@ export function isBesidePatroni({ patroniCandidates }: ClusterKeys): boolean {
  */
 export function patroniRefuses(keys: ClusterKeys, name: string, lacks: bigint | null): Reason | null {
   const lead = configIn(keys)?.lead;
-  if (!isBesidePatroni(keys) || lead === undefined) return null;
+  if (!isBesidePatroni(keys)) return null;
   // Patroni empties the key `sync` when its synchronous mode is off.
   const unlisted = mayLackCommits(keys, null, patroniNameOf(keys, name));
+  // Only the configuration says whether either would matter.
+  if (lead === undefined)
+    return unlisted?.code === 'not_synchronous' || (lacks ?? 0n) > 0n ? { code: 'no_config' } : null;
   // With quorum commit, an unlisted standby can win the votes of the listed ones.
   if (unlisted?.code === 'not_synchronous' && lead.quorumCommit !== true) return unlisted;
   const allowed = lead.maximumLagOnFailoverBytes;

@@ -166,7 +166,7 @@ export function isReady(moment: AnswerContext, query: URLSearchParams): HealthAn
   return isNear(
     view,
     query.get('mode') === 'write' ? 'write' : 'apply',
-    lagLimit(query) ?? BigInt(maximumLagOf(configOf(view))),
+    lagLimit(query) ?? BigInt(maximumLagOf(configOf(view), view.consul.keys)),
   );
 }
 

@@ -35,6 +35,16 @@ describe('the outlook beside Patroni', () => {
     expect(outlookOf(beside({ maximum_lag_on_failover: 3_000_000 }, 2n * megabyte, cutOff)).successor).toBe('beta');
   });
 
+  test('has no lagging successor while the limit is unknown', () => {
+    const unknown = (ahead: bigint): ClusterKeys => ({
+      ...beside({}, ahead, cutOff),
+      configText: '{',
+      config: aKey<never>(null, { problem: 'not JSON' }),
+    });
+    expect(outlookOf(unknown(2n * megabyte)).standbys).toMatchObject([{ unfit: { code: 'no_config' } }]);
+    expect(outlookOf(unknown(0n)).successor).toBe('beta');
+  });
+
   test('does not count WAL in transit', () => {
     expect(outlookOf(beside({}, 2n * megabyte)).successor).toBe('beta');
   });

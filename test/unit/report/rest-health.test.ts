@@ -184,6 +184,18 @@ describe('filters', () => {
     expect((await rest.get('/readiness')).status).toBe(status);
   });
 
+  test('maximum_lag_on_failover limits readiness also in an invalid configuration', async () => {
+    const rest = await startRest();
+    const turn = aTurn('beta', { view: { config: null } });
+    const { consul } = turn.view;
+    const invalid = {
+      configText: '{"maximum_lag_on_failover":200,"slots":7}',
+      config: aKey<never>(null, { problem: 'slots is 7' }),
+    };
+    rest.server.show({ ...turn, view: { ...turn.view, consul: { ...consul, keys: { ...consul.keys!, ...invalid } } } });
+    expect((await rest.get('/readiness')).status).toBe(503);
+  });
+
   test('a member tagged noloadbalance is no replica', async () => {
     const rest = await startRest();
     rest.server.show(
