@@ -26,13 +26,15 @@ function equalMaps(a: ReadonlyMap<unknown, unknown>, b: ReadonlyMap<unknown, unk
 /** Compares the objects without copying them: every View's member is compared with the one in Consul, several times a second. */
 function equalObjects(a: PlainObject, b: PlainObject): boolean {
   let said = 0;
-  for (const name of Object.keys(a)) {
+  // V8 reads a property fastest inside `for…in` over its object.
+  for (const name in a) {
     const value = a[name];
     if (value === undefined) continue;
     said += 1;
-    // Inherited properties, such as `constructor`, do not count.
-    if (!Object.hasOwn(b, name) || !equal(value, b[name])) return false;
+    const other = b[name];
+    // Inherited properties, such as `__proto__`, do not count.
+    if (value !== other && !(Object.hasOwn(b, name) && equal(value, other))) return false;
   }
-  const names = Object.keys(b);
-  return names.length === said || names.filter((name) => b[name] !== undefined).length === said;
+  for (const name in b) if (b[name] !== undefined) said -= 1;
+  return said === 0;
 }

@@ -27,3 +27,27 @@ export function onceForLastTwo<K extends object, V>(derive: (of: K) => V): (of: 
     return entry.value;
   };
 }
+
+/**
+ * The same for any number of inputs. A pass over all slots takes the parts of the View that it reads, not the View, and is then
+ * repeated only when one of them has changed.
+ */
+export function onceForInputs<Inputs extends readonly unknown[], V>(
+  derive: (...inputs: Inputs) => V,
+): (...inputs: Inputs) => V {
+  let last: { readonly inputs: Inputs; readonly value: V } | null = null;
+  return (...inputs) => {
+    if (last?.inputs.every((input, at) => input === inputs[at]) !== true) last = { inputs, value: derive(...inputs) };
+    return last.value;
+  };
+}
+
+/** Keeps the result for every key, for as long as the returned function exists. Many slots share a position or a catalog_xmin. */
+export function onceForEveryKey<K, V extends object>(derive: (key: K) => V): (key: K) => V {
+  const known = new Map<K, V>();
+  return (key) => {
+    let value = known.get(key);
+    if (value === undefined) known.set(key, (value = derive(key)));
+    return value;
+  };
+}

@@ -10,7 +10,7 @@ const pattern = /^([0-9A-Fa-f]{1,8})\/([0-9A-Fa-f]{1,8})$/;
 export function parseLsn(text: string): Lsn | undefined {
   const match = pattern.exec(text);
   if (match === null) return undefined;
-  return (BigInt(`0x${match[1] ?? ''}`) << 32n) | BigInt(`0x${match[2] ?? ''}`);
+  return BigInt(`0x${match[1] ?? ''}${(match[2] ?? '').padStart(8, '0')}`);
 }
 
 /** PostgreSQL's text form, as `pg_lsn` prints it. */

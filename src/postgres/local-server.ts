@@ -184,7 +184,7 @@ export function createLocalServer(
     const format = { major: majorOf(row.versionNum), segmentBytes: row.walSegmentBytes };
     const replayedLsn = row.inRecovery ? parseLsn(row.replayedLsn ?? '') : null;
     const filesAt = (await filesOnDisk?.(format, restartPositions(row), replayedLsn)) ?? (() => unseenFiles);
-    const plugins = row.slots.flatMap(({ plugin }) => plugin ?? []);
+    const plugins = [...new Set(row.slots.map(({ plugin }) => plugin))].filter((plugin) => plugin !== null);
     const lacking = await missingAmong(plugins, signal);
     return { row, seen: { filesAt, identities, missingPlugins: lacking } };
   };

@@ -28,7 +28,8 @@ export function readConsumers(extras: JsonObject, complain: Complain): ReadonlyM
 
 function readReport(value: Json, complain: Complain, place: string): ConsumerReport | null {
   const values = isArray(value) ? value : [];
-  const object: JsonObject = Object.fromEntries(fields.map((name, at) => [name, values[at] ?? null]));
+  const object: Record<string, Json> = {};
+  fields.forEach((name, at) => (object[name] = values[at] ?? null));
   const isConnected = flagField(object, 'connected', complain, place);
   const sinceWallMs = countField(object, 'since_ms', [0, latestWallMs], complain, place);
   if (isConnected === null || sinceWallMs === null) {

@@ -1,3 +1,5 @@
+import { equal } from '../../base/equal.ts';
+import { onceForEveryKey } from '../../base/once.ts';
 import type { LogicalSlotReport } from '../../domain/cluster.ts';
 import {
   arrayField,
@@ -97,7 +99,7 @@ export function readCompactReports(extras: JsonObject, complain: Complain): Logi
 
 export function compactReportsToJson({ logical, madeForKeys }: LogicalReports): JsonObject {
   const forKeys = new Set(madeForKeys);
-  const indexes = new Map<string, number>();
+  const byDatabase = onceForEveryKey<string, { readonly json: JsonObject; readonly index: number }[]>(() => []);
   const descriptions: JsonObject[] = [];
   const positions: Record<(typeof columns)[number], Json[]> = {
     name: [],
@@ -109,10 +111,11 @@ export function compactReportsToJson({ logical, madeForKeys }: LogicalReports): 
   for (const name of sortedNames(logical)) {
     const slot = logical.get(name);
     if (slot === undefined) continue;
-    const description = descriptionToJson(slot, forKeys.has(name));
-    const text = JSON.stringify(description);
-    const index = indexes.get(text) ?? descriptions.push(withoutNulls(description)) - 1;
-    indexes.set(text, index);
+    const json = descriptionToJson(slot, forKeys.has(name));
+    const known = byDatabase(slot.database);
+    const same = known.find((other) => equal(other.json, json));
+    const index = same?.index ?? descriptions.push(withoutNulls(json)) - 1;
+    if (same === undefined) known.push({ json, index });
     positions.name.push(name);
     positions.description.push(index);
     positions.incarnation.push(lsnToJson(slot.incarnation));

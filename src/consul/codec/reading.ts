@@ -60,34 +60,24 @@ export function parseJson(
     complain('', `${text.length} characters long`, `at most ${maxCharacters}`);
     return undefined;
   }
-  if (isDeeperThan(text, maxDepth)) {
-    complain('', `nested deeper than ${maxDepth}`, allowed);
-    return undefined;
-  }
+  let value: Json;
   try {
-    return JSON.parse(text) as Json;
+    value = JSON.parse(text) as Json;
   } catch {
     complain('', `not JSON: ${describe(text)}`, allowed);
     return undefined;
   }
+  if (!isDeeperThan(value, maxDepth)) return value;
+  complain('', `nested deeper than ${maxDepth}`, allowed);
+  return undefined;
 }
 
-/** Looks at brackets outside of strings only: recursive readers must never meet a value that exhausts the stack. */
-function isDeeperThan(text: string, limit: number): boolean {
-  let depth = 0;
-  let inString = false;
-  for (let i = 0; i < text.length; i += 1) {
-    const char = text.charAt(i);
-    if (inString) {
-      if (char === '\\') i += 1;
-      else if (char === '"') inString = false;
-    } else if (char === '"') inString = true;
-    else if (char === '{' || char === '[') {
-      depth += 1;
-      if (depth > limit) return true;
-    } else if (char === '}' || char === ']') depth -= 1;
-  }
-  return false;
+/** Recursive readers must never meet a value that exhausts the stack. `JSON.parse` itself does not recurse. */
+function isDeeperThan(value: Json | undefined, limit: number): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  if (limit === 0) return true;
+  if (isArray(value)) return value.some((item) => isDeeperThan(item, limit - 1));
+  return Object.keys(value).some((name) => isDeeperThan(value[name], limit - 1));
 }
 
 /** A short form of a found value for a sentence that people read. */
@@ -204,8 +194,9 @@ export function readMap<T>(
   read: (value: Json, name: string, place: string) => T | null,
 ): ReadonlyMap<string, T> {
   const map = new Map<string, T>();
-  for (const [name, value] of Object.entries(object ?? {})) {
-    const entry = read(value, name, placeIn(place, name));
+  if (object === null) return map;
+  for (const name of Object.keys(object)) {
+    const entry = read(object[name] ?? null, name, placeIn(place, name));
     if (entry !== null) map.set(name, entry);
   }
   return map;

@@ -82,14 +82,9 @@ export function readSlotVerdict(
   const method = readMethod(value, complain, place);
   const position = lsnField(value, 'position', complain, place);
   const drill = readDrill(objectField(value, 'drill', complain, place), complain, `${place}.drill`);
-  return {
-    slot,
-    type,
-    verdict,
-    position,
-    ...(method === null ? {} : { method }),
-    ...(drill === null ? {} : { drill }),
-  };
+  const found: SlotVerdict =
+    method === null ? { slot, type, verdict, position } : { slot, type, verdict, position, method };
+  return drill === null ? found : { ...found, drill };
 }
 
 /** The last time that a `Date` can hold. */

@@ -1,12 +1,14 @@
 import type { Lsn } from '../../domain/lsn.ts';
 import type { JsonObject, Json } from './reading.ts';
 
+const highestExact = BigInt(Number.MAX_SAFE_INTEGER);
+
 /**
  * A position as a JSON number of bytes, as Patroni has it. Throws RangeError beyond 2^53-1, where a JSON number is not
  * exact any more (9 PB of WAL since initdb).
  */
 export function lsnToJson(lsn: Lsn): number {
-  if (lsn < 0n || lsn > BigInt(Number.MAX_SAFE_INTEGER))
+  if (lsn < 0n || lsn > highestExact)
     throw new RangeError(
       `position ${lsn} cannot be written as a JSON number: the range is 0 to 2^53-1 bytes (9 PB of WAL)`,
     );
@@ -32,6 +34,9 @@ export function sortedNames(map: ReadonlyMap<string, unknown>): readonly string[
 /** Leaves out fields that are null: in Patroni's keys an unknown field is absent. */
 export function withoutNulls(fields: Readonly<Record<string, Json>>): JsonObject {
   const known: Record<string, Json> = {};
-  for (const [name, value] of Object.entries(fields)) if (value !== null) known[name] = value;
+  for (const name of Object.keys(fields)) {
+    const value = fields[name] ?? null;
+    if (value !== null) known[name] = value;
+  }
   return known;
 }

@@ -1,3 +1,4 @@
+import { withFields } from '../../base/with-fields.ts';
 import { namesIn } from '../../domain/list-setting.ts';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import {
@@ -68,7 +69,8 @@ export function logicalSlotNames(row: LookRow): readonly string[] {
 
 /** Where decoding from the logical slots starts. */
 export function restartPositions(row: LookRow): readonly Lsn[] {
-  return row.slots.flatMap(({ type, restartLsn }) => (type === 'logical' ? (lsn(restartLsn) ?? []) : []));
+  const distinct = new Set(row.slots.map(({ type, restartLsn }) => (type === 'logical' ? restartLsn : null)));
+  return [...distinct].map(lsn).filter((position) => position !== null);
 }
 
 function settingsOf(row: LookRow['settings']): ServerSettings {
@@ -130,7 +132,8 @@ function slotOf(row: SlotRow, seen: SeenOnDisk): Slot {
 function logicalSlot(row: SlotRow, seen: SeenOnDisk): LogicalSlot {
   const restartLsn = lsn(row.restartLsn);
   const twoPhaseAt = lsn(row.twoPhaseAt ?? null);
-  return {
+  const { snapshotOnDisk, startsWithoutSnapshot, walOnDisk } = seen.filesAt(restartLsn);
+  const slot: LogicalSlot = {
     type: 'logical',
     name: row.name,
     database: row.database ?? '',
@@ -141,15 +144,17 @@ function logicalSlot(row: SlotRow, seen: SeenOnDisk): LogicalSlot {
     active: row.active,
     temporary: row.temporary,
     twoPhase: row.twoPhase ?? false,
-    ...(twoPhaseAt === null ? {} : { twoPhaseAt }),
     walStatus: row.walStatus,
     invalidation: invalidationOf(row),
     failover: row.failover,
     synced: row.synced,
-    ...(row.syncSkipped === null ? {} : { syncSkipped: row.syncSkipped }),
     identity: seen.identities.get(row.name) ?? null,
-    ...seen.filesAt(restartLsn),
+    snapshotOnDisk,
+    startsWithoutSnapshot,
+    walOnDisk,
   };
+  const phased = twoPhaseAt === null ? slot : withFields(slot, { twoPhaseAt });
+  return row.syncSkipped === null ? phased : withFields(phased, { syncSkipped: row.syncSkipped });
 }
 
 function physicalSlot(row: SlotRow): PhysicalSlot {

@@ -67,12 +67,14 @@ export function watchPublications({ clock, list, isTooNew }: PublicationAccess):
   const running = new Map<keyof typeof pauses, Promise<void>>();
 
   const collect = (): void => {
-    const found = [...entries].flatMap(([name, { database, check, failures }]) => {
-      const [, unreadable] = failures;
-      if (unreadable === undefined) return check !== null && isOfInterest(check) ? [[name, check] as const] : [];
-      return [[name, { database, declared: [], missing: [], tooNew: [], ...check, unreadable }] as const];
+    const found = new Map<string, PublicationCheck>();
+    entries.forEach(({ database, check, failures }, name) => {
+      const unreadable = failures[1];
+      if (unreadable !== undefined)
+        found.set(name, { database, declared: [], missing: [], tooNew: [], ...check, unreadable });
+      else if (check !== null && isOfInterest(check)) found.set(name, check);
     });
-    checks = new Map(found);
+    checks = found;
   };
 
   const mayBeStuck = ({ slot, movedAtMs, check }: Entry, look: ServerLook): boolean => {

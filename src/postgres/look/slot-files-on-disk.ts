@@ -1,4 +1,5 @@
 import { readdir, stat } from 'node:fs/promises';
+import { onceForEveryKey } from '../../base/once.ts';
 import { type Lsn, minLsn, snapshotFileName } from '../../domain/lsn.ts';
 import { type DataDirectory, isWalFile, walFileSuffix } from '../files/data-directory.ts';
 import { type WalFiles, type WalFormat, watchDecodingStarts } from './decoding-starts.ts';
@@ -34,24 +35,31 @@ export function watchFilesOnDisk(
     const bare = positions.filter((lsn) => hasSnapshot(lsn) !== true);
     const starts = await decodingStarts(bare, files ?? new Map(), format);
     const hole = files === null || replayedLsn === null ? null : await lastHole(files, format, positions, replayedLsn);
-    return (restartLsn) => {
+    const hasWal = (from: Lsn): boolean | null => {
+      if (files === null) return null;
+      if (!files.has(walFileSuffix(from, format.segmentBytes))) return false;
+      return hole === 'unknown' ? null : hole === null || from >= hole;
+    };
+    return onceForEveryKey((restartLsn) => {
       if (restartLsn === null) return unseenFiles;
       return {
         snapshotOnDisk: hasSnapshot(restartLsn),
         startsWithoutSnapshot: starts.get(restartLsn) ?? null,
-        walOnDisk:
-          hole !== null && restartLsn < hole
-            ? false
-            : (files?.has(walFileSuffix(restartLsn, format.segmentBytes)) ?? null),
+        walOnDisk: hasWal(restartLsn),
       };
-    };
+    });
   };
 }
 
 /** Finds the start of the newest segment that is missing between the oldest position and the segment being replayed; null = none. */
 function watchHoles(
   directory: DataDirectory,
-): (files: WalFiles, format: WalFormat, positions: readonly Lsn[], replayedLsn: Lsn) => Promise<Lsn | null> {
+): (
+  files: WalFiles,
+  format: WalFormat,
+  positions: readonly Lsn[],
+  replayedLsn: Lsn,
+) => Promise<Lsn | 'unknown' | null> {
   let kept: { readonly files: WalFiles; readonly range: string; readonly hole: Lsn | null } | null = null;
   return async (files, { segmentBytes }, positions, replayedLsn) => {
     const segment = BigInt(segmentBytes);
@@ -64,13 +72,9 @@ function watchHoles(
       return null;
     };
     // A copy is replaced for this, and the listing may have missed a file of the same clock tick.
-    const hole =
-      holeIn(files) === null
-        ? null
-        : await readdir(directory.wal).then(
-            (names) => holeIn(walFiles(names)),
-            () => null,
-          );
+    const listed = holeIn(files) === null ? files : await readdir(directory.wal).then(walFiles, () => null);
+    if (listed === null) return 'unknown';
+    const hole = holeIn(listed);
     kept = { files, range, hole };
     return hole;
   };

@@ -1,32 +1,8 @@
 import { z } from 'zod';
 import { majorOf } from '../../domain/version.ts';
 import { type Statement, oneRow } from '../connection/statement.ts';
-import { physicalInvalidation } from './invalidated-physical.ts';
 import { checkFilesPrivilege } from './running-settings.ts';
-
-const lsnText = z.string().regex(/^[0-9A-F]+\/[0-9A-F]+$/);
-const xidText = z.string().regex(/^\d+$/);
-
-const slotRow = z.object({
-  name: z.string(),
-  type: z.enum(['logical', 'physical']),
-  plugin: z.string().nullable(),
-  database: z.string().nullable(),
-  active: z.boolean(),
-  temporary: z.boolean(),
-  xmin: xidText.nullable(),
-  catalogXmin: xidText.nullable(),
-  restartLsn: lsnText.nullable(),
-  confirmedFlushLsn: lsnText.nullable(),
-  walStatus: z.enum(['reserved', 'extended', 'unreserved', 'lost']).nullable(),
-  twoPhase: z.boolean().nullable(),
-  twoPhaseAt: lsnText.nullish(),
-  conflicting: z.boolean().nullable(),
-  failover: z.boolean(),
-  synced: z.boolean(),
-  invalidationReason: z.string().nullable(),
-  syncSkipped: z.string().nullable(),
-});
+import { lsnText, slotColumns, slotRows } from './slot-columns.ts';
 
 const lookRow = z.object({
   systemIdentifier: z.string().regex(/^\d+$/),
@@ -92,7 +68,7 @@ const lookRow = z.object({
     switchWal: z.boolean(),
     role: z.string(),
   }),
-  slots: z.array(slotRow),
+  slots: slotRows,
   replication: z.array(
     z.object({
       applicationName: z.string().nullable(),
@@ -128,7 +104,7 @@ const answer = oneRow(z.object({ look: z.string() }));
 const readLook = oneRow(lookRow);
 
 export type LookRow = z.infer<typeof lookRow>;
-export type SlotRow = z.infer<typeof slotRow>;
+export type SlotRow = LookRow['slots'][number];
 
 /**
  * Everything that one look needs, in one statement and one row of JSON. Needs no privilege beyond connecting; what a
@@ -155,19 +131,6 @@ const snapshotPrivilege = `pg_catalog.has_function_privilege('pg_catalog.pg_log_
 /** `expression` from the major version `first` on; `instead` on older ones. */
 function since(first: number, major: number, expression: string, instead: string): string {
   return major >= first ? expression : instead;
-}
-
-/** The columns that `pg_replication_slots` got after PostgreSQL 11. */
-function slotColumns(major: number): string {
-  return `
-    'walStatus', ${since(13, major, 's.wal_status', 'NULL')},
-    'twoPhase', ${since(14, major, 's.two_phase', 'NULL')},
-    'twoPhaseAt', ${since(18, major, `CASE WHEN s.two_phase THEN coalesce(s.two_phase_at, '0/0') END`, 'NULL')},
-    'conflicting', ${since(16, major, 's.conflicting', 'NULL')},
-    'failover', ${since(17, major, 's.failover', 'false')},
-    'synced', ${since(17, major, 's.synced', 'false')},
-    'invalidationReason', ${since(17, major, 's.invalidation_reason', since(13, major, physicalInvalidation, 'NULL'))},
-    'syncSkipped', ${since(19, major, 's.slotsync_skip_reason', 'NULL')}`;
 }
 
 /**
@@ -326,20 +289,7 @@ SELECT (pg_catalog.json_build_object(
         AND pg_catalog.has_function_privilege('pg_catalog.pg_create_restore_point(text)', 'EXECUTE'))
     FROM pg_catalog.pg_roles a
     WHERE a.rolname = current_user),
-  'slots', coalesce((
-    SELECT pg_catalog.json_agg(pg_catalog.json_build_object(
-      'name', s.slot_name,
-      'type', s.slot_type,
-      'plugin', s.plugin,
-      'database', s.database,
-      'active', s.active,
-      'temporary', s.temporary,
-      'xmin', s.xmin::text,
-      'catalogXmin', s.catalog_xmin::text,
-      'restartLsn', s.restart_lsn,
-      'confirmedFlushLsn', s.confirmed_flush_lsn,${slotColumns(major)}))
-    FROM pg_catalog.pg_replication_slots s
-    WHERE in_recovery OR current_lsn > '0/0'), '[]'),
+  'slots', ${slotColumns(major, `in_recovery OR current_lsn > '0/0'`)},
   'replication', coalesce((
     SELECT pg_catalog.json_agg(pg_catalog.json_build_object(
       'applicationName', c.application_name,

@@ -68,7 +68,8 @@ describe('whatever is under the prefix', () => {
     const deepObject = '{"a":'.repeat(100_000) + '1' + '}'.repeat(100_000);
     const huge = JSON.stringify({ optime: 1, x: 'x'.repeat(2_000_000) });
     for (const [raw, found] of [
-      [deep, /status: is nested deeper than 32/],
+      [deep, /status: is not JSON/],
+      [deep + ']'.repeat(deep.length), /status: is nested deeper than 32/],
       [deepObject, /status: is nested deeper than 32/],
       [huge, /status: is 20000\d\d characters long, expected at most/],
       ['\uFFFD\u0000', /status: is not JSON/],
