@@ -78,6 +78,8 @@ export interface RunOptions {
   readonly modeNote?: string;
   /** Aborted when the agent must start again in another mode, or on another port. */
   readonly outdated?: AbortSignal;
+  /** Receives the number of slots after each turn. */
+  readonly onSlots?: (count: number) => void;
   /** Starts the part that serves REST clients; by default a thread of the built program. */
   readonly startFront?: StartFront;
 }
@@ -96,7 +98,7 @@ const copyCheckMs = 20_000;
  */
 export async function runAgent(
   config: AgentConfig,
-  { agentVersion, env, file, onHangup, stop, replaces = false, modeNote, outdated, startFront }: RunOptions,
+  { agentVersion, env, file, onHangup, stop, replaces = false, modeNote, outdated, onSlots, startFront }: RunOptions,
 ): Promise<'stopped' | 'outdated'> {
   let latest = config;
   const patroni = new AbortController();
@@ -239,6 +241,7 @@ export async function runAgent(
         patroni.abort();
       }
       if (config.managed !== null) keepAddresses(keys);
+      onSlots?.(turn.view.verdicts.length);
       rest.show(turn);
       manager.tell({ status: statusOf(turn) });
     }),

@@ -9,6 +9,7 @@ import { exitCodes, type ExitCode } from './exit-code.ts';
 import { ConfigurationError, mistakes, UsageError } from './failure.ts';
 import { gatherEvidence } from './mode/evidence.ts';
 import { besideBy, describeBeside, type Beside } from './mode/mode.ts';
+import { tuneForSlots } from './runtime.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { programVersion } from './version.ts';
 
@@ -66,6 +67,7 @@ export async function agent(
       stop,
       replaces,
       outdated: review.signal,
+      onSlots: tuneForSlots,
       ...(beside === null ? {} : { modeNote: describeBeside(beside, config.scope, config.restapi.listen.port) }),
     }).finally(() => review.abort());
     if (ended === 'stopped') return exitCodes.ok;
