@@ -5,7 +5,7 @@ import { leaderName, type ClusterKeys, type GateReport } from '../domain/cluster
 import { formatLsn } from '../domain/lsn.ts';
 import { type Concern, mostNames, ofCluster } from './concern.ts';
 import { configIn } from './config.ts';
-import { consumersIn, isNearInvalidation } from './consumers.ts';
+import { endangeredConsumersIn } from './consumers.ts';
 import { failoverConcerns } from './failover-concerns.ts';
 import { memberConcerns } from './member-concerns.ts';
 import { currentStatus } from './members.ts';
@@ -57,7 +57,7 @@ function absentSlots(keys: ClusterKeys): readonly Concern[] {
 }
 
 function consumerConcerns(keys: ClusterKeys): readonly Concern[] {
-  const near = consumersIn(keys).filter(isNearInvalidation);
+  const near = endangeredConsumersIn(keys);
   if (near.length === 0) return [];
   const lags = near.map(({ slot, lagBytes }) => (lagBytes === null ? slot : `${slot} (${sizeText(lagBytes)} behind)`));
   const found = `max_slot_wal_keep_size will soon invalidate ${listed(lags, 'and', mostNames)}`;

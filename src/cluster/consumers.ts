@@ -1,3 +1,4 @@
+import { onceForEach } from '../base/once.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import {
   invalidationAlarmSeconds,
@@ -20,12 +21,27 @@ export interface Consumer extends ConsumerReport {
 
 /** The consumers as the leader reports them, sorted by slot. Empty without a leader, or if its agent is too old to report them. */
 export function consumersIn(keys: ClusterKeys): readonly Consumer[] {
+  return consumersAmong(keys, (reports) => reports);
+}
+
+/** Those whose slots will soon be invalidated. */
+export function endangeredConsumersIn(keys: ClusterKeys): readonly Consumer[] {
+  return consumersAmong(keys, limited).filter(isNearInvalidation);
+}
+
+type Reports = ReadonlyMap<string, ConsumerReport>;
+
+const limited = onceForEach(
+  (reports: Reports): Reports => new Map([...reports].filter(([, { invalidAt }]) => invalidAt !== null)),
+);
+
+function consumersAmong(keys: ClusterKeys, select: (reports: Reports) => Reports): readonly Consumer[] {
   const key = keys.members.get(leaderName(keys) ?? '');
   const leader = key?.session == null ? null : key.value;
   if (leader?.xlogLocation == null) return [];
   const status = currentStatus(keys);
   const end = maxLsn(leader.xlogLocation, status?.optime ?? 0n);
-  const consumers = [...(leader.extras?.consumers ?? [])].map(([slot, report]): Consumer => {
+  const consumers = [...select(leader.extras?.consumers ?? new Map())].map(([slot, report]): Consumer => {
     // A position is compared with the end of the WAL from the same key, because the two keys are written at different times.
     const [position, endThen] =
       status?.slots.has(slot) === true

@@ -156,7 +156,7 @@ export function verdictConcerns(
   problems: readonly string[],
 ): readonly Concern[] {
   const unready = verdicts
-    .filter((found) => !isExcluded(found))
+    .filter((found) => found.verdict.kind !== 'ready' && !isExcluded(found))
     .flatMap(({ slot, verdict }) => (verdict.kind === 'ready' ? [] : [{ slot, reason: verdict.reason }]));
   if (unready.length === 0) return [];
   const { status, output } = checkStateOf(verdicts);

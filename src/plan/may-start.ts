@@ -109,7 +109,7 @@ export function mayStart(view: View, action: Action): StartAnswer {
   if (denied !== null) return { kind: 'wait', why: denied };
   const lane = laneOf(action);
   if (view.running.has(lane) || isUnconfirmed(view, lane)) return { kind: 'silent' };
-  const failure = view.failures.get(keyOf(action));
+  const failure = view.failures.size === 0 ? undefined : view.failures.get(keyOf(action));
   if (failure === undefined) return { kind: 'pass' };
   // An operator's `reinit` may be the remedy for the failure.
   const askedAtMs = action.kind === 'clone' ? view.memory.requests.reinitialize?.sinceMs : undefined;

@@ -1,10 +1,11 @@
 import { equal } from '../base/equal.ts';
 import { grouped } from '../base/grouped.ts';
+import { onceForInputs } from '../base/once.ts';
 import type { Action, ActionKind } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
 import type { Member } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
-import { isAdvance } from '../view/slots/advances.ts';
+import { isSlotMove } from '../view/slots/advances.ts';
 import type { View } from '../view/view.ts';
 import { planEviction, planLease } from './lead/lease.ts';
 import { mayStart } from './may-start.ts';
@@ -141,22 +142,24 @@ function planTurn(view: View, local: readonly Intent[]): readonly Intent[] {
   return isNeeded || view.running.has('server') ? [] : giveTurn(view);
 }
 
+const isSaved = onceForInputs(equal);
+
 /**
  * Never during a copy: it saves the ledger itself when the slots are in place. An older ledger written over that one would lose
  * the proof that a copied slot can be decoded.
  */
 function planLedger(view: View): readonly Intent[] {
-  if (view.ledger === null || equal(view.ledger, view.savedLedger) || view.running.has('server')) return [];
+  if (view.ledger === null || isSaved(view.ledger, view.savedLedger) || view.running.has('server')) return [];
   return [act({ kind: 'save_ledger', ledger: view.ledger })];
 }
 
 /**
- * Actions on slots wait for a connection, and must not be outdated when they get one. Advances are exempt: they share
- * statements, and an old target is harmless.
+ * Actions on slots wait for a connection, and must not be outdated when they get one. Advances and copies of a template are
+ * exempt: they share statements, which check their preconditions, and an old target is harmless.
  */
 function mostOfOneKind(kind: ActionKind): number {
   // These take milliseconds each, less than the turns between two waves.
-  return kind === 'create_logical_slot' || kind === 'copy_from_template' ? 256 : 64;
+  return kind === 'create_logical_slot' ? 256 : 64;
 }
 
 /** More start only when this few still run. Replaced one by one, they would not form batches, and each would take its own turns. */
@@ -175,7 +178,7 @@ function passed(view: View, intents: readonly Intent[]): Pick<Plan, 'actions' | 
     if (action.kind === 'advance_logical_slot') return mayAdvance;
     const left = room.get(action.kind) ?? mostOfOneKind(action.kind);
     room.set(action.kind, left - 1);
-    return left > 0 || isAdvance(action);
+    return left > 0 || isSlotMove(action);
   };
   for (const intent of intents) {
     if (intent.kind === 'hold') {

@@ -18,16 +18,16 @@ import {
   answeredFailure,
   configOf,
   findSlot,
+  type FollowedSlot,
   followedSlots,
   freshLook,
   isIgnored,
   isUnconfirmed,
-  logicalSlots,
+  missingAmong,
   physicalSlots,
   primaries,
-  type FollowedSlot,
 } from '../view/select.ts';
-import { isConsumersOwn } from '../view/slots/cluster-slots.ts';
+import { consumersOwnSlots } from '../view/slots/cluster-slots.ts';
 import { needsFeedback } from '../view/slots/feedback.ts';
 import { mayRestartFor, templatesSince } from '../view/slots/method.ts';
 import { hasMemberSlots, wantedPhysicalSlots } from '../view/slots/physical-slots.ts';
@@ -235,7 +235,7 @@ function standbyProblems(view: View, look: ServerLook): Problem[] {
       fix: slotNameFix(view),
     });
   }
-  const missing = physical + followed.filter((slot) => findSlot(look, slot.name) === undefined).length;
+  const missing = physical + missingAmong(followed, look).length;
   const database = templateDatabase(view, look);
   const templates = database !== null && templateIn(look, database) === null ? 1 : 0;
   if (missing + templates > 0 && !hasRoom(look, missing + templates)) problems.push(roomProblem(look));
@@ -297,8 +297,8 @@ function feedbackProblems(view: View, look: ServerLook): Problem[] {
 /** slotkeeper does not touch slots that others created on a standby. Only a person knows whether they are still needed. */
 function ownSlotProblems(view: View, look: ServerLook): Problem[] {
   if (followedSlots(view) === null) return [];
-  return logicalSlots(look)
-    .filter((slot) => !slot.active && isConsumersOwn(view.ledger, look, slot) && !isIgnored(configOf(view), slot))
+  return consumersOwnSlots(view.ledger, look)
+    .filter((slot) => !slot.active && !isIgnored(configOf(view), slot))
     .filter((slot) => !hasTableWorker(look, slot))
     .map(({ name }) => ({
       code: 'standby_slot_unused',

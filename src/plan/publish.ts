@@ -1,7 +1,7 @@
 import { redactSetting } from '../base/redact.ts';
 import type { PendingRestart } from '../domain/managed.ts';
 import { equal } from '../base/equal.ts';
-import { onceForEach, onceForLastTwo } from '../base/once.ts';
+import { onceForEach, onceForEachPair } from '../base/once.ts';
 import type { HistoryEntry, Member, Status } from '../domain/cluster.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
@@ -179,8 +179,9 @@ export function planMember(view: View, member: Member): readonly Intent[] {
     // Once slots are at rest, their final positions are written once.
     const isAtRest = movedAtMs !== null && view.nowMs - movedAtMs >= restMs;
     const isOldPosition = isAtRest && !equal(logicalPositions(before), logicalPositions(member));
-    if (!isTime && !isOldPosition && equal(withoutDetails(before), withoutDetails(member))) return [];
-    if (equal(before, withoutDrift(before, member))) return [];
+    const isSameGist =
+      haveSameGist(before.slots, member.slots) && equal(withoutDetails(before), withoutDetails(member));
+    if (isSameGist && ((!isTime && !isOldPosition) || equal(before, withoutDrift(before, member)))) return [];
   }
   return [act({ kind: 'publish_member', session, former, member })];
 }
@@ -225,9 +226,13 @@ function logicalPositions(member: Member): unknown {
   return new Map(logical.map((verdict) => [verdict.slot, verdict.position]));
 }
 
-const gistsOf = onceForLastTwo(
-  (slots: Member['slots']): ReadonlyMap<string, string> =>
-    new Map([...slots].map(([name, { verdict, drill }]) => [name, `${verdict.kind} ${drill?.atWallMs ?? ''}`])),
+const haveSameGist = onceForEachPair(
+  (before: Member['slots'], now: Member['slots']): boolean =>
+    before.size === now.size &&
+    [...now.values()].every(({ slot, verdict, drill }) => {
+      const was = before.get(slot);
+      return was?.verdict.kind === verdict.kind && was.drill?.atWallMs === drill?.atWallMs;
+    }),
 );
 
 /** The member without values that change all the time. Such changes wait for the next regular write. */
@@ -238,7 +243,7 @@ function withoutDetails(member: Member): unknown {
     receiveLsn: null,
     replayLsn: null,
     replicationState: null,
-    slots: gistsOf(member.slots),
+    slots: null,
     extras:
       member.extras === null
         ? null
@@ -305,7 +310,7 @@ export function planPublications(view: View): readonly Intent[] {
  * the ledger must list it first (S3).
  */
 function isNotedSoon({ ledger, savedLedger, running, failures }: View, status: Status): boolean {
-  if (running.has('server') || failures.has('save_ledger')) return false;
+  if (ledger === savedLedger || running.has('server') || failures.has('save_ledger')) return false;
   const names = [...(status.extras?.logical.keys() ?? [])];
   return names.some((name) => ledger?.slots.has(name) === true && savedLedger?.slots.has(name) !== true);
 }

@@ -8,9 +8,9 @@ import { rememberLease, withLeaseEvent } from './lead/lease-memory.ts';
 import { leaseDeadlineMs } from './lead/lease.ts';
 import { awaitsReply, laggingStandbys, repliesAfter, silentStandbys } from './lead/replies.ts';
 import { ownConsent } from './lead/seen-lease.ts';
-import { statusTokens } from './memory.ts';
+import { movedSlots, statusTokens } from './memory.ts';
 import type { Observation } from './observation.ts';
-import { followedSlots, logicalSlots } from './select.ts';
+import { followedSlots } from './select.ts';
 import type { SessionState, View } from './view.ts';
 
 /** A primary that writes more WAL than this between two looks is news. It must publish in time how far consumers may read (S9). */
@@ -88,9 +88,7 @@ function arePositionsAwaited(view: View, before: ServerLook, now: ServerLook): b
     const replayed = before.replayedLsn ?? 0n;
     return now.replayedLsn !== replayed && followedSlots(view)?.some(({ position }) => position > replayed) === true;
   }
-  const positions = new Map(logicalSlots(before).map((slot) => [slot.name, slot.confirmedFlushLsn]));
-  const hasMoved = logicalSlots(now).some((slot) => positions.get(slot.name) !== slot.confirmedFlushLsn);
-  return hasMoved && statusTokens(view) >= 1;
+  return movedSlots(before, now) && statusTokens(view) >= 1;
 }
 
 function withoutPositions(look: ServerLook): object {

@@ -1,6 +1,6 @@
 import { equal } from '../base/equal.ts';
 import { currentStatus } from '../cluster/members.ts';
-import type { Action, ActionKind, Outcome } from '../domain/action.ts';
+import type { Action, ActionKind, ActionOf, Outcome } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import type { ConfigDecoder } from '../domain/config.ts';
@@ -38,7 +38,7 @@ import { type Observation, partsOf } from './observation.ts';
 import { withProgress } from './progress.ts';
 import { afterRestore, restoredAfterWrite } from './restored.ts';
 import { findSlot, sessionId } from './select.ts';
-import { isAdvance, withFinishedAdvances, withStartedAdvances } from './slots/advances.ts';
+import { isAdvance, isSlotMove, withFinishedAdvances, withFinishedCopies, withStartedMoves } from './slots/advances.ts';
 import { asPrimaryAfterDisk } from './slots/as-primary.ts';
 import { rememberClusterSlots } from './slots/cluster-slots.ts';
 import { ledgerAfterLook, ledgerAfterOutcome, withKeyedSlots, withMissingSlots } from './slots/ledger.ts';
@@ -98,16 +98,22 @@ export function fold(view: View, observation: Observation, decodeConfig: ConfigD
   // because time alone can end a lease, and precedes the slots, because the gate and the verdicts read `syncAttempted` and
   // `memberSlots`.
   const led = rememberLead(view, rememberLease(view, learn(timed, observation, decodeConfig)));
-  // The start of an advance says nothing new about any slot.
-  if (partsOf(observation).every((part) => part.kind === 'started' && isAdvance(part.action))) return led;
+  if (partsOf(observation).every(isSilentOnSlots)) return led;
   // None of these six needs another's new result. `remember` reads `native.cascadeUntilMs` as of the previous observation.
   const known = withMissingSlots(rememberClusterSlots(view, led));
   const learnt = rememberRequests(rememberForeignGate(rememberGate(rememberNative(remember(known)))));
   // Verdicts read `clusterSlots`, the slots' memory and the native memory: from older ones, a slot could be ready after it has lost
   // its protection. `withStanding` stores the verdicts.
   const verdicts = verdictsOf(learnt);
-  // Unchanged verdicts keep their object, and so does what is derived from them.
-  return withStanding(equal(verdicts, view.verdicts) ? learnt : { ...learnt, verdicts });
+  return withStanding(verdicts === view.verdicts ? learnt : { ...learnt, verdicts });
+}
+
+const recording: ReadonlySet<ActionKind> = new Set(['publish_status', 'publish_member', 'report_check', 'save_ledger']);
+
+/** Whether an observation cannot change what is known of any slot. A write to Consul counts only once the watch shows it. */
+function isSilentOnSlots(part: Observation): boolean {
+  if (part.kind === 'started') return isSlotMove(part.action) || recording.has(part.action.kind);
+  return part.kind === 'outcome' && part.outcome.kind === 'done' && recording.has(part.outcome.done.action.kind);
 }
 
 function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder | null): View {
@@ -260,6 +266,7 @@ function withLook(view: View, seen: ServerLook, startedAtMs: number): View {
   const look = withLaterMoves(seen, view.local.look, view.memory.slots, startedAtMs);
   const isConfirmed = (entry: Unconfirmed): boolean => entry.index === null && startedAtMs >= entry.sinceMs;
   const isTouched = (name: string): boolean =>
+    view.unconfirmed.size > 0 &&
     [`slot:${name}`, 'server'].some((lane) => startedAtMs < (view.unconfirmed.get(lane)?.sinceMs ?? -Infinity));
   const memory = { ...memoryAfterLook(view, look, startedAtMs), lead: leadAfterLook(view, look, startedAtMs) };
   const isUntold = (name: string): boolean => {
@@ -392,19 +399,28 @@ function withStarted(view: View, action: Action): View {
 function withBatch(view: View, parts: readonly Observation[], decodeConfig: ConfigDecoder | null): View {
   const started: Action[] = [];
   const finished: Extract<Outcome, { kind: 'done' }>[] = [];
+  const copied: ActionOf<'copy_from_template'>[] = [];
   let next = view;
   for (const part of parts) {
-    if (part.kind === 'started' && isAdvance(part.action)) started.push(part.action);
+    if (part.kind === 'started' && isSlotMove(part.action)) started.push(part.action);
     else if (part.kind === 'outcome' && part.outcome.kind === 'done' && isAdvance(part.outcome.done.action))
       finished.push(part.outcome);
+    else if (
+      part.kind === 'outcome' &&
+      part.outcome.kind === 'done' &&
+      part.outcome.done.action.kind === 'copy_from_template'
+    )
+      copied.push(part.outcome.done.action);
     else next = learn(next, part, decodeConfig);
   }
-  return withFinishedAdvances(withStartedAdvances(next, started), finished);
+  return withFinishedCopies(withFinishedAdvances(withStartedMoves(next, started), finished), copied, confirmationMs);
 }
 
 function withOutcome(view: View, outcome: Outcome): View {
   if (outcome.kind === 'done' && isAdvance(outcome.done.action)) return withFinishedAdvances(view, [outcome]);
   const action = outcome.kind === 'done' ? outcome.done.action : outcome.action;
+  if (outcome.kind === 'done' && action.kind === 'copy_from_template')
+    return withFinishedCopies(view, [action], confirmationMs);
   const lane = laneOf(action);
   const running = new Map(view.running);
   running.delete(lane);

@@ -1,3 +1,4 @@
+import { onceForEach } from '../base/once.ts';
 import { currentStatus } from '../cluster/members.ts';
 import type { Action, Outcome } from '../domain/action.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
@@ -9,26 +10,19 @@ import { furthestOf } from '../domain/server.ts';
 import { noLeadMemory } from './lead/lead-memory.ts';
 import { remoteReportOf } from './lead/remote-slots.ts';
 import { noRequests } from './lead/requests.ts';
-import type { FollowedSlot } from './select.ts';
-import {
-  configOf,
-  findSlot,
-  followedSlots,
-  freshLook,
-  logicalSlots,
-  membersWaiting,
-  reportsPromptly,
-} from './select.ts';
+import { type FollowedSlot, missingAmong } from './select.ts';
+import { findSlot, followedSlots, freshLook, logicalSlots, membersWaiting, reportsPromptly } from './select.ts';
 import { arrivalsAfterLook } from './slots/arrivals.ts';
 import { asPrimaryAfterLook } from './slots/as-primary.ts';
 import { consumerWatchAfterLook } from './slots/consumer-watch.ts';
+import { unmetDeclarations } from './slots/declarations.ts';
 import { firstPositionsAtPromotion, firstPositionsBetween } from './slots/first-positions.ts';
 import { excludedBecause } from './slots/exclusion.ts';
 import { standingUnderNobody, withMissedPromotion } from './slots/missed-promotion.ts';
 import { noNativeMemory } from './slots/native-memory.ts';
 import { olderCopyAfterLook } from './slots/older-copy.ts';
 import { noPositions, positionsAfterLook, positionsAfterOutcome } from './slots/positions.ts';
-import { memoryOf } from './slots/slot-memory.ts';
+import { slotMemoriesAfter } from './slots/slot-memory.ts';
 import { gateAfterChange, gateAfterLook } from './slots/standby-gate.ts';
 import { followedTableSyncs, readyTableSyncs } from './slots/table-syncs.ts';
 import { isTemplateWanted } from './slots/templates.ts';
@@ -172,9 +166,12 @@ export function memoryAfterLedger({ local, memory }: View, ledger: Ledger): Memo
   return { ...memory, firstPositions: firstPositionsBetween(memory.firstPositions, null, local.look, ledger) };
 }
 
-function movedSlots(before: ServerLook, look: ServerLook): boolean {
-  const positions = new Map(logicalSlots(before).map((slot) => [slot.name, slot.confirmedFlushLsn]));
-  return logicalSlots(look).some((slot) => positions.get(slot.name) !== slot.confirmedFlushLsn);
+/** Whether a logical slot is new or has another position. */
+export function movedSlots(before: ServerLook, look: ServerLook): boolean {
+  return logicalSlots(look).some((slot) => {
+    const was = findSlot(before, slot.name);
+    return was?.type !== 'logical' || was.confirmedFlushLsn !== slot.confirmedFlushLsn;
+  });
 }
 
 export function memoryAfterStart(view: View, action: Action): Memory {
@@ -192,24 +189,19 @@ export function memoryAfterStart(view: View, action: Action): Memory {
   return memory;
 }
 
-/** Each write makes every standby advance all slots that moved. Above this number of slots, writes become rarer in proportion. */
-const slotsAtFullRate = 500;
-
-function refillPerSecond({ memory }: View): number {
-  return statusRefillPerSecond / Math.max(1, (memory.lastStatus?.slots.size ?? 0) / slotsAtFullRate);
-}
+/** Standbys could not follow a burst of writes that together move more slots than this. */
+const slotsInBurst = 500;
 
 /** Writes of `status` that are left now. */
 export function statusTokens(view: View): number {
   const { tokens, atMs } = view.memory.statusBudget;
-  // Standbys could not follow a burst of writes that each move many slots.
-  const burst = Math.max(1, slotsAtFullRate / (view.memory.lastStatus?.slots.size ?? 0));
-  return Math.min(statusBurst, burst, tokens + ((view.nowMs - atMs) / 1_000) * refillPerSecond(view));
+  const burst = Math.max(1, slotsInBurst / (view.memory.lastStatus?.slots.size ?? 0));
+  return Math.min(statusBurst, burst, tokens + ((view.nowMs - atMs) / 1_000) * statusRefillPerSecond);
 }
 
 /** Milliseconds until the next write of `status` is allowed; 0 = now. */
 export function untilTokenMs(view: View): number {
-  return Math.ceil((Math.max(0, 1 - statusTokens(view)) / refillPerSecond(view)) * 1_000);
+  return Math.ceil((Math.max(0, 1 - statusTokens(view)) / statusRefillPerSecond) * 1_000);
 }
 
 export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind: 'done' }>): Memory {
@@ -245,11 +237,6 @@ export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
       return { ...memory, feedbackHurriedAtMs: view.nowMs };
     case 'log_standby_snapshot':
       return { ...memory, snapshotLoggedAtMs: view.nowMs };
-    case 'copy_from_template': {
-      const slots = new Map(memory.slots);
-      slots.delete(action.slot);
-      return { ...memory, slots };
-    }
     case 'set_feedback':
       return {
         ...memory,
@@ -312,12 +299,9 @@ export function remember(view: View): View {
   if (followed === null) return unfollowed(view, look);
   const marksTimeline = currentStatus(view.consul.keys)?.extras?.timeline ?? null;
   const isOtherPrimary = marksTimeline !== view.memory.marksTimeline;
-  const slots = new Map(view.memory.slots);
-  for (const slot of [...followed, ...followedTableSyncs(view)])
-    slots.set(slot.name, memoryOf(view, look, slot, isOtherPrimary));
-  for (const name of slots.keys()) if (findSlot(look, name) === undefined) slots.delete(name);
+  const slots = slotMemoriesAfter(view, look, [...followed, ...followedTableSyncs(view)], isOtherPrimary);
   const excluded = excludedBecause(view) !== null;
-  const missing = followed.filter((slot) => !excluded && findSlot(look, slot.name) === undefined);
+  const missing = excluded ? [] : missingAmong(followed, look);
   const names = missing.map((slot) => slot.name).join(',');
   return {
     ...view,
@@ -366,7 +350,7 @@ function unfollowed(view: View, look: ServerLook): View {
 function withWaits(view: View, look: ServerLook): View {
   const before = view.memory.uncreated;
   const uncreated = new Map<string, number>();
-  for (const [name, declared] of configOf(view)?.slots ?? []) {
+  for (const [name, declared] of view.config === null ? [] : unmetDeclarations(view.config, look)) {
     if (declared.type === 'logical' && findSlot(look, name) === undefined)
       uncreated.set(name, before.get(name) ?? view.nowMs);
   }
@@ -376,6 +360,11 @@ function withWaits(view: View, look: ServerLook): View {
   return { ...view, memory: { ...view.memory, uncreated, awaitingSnapshot } };
 }
 
+const positionsOf = onceForEach(
+  (followed: readonly FollowedSlot[]): ReadonlyMap<string, Lsn> =>
+    new Map(followed.map((slot) => [slot.name, slot.position])),
+);
+
 /** Stores what a standby knows of its slots, for the record of a later promotion. */
 export function withStanding(view: View): View {
   const look = freshLook(view.local);
@@ -384,11 +373,13 @@ export function withStanding(view: View): View {
   // A look during a promotion can show the old role with the new timeline. Its verdicts are not those from before the promotion.
   const timeline = currentStatus(view.consul.keys)?.extras?.timeline ?? look.timeline;
   if (look.receiver === null && look.timeline > timeline) return view;
-  const published = new Map(followed.map((slot) => [slot.name, slot.position]));
   // After a promotion, a consumer can resume on the last copy of a slot that the primary has lost.
-  for (const [name, { from, wasUnprotected }] of currentStatus(view.consul.keys)?.extras?.lost ?? [])
-    if (wasUnprotected !== true && !published.has(name) && findSlot(look, name)?.type === 'logical')
-      published.set(name, from);
+  const lastCopies = [...(currentStatus(view.consul.keys)?.extras?.lost ?? [])]
+    .filter(([name, { wasUnprotected }]) => wasUnprotected !== true && findSlot(look, name)?.type === 'logical')
+    .filter(([name]) => !positionsOf(followed).has(name))
+    .map(([name, { from }]) => [name, from] as const);
+  const published =
+    lastCopies.length === 0 ? positionsOf(followed) : new Map([...positionsOf(followed), ...lastCopies]);
   const remote = remoteReportOf(view, look);
   const tableSyncs = readyTableSyncs(view);
   const verdicts = tableSyncs.length === 0 ? view.verdicts : [...view.verdicts, ...tableSyncs];

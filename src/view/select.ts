@@ -1,4 +1,4 @@
-import { onceForEach, onceForLastTwo } from '../base/once.ts';
+import { onceForEach, onceForEachPair, onceForLastTwo } from '../base/once.ts';
 import { isPausedUnder, timesUnder, type ClusterTimes } from '../cluster/config.ts';
 import { addressOf, currentStatus, isRunningPrimary } from '../cluster/members.ts';
 import { isSyncStandby } from '../cluster/sync.ts';
@@ -81,15 +81,22 @@ export function lostFrom(position: Lsn, beginning: Lsn | null): Lsn {
 const slotIndex = onceForLastTwo((slots: readonly Slot[]) => {
   const byName = new Map<string, Slot>();
   for (const slot of slots) if (!byName.has(slot.name)) byName.set(slot.name, slot);
+  const logical = slots.filter((slot) => slot.type === 'logical');
   return {
     byName,
-    logical: slots.filter((slot) => slot.type === 'logical'),
+    logical,
+    synced: logical.filter((slot) => slot.synced),
     physical: slots.filter((slot) => slot.type === 'physical'),
   };
 });
 
 export function logicalSlots(look: ServerLook): readonly LogicalSlot[] {
   return slotIndex(look.slots).logical;
+}
+
+/** The slots that PostgreSQL's own synchronization has made. */
+export function syncedSlots(look: ServerLook): readonly LogicalSlot[] {
+  return slotIndex(look.slots).synced;
 }
 
 export function physicalSlots(look: ServerLook): readonly PhysicalSlot[] {
@@ -156,6 +163,31 @@ const publishedSlots = onceForEach((status: Status): readonly FollowedSlot[] => 
   }
   return followed.sort((a, b) => (a.name < b.name ? -1 : 1));
 });
+
+/** The followed slots by name; empty while they are not known. */
+export function followedByName(view: View): ReadonlyMap<string, FollowedSlot> {
+  return indexed(followedSlots(view));
+}
+
+const indexed = onceForEach((followed: readonly FollowedSlot[] | null): ReadonlyMap<string, FollowedSlot> => {
+  const slots = new Map<string, FollowedSlot>();
+  for (const slot of followed ?? []) slots.set(slot.name, slot);
+  return slots;
+});
+
+/** The followed slots whose names this server lacks. */
+export const missingAmong = onceForEachPair(
+  (followed: readonly FollowedSlot[], look: ServerLook): readonly FollowedSlot[] =>
+    followed.filter(({ name }) => findSlot(look, name) === undefined),
+);
+
+/** The logical slots of this server that are not among the followed ones. */
+export const slotsBesides = onceForEachPair(
+  (followed: readonly FollowedSlot[], look: ServerLook): readonly LogicalSlot[] => {
+    const names = indexed(followed);
+    return logicalSlots(look).filter(({ name }) => !names.has(name));
+  },
+);
 
 /**
  * The member that this server streams from: the one whose connection URL has the receiver's host and port; else the one

@@ -1,6 +1,6 @@
 import { grouped } from '../../base/grouped.ts';
 import { onceForEach, onceForEachPair } from '../../base/once.ts';
-import type { SlotHistoryEntry } from '../../domain/cluster.ts';
+import type { SlotHistoryEntry, StatusExtras } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
 import type { Gap } from '../../domain/slot.ts';
@@ -58,12 +58,16 @@ function isBusy(view: View, name: string): boolean {
   return view.running.has(`slot:${name}`) || isUnconfirmed(view, `slot:${name}`);
 }
 
+const absentFrom = onceForEachPair(({ logical }: StatusExtras, look: ServerLook) =>
+  [...logical].filter(([name]) => findSlot(look, name) === undefined),
+);
+
 /** The missing records of followed slots that somebody else has dropped. A declared slot is recorded as lost instead. */
 export const vanishedSlots = onceForEachPair((view: View, look: ServerLook): readonly SlotDrop[] => {
   const before = view.memory.lastStatus;
   if (look.role !== 'primary' || before?.extras == null) return [];
-  return [...before.extras.logical]
-    .filter(([name]) => findSlot(look, name) === undefined && dropOfPublished(view.memory, name) === undefined)
+  return absentFrom(before.extras, look)
+    .filter(([name]) => dropOfPublished(view.memory, name) === undefined)
     .filter(([name]) => !wantedLost(view, look).has(name))
     .map(([slot, { incarnation }]) => ({
       slot,
@@ -84,6 +88,7 @@ export function gapsAfterDrops(memory: Memory, look: ServerLook): readonly Gap[]
     for (const drop of drops) if (drop.type === 'logical') open.set(drop.slot, drop);
     for (const gap of gaps) if (gap.to !== null && gap.from === open.get(gap.slot)?.from) open.delete(gap.slot);
   }
+  if (open.size === 0) return [];
   return logicalSlots(look).flatMap((slot) => {
     const from = open.get(slot.name)?.from ?? null;
     if (from === null || slot.confirmedFlushLsn === null || isTransient(slot)) return [];

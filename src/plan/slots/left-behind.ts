@@ -9,7 +9,7 @@ import { invalidationOf, type LogicalSlot, type PhysicalSlot, tableSyncSlotPatte
 import { tableOfSlot } from '../../domain/table-sync.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { readTimestamp } from '../../domain/timestamp.ts';
-import { isIgnored } from '../../view/select.ts';
+import { followedSlots, isIgnored, physicalSlots, slotsBesides } from '../../view/select.ts';
 import { isConsumersOwn } from '../../view/slots/cluster-slots.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
@@ -29,7 +29,9 @@ const settledAfterMs = 30_000;
 export function leftBehindProblems(view: View, look: ServerLook): readonly Problem[] {
   if (view.config === null || view.ledger === null) return [];
   if (currentStatus(view.consul.keys)?.extras?.timeline !== look.timeline) return [];
-  return look.slots.flatMap((slot): readonly Problem[] => {
+  const followed = excludedBecause(view) === null ? followedSlots(view) : null;
+  const slots = followed === null ? look.slots : [...physicalSlots(look), ...slotsBesides(followed, look)];
+  return slots.flatMap((slot): readonly Problem[] => {
     if (slot.active || slot.restartLsn === null || slot.walStatus === 'lost') return [];
     if (slot.type === 'logical' && tableSyncSlotPattern.test(slot.name)) return tableSyncProblems(view, look, slot);
     const why = slot.type === 'logical' ? logicalBecause(view, look, slot) : physicalBecause(view, look, slot);

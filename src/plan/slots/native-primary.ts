@@ -21,13 +21,13 @@ export function planNativePrimary(view: View): readonly Intent[] {
   if (view.config === null || view.ledger === null) return [];
   const followed = followedOnPrimary(view, look);
   return [
-    ...followed.filter((slot) => !slot.failover).flatMap((slot) => mark(view, look, slot)),
+    ...followed.filter((slot) => !slot.failover && isToBeMarked(view, look, slot.name)).flatMap(mark),
     ...takeBack(view, look, followed),
   ];
 }
 
-function mark(view: View, look: ServerLook, slot: LogicalSlot): readonly Intent[] {
-  if (!isToBeMarked(view, look, slot.name) || invalidationOf(slot) !== null) return [];
+function mark(slot: LogicalSlot): readonly Intent[] {
+  if (invalidationOf(slot) !== null) return [];
   // PostgreSQL waits until nobody uses the slot. Its consumer would find the slot in use meanwhile.
   if (slot.active) return [hold(`slot ${slot.name}`, { code: 'in_use_before_mark' })];
   return [act({ kind: 'set_failover', slot: slot.name, failover: true })];

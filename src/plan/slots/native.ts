@@ -5,7 +5,15 @@ import type { Reason } from '../../domain/reason.ts';
 import type { AlterableSetting, ServerLook } from '../../domain/server.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
-import { configOf, findSlot, followedSlots, freshLook, logicalSlots } from '../../view/select.ts';
+import {
+  configOf,
+  findSlot,
+  followedByName,
+  followedSlots,
+  freshLook,
+  logicalSlots,
+  syncedSlots,
+} from '../../view/select.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { needsFeedback } from '../../view/slots/feedback.ts';
 import { isNativePossible, nativeSince } from '../../view/slots/method.ts';
@@ -181,14 +189,12 @@ function isSyncDue(view: View, isAwaited: boolean): boolean {
 
 /** Slots that PostgreSQL created and no longer moves. Nobody else can move or drop them. */
 function leftToPostgres(view: View, look: ServerLook): readonly Intent[] {
-  const followed = new Map((followedSlots(view) ?? []).map((slot) => [slot.name, slot]));
-  return logicalSlots(look)
-    .filter((slot) => slot.synced)
-    .flatMap(({ name }) => {
-      const subject = `slot ${name}`;
-      if (isCascade(view)) return [hold(subject, { code: 'synchronised_on_cascade' })];
-      if (look.settings.syncReplicationSlots !== true) return [hold(subject, { code: 'synchronisation_off' })];
-      if (followed.get(name)?.report.failover !== false) return [];
-      return [hold(subject, { code: 'not_marked' })];
-    });
+  const followed = followedByName(view);
+  return syncedSlots(look).flatMap(({ name }) => {
+    const subject = `slot ${name}`;
+    if (isCascade(view)) return [hold(subject, { code: 'synchronised_on_cascade' })];
+    if (look.settings.syncReplicationSlots !== true) return [hold(subject, { code: 'synchronisation_off' })];
+    if (followed.get(name)?.report.failover !== false) return [];
+    return [hold(subject, { code: 'not_marked' })];
+  });
 }

@@ -6,7 +6,7 @@ import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { templatePlugin } from '../../domain/template.ts';
-import { configOf, followedSlots, isTransient, logicalSlots } from '../../view/select.ts';
+import { configOf, type FollowedSlot, followedSlots, isTransient, logicalSlots } from '../../view/select.ts';
 import { pluginObstacle, undecodableWith } from '../../view/slots/output-plugins.ts';
 import { templateDatabase } from '../../view/slots/templates.ts';
 import type { View } from '../../view/view.ts';
@@ -16,9 +16,7 @@ const setting = 'output_plugin_libraries';
 
 /** Missing output plugins, without which consumers get nothing from this server, now or after a promotion. */
 export function pluginProblems(view: View, look: ServerLook): readonly Problem[] {
-  // A slot in creation has no plugin for a moment.
-  const here = logicalSlots(look).flatMap((slot) => (isTransient(slot) || slot.plugin === '' ? [] : slot.plugin));
-  const followed = (followedSlots(view) ?? []).map(({ report }) => report.plugin);
+  const [here, followed] = [pluginsOn(look), pluginsOfFollowed(followedSlots(view))];
   // Template slots use this plugin.
   const templates = templateDatabase(view, look) !== null ? [templatePlugin] : [];
   const wanted = [...new Set([...declaredPlugins(view), ...here, ...followed, ...templates])].sort();
@@ -68,4 +66,15 @@ function declaredPlugins(view: View): readonly string[] {
 
 const pluginsIn = onceForEach(({ slots }: DynamicConfig): readonly string[] =>
   [...new Set([...slots.values()].flatMap((slot) => (slot.type === 'logical' ? slot.plugin : [])))].sort(),
+);
+
+const pluginsOn = onceForEach((look: ServerLook): ReadonlySet<string> => {
+  // A slot in creation has no plugin for a moment.
+  const slots = logicalSlots(look).filter((slot) => !isTransient(slot) && slot.plugin !== '');
+  return new Set(slots.map(({ plugin }) => plugin));
+});
+
+const pluginsOfFollowed = onceForEach(
+  (followed: readonly FollowedSlot[] | null): ReadonlySet<string> =>
+    new Set(followed?.map(({ report }) => report.plugin)),
 );

@@ -4,6 +4,7 @@ import type { ServerLook } from '../../domain/server.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
 import type { Slot } from '../../domain/slot.ts';
 import { freshLook, isUnconfirmed } from '../../view/select.ts';
+import { undeclaredSlots } from '../../view/slots/declarations.ts';
 import { lastDropOf } from '../../view/slots/drop-records.ts';
 import { incarnationOf, invalidSlots, isConfigCurrent } from '../../view/slots/retirement.ts';
 import type { View } from '../../view/view.ts';
@@ -53,7 +54,7 @@ const stepsOf = onceForEach((view: View): readonly Step[] => {
   const { config } = view;
   if (look?.role !== 'primary' || config === null) return [];
   return [
-    ...look.slots
+    ...undeclaredSlots(config, look)
       .filter((slot) => isSurplus(view, config, slot))
       .flatMap((slot) => surplusStep(view, look, slot) ?? []),
     ...physicalReplacements(view, look).map(({ slot, cause, intent }) => dropStep(view, look, slot, cause, intent)),

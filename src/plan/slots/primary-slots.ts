@@ -9,15 +9,8 @@ import type { DeclaredSlot, LogicalSlot, Slot } from '../../domain/slot.ts';
 import { invalidationOf } from '../../domain/slot.ts';
 import { isTemplateName, templateName, templatePlugin } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
-import {
-  configOf,
-  findSlot,
-  freshLook,
-  isIgnored,
-  isTransient,
-  logicalSlots,
-  physicalSlots,
-} from '../../view/select.ts';
+import { configOf, findSlot, freshLook, isIgnored, isTransient, physicalSlots } from '../../view/select.ts';
+import { matchesDeclaration, undeclaredSlots, unmetDeclarations } from '../../view/slots/declarations.ts';
 import { lastDropOf } from '../../view/slots/drop-records.ts';
 import { isToBeMarked } from '../../view/slots/marks.ts';
 import { templatesSince } from '../../view/slots/method.ts';
@@ -37,7 +30,7 @@ import { publicationProblems } from './publication-problems.ts';
 import { mayRecreate, undeclaredRecreations } from './recreation.ts';
 import { isMade, retirementProblems } from './retiring-slots.ts';
 import { isLossRecorded } from './slot-history.ts';
-import { matchesDeclaration, wantedLost } from './status.ts';
+import { wantedLost } from './status.ts';
 
 /** How long a declared slot's creation waits for the standbys' templates. A standby without one gets the slot later. */
 const templateTimeoutMs = 3_000;
@@ -57,7 +50,7 @@ export function planPrimarySlots(view: View): readonly Intent[] {
   );
   // Slots of one database are cheaper to create in the same wave.
   const byDatabase = grouped(
-    [...view.config.slots, ...requested],
+    [...unmetDeclarations(view.config, look), ...requested],
     ([, slot]) => slot.type === 'logical' && slot.database,
   );
   for (const [name, declared] of [...byDatabase.values()].flat()) {
@@ -211,7 +204,7 @@ export function declaredSlotProblems(view: View): readonly Problem[] {
   const problems = [...retirementProblems(view)];
   if (look?.role !== 'primary' || view.config === null) return problems;
   problems.push(...publicationProblems(view.config, look));
-  for (const [name, declared] of view.config.slots) {
+  for (const [name, declared] of unmetDeclarations(view.config, look)) {
     const slot = findSlot(look, name);
     if (declared.type === 'physical') {
       if (slot?.type === 'logical') problems.push(conflict(view.config, 'a physical slot', slot));
@@ -267,7 +260,8 @@ function dropTemplates(view: View, look: ServerLook): readonly Intent[] {
 
 /** Explains why a slot that slotkeeper created stays although it is no longer declared. */
 function keptByFilter(view: View, config: DynamicConfig, look: ServerLook): readonly Intent[] {
-  return logicalSlots(look)
+  return undeclaredSlots(config, look)
+    .filter((slot) => slot.type === 'logical')
     .filter((slot) => isMade(view, slot) && !config.slots.has(slot.name) && !isTemplateName(slot.name))
     .filter((slot) => !isIgnored(config, slot) && matchesFilter(config.failoverSlots.synchronizeSlotNames ?? [], slot))
     .map(({ name }) => hold(`slot ${name}`, { code: 'drop_waits', cause: { code: 'undeclared' }, until: 'asked_for' }));

@@ -10,7 +10,8 @@ import { matchesFilter } from '../../domain/slot-filter.ts';
 import { type LogicalSlot, type Slot } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { retiringRemoteSlots } from '../../view/lead/remote-slots.ts';
-import { findSlot, freshLook, isIgnored, isTransient, logicalSlots, physicalSlots } from '../../view/select.ts';
+import { findSlot, freshLook, isIgnored, isTransient, physicalSlots } from '../../view/select.ts';
+import { undeclaredSlots } from '../../view/slots/declarations.ts';
 import { isOtherIdentity } from '../../view/slots/first-positions.ts';
 import { hasMemberSlots, wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
 import {
@@ -82,7 +83,8 @@ function willBeDropped(view: View, name: string): boolean {
 }
 
 function retiringLogical(view: View, config: DynamicConfig, look: ServerLook): ReadonlyMap<string, Retirement> {
-  const slots = logicalSlots(look).filter((slot) => {
+  const slots = undeclaredSlots(config, look).filter((slot): slot is LogicalSlot => {
+    if (slot.type !== 'logical') return false;
     if (slot.confirmedFlushLsn === null || isTransient(slot) || isTemplateName(slot.name)) return false;
     return (
       isSurplus(view, config, slot) || (!isWanted(view, config, look, slot) && deservesGrace(view, config, slot.name))
@@ -108,10 +110,12 @@ function unwantedPhysical(view: View, config: DynamicConfig, look: ServerLook): 
   );
 }
 
+const declaredNames = onceForEach(({ slots }: DynamicConfig): readonly string[] => [...slots.keys()].sort());
+
 /** The part of `status` that the next leader needs to continue the grace periods. Without a configuration it does not change. */
 export function retirementReport(view: View): Pick<StatusExtras, 'declared' | 'retiring' | 'madeForKeys'> {
   const before = lastPublished(view);
-  const declared = view.config === null ? (before?.declared ?? []) : [...view.config.slots.keys()].sort();
+  const declared = view.config === null ? (before?.declared ?? []) : declaredNames(view.config);
   const periods = [...(view.config === null ? (before?.retiring ?? []) : retiringSlots(view))];
   const retiring = new Map(periods.map(([name, { type, sinceWallMs }]) => [name, { type, sinceWallMs }]));
   const look = freshLook(view.local);

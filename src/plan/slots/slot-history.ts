@@ -1,4 +1,4 @@
-import { onceForEachPair } from '../../base/once.ts';
+import { onceForInputs } from '../../base/once.ts';
 import { grouped } from '../../base/grouped.ts';
 import { onceForEach } from '../../base/once.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
@@ -148,18 +148,23 @@ function lostGaps(view: View, look: ServerLook): Gap[] {
 }
 
 /** The gaps of slots that were dropped and created again: the new slot begins where it was created. */
-const remadeGaps = onceForEachPair((memory: Memory, look: ServerLook): readonly Gap[] => {
-  const gaps: Gap[] = [];
-  const before = memory.lastStatus;
-  for (const [slot, first] of memory.firstPositions) {
-    const known = before?.extras?.logical.get(slot)?.incarnation ?? before?.extras?.lost.get(slot)?.from;
-    if (known === undefined || known === first || findSlot(look, slot) === undefined) continue;
-    const from = before?.extras?.lost.get(slot)?.from ?? before?.slots.get(slot);
-    if (from !== undefined && from < first)
-      gaps.push({ slot, from, to: first, why: 'it was dropped and recreated on the primary' });
-  }
-  return gaps;
-});
+function remadeGaps({ lastStatus, firstPositions }: Memory, look: ServerLook): readonly Gap[] {
+  return remadeSince(lastStatus, firstPositions, look);
+}
+
+const remadeSince = onceForInputs(
+  (before: Memory['lastStatus'], firstPositions: Memory['firstPositions'], look: ServerLook): readonly Gap[] => {
+    const gaps: Gap[] = [];
+    for (const [slot, first] of firstPositions) {
+      const known = before?.extras?.logical.get(slot)?.incarnation ?? before?.extras?.lost.get(slot)?.from;
+      if (known === undefined || known === first || findSlot(look, slot) === undefined) continue;
+      const from = before?.extras?.lost.get(slot)?.from ?? before?.slots.get(slot);
+      if (from !== undefined && from < first)
+        gaps.push({ slot, from, to: first, why: 'it was dropped and recreated on the primary' });
+    }
+    return gaps;
+  },
+);
 
 /**
  * Whether only the last `status` still shows a promotion (S3.36) or that a slot was dropped or recreated (S3.4), or tells the next

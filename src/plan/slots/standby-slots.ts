@@ -4,21 +4,13 @@ import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, Method } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { followsRemoteSlots, standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import type { FollowedSlot } from '../../view/select.ts';
-import {
-  configOf,
-  findSlot,
-  followedSlots,
-  freshLook,
-  isIgnored,
-  isTransient,
-  logicalSlots,
-} from '../../view/select.ts';
-import { isConsumersOwn } from '../../view/slots/cluster-slots.ts';
+import { type FollowedSlot, missingAmong, slotsBesides } from '../../view/select.ts';
+import { configOf, findSlot, followedSlots, freshLook, isIgnored, isTransient } from '../../view/select.ts';
+import { consumersOwnSlots, isConsumersOwn } from '../../view/slots/cluster-slots.ts';
 import { lastDropOf } from '../../view/slots/drop-records.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { belongsTo } from '../../view/slots/incarnation.ts';
-import { mayRestartFor, methodOf } from '../../view/slots/method.ts';
+import { mayRestartFor, methodsOf } from '../../view/slots/method.ts';
 import { invalidSlots, isConfigCurrent } from '../../view/slots/retirement.ts';
 import { consumerTimeoutMs, isConsumerIdle } from '../../view/slots/slot-memory.ts';
 import { isStalled, needsSecondAdvance, staysAhead } from '../../view/slots/stalled.ts';
@@ -59,24 +51,28 @@ export function planStandbySlots(view: View): readonly Intent[] {
   if (timeline !== look.timeline) {
     return [hold('slots', { code: 'other_timeline', timeline: look.timeline, primary: timeline ?? null })];
   }
-  const isMissing = (slot: FollowedSlot): boolean => findSlot(look, slot.name) === undefined;
-  const isOwn = ({ name }: FollowedSlot): boolean => {
-    const local = localLogical(look, name);
-    return local !== null && isConsumersOwn(view.ledger, look, local);
-  };
-  const left = followed.filter(isOwn);
-  const ours = followed.filter((slot) => !isOwn(slot) && methodOf(view, look, slot) !== 'native');
-  const by = (method: Method): readonly FollowedSlot[] => ours.filter((slot) => methodOf(view, look, slot) === method);
-  const damaged = new Set(ours.filter((slot) => needsReplacement(view, look, slot)));
+  const missing = new Set(missingAmong(followed, look));
+  const isMissing = (slot: FollowedSlot): boolean => missing.has(slot);
+  const own = new Set(consumersOwnSlots(view.ledger, look).map(({ name }) => name));
+  const left = followed.filter(({ name }) => own.has(name));
+  const methodOf = methodsOf(view, look);
+  const ours = followed.filter((slot) => !own.has(slot.name) && methodOf(slot) !== 'native');
+  const present = ours.filter((slot) => !isMissing(slot));
+  const damaged = new Set(present.filter((slot) => needsReplacement(view, look, slot)));
+  const toCopy = ours.filter((slot) => isMissing(slot) || damaged.has(slot));
+  const by = (method: Method): readonly FollowedSlot[] => toCopy.filter((slot) => methodOf(slot) === method);
   // A copy of the template could start as early as the slot that it replaces.
-  const stalled = ours.filter(
+  const stalled = present.filter(
     (slot) => !damaged.has(slot) && isStalled(view, look, slot) && isReplaceable(view, look, slot),
   );
-  const fromTemplate = by('template').filter((slot) => isMissing(slot) || damaged.has(slot));
+  const fromTemplate = by('template');
   const toFileCopy = [...by('file_copy'), ...fromTemplate.filter((slot) => isFileCopyDue(view, look, slot))];
+  const upkeep: Intent[] = [];
+  for (const slot of present)
+    upkeep.push(...inTheWay(look, slot), ...endReader(view, slot), ...advance(view, look, slot));
   return [
     ...left.map(({ name }) => hold(`slot ${name}`, { code: 'name_taken_by_consumer' })),
-    ...ours.flatMap((slot) => [...inTheWay(look, slot), ...endReader(view, slot), ...advance(view, look, slot)]),
+    ...upkeep,
     ...planCopy(view, look, toFileCopy.filter(isMissing), [
       ...toFileCopy.filter((slot) => damaged.has(slot)),
       ...stalled,
@@ -98,10 +94,10 @@ export function planStandbySlots(view: View): readonly Intent[] {
  * template soon.
  */
 function isFileCopyDue(view: View, look: ServerLook, slot: FollowedSlot): boolean {
+  if (view.nowMs - view.memory.missing.sinceMs < consumerTimeoutMs) return false;
   if (!mayRestartFor(view, look) || templateFor(look, slot).kind !== 'newer') return false;
   // Unless operators have asked for restarts, a consumer that moves is waited for.
-  if (configOf(view)?.failoverSlots.restart === null && !isConsumerIdle(view, slot.name)) return false;
-  return view.nowMs - view.memory.missing.sinceMs >= consumerTimeoutMs;
+  return configOf(view)?.failoverSlots.restart !== null || isConsumerIdle(view, slot.name);
 }
 
 function localLogical(look: ServerLook, name: string): LogicalSlot | null {
@@ -114,8 +110,8 @@ function inTheWay(look: ServerLook, followed: FollowedSlot): readonly Intent[] {
   const local = findSlot(look, followed.name);
   if (local === undefined) return [];
   if (local.type === 'physical') return [hold(`slot ${followed.name}`, { code: 'physical_slot_here' })];
-  const damage = damageOf(followed, local);
-  if (damage === null || damage.kind === 'ready' || !(local.active || local.synced || local.temporary)) return [];
+  const damage = local.active || local.synced || local.temporary ? damageOf(followed, local) : null;
+  if (damage === null || damage.kind === 'ready') return [];
   return [hold(`slot ${followed.name}`, { code: 'in_use_before_replacement', cause: damage.reason })];
 }
 
@@ -135,10 +131,10 @@ function endReader(view: View, { name }: FollowedSlot): readonly Intent[] {
  */
 export function needsReplacement(view: View, look: ServerLook, followed: FollowedSlot): boolean {
   const local = localLogical(look, followed.name);
-  if (local === null || !isReplaceable(view, look, followed)) return false;
-  if (damageOf(followed, local) !== null) return true;
-  if (!belongsTo(view.ledger, followed, local) && isConsumerIdle(view, followed.name)) return true;
-  return staysAhead(view, followed);
+  if (local === null) return false;
+  const staysOlder = isConsumerIdle(view, followed.name) && !belongsTo(view.ledger, followed, local);
+  const isUnusable = damageOf(followed, local) !== null || staysOlder || staysAhead(view, followed);
+  return isUnusable && isReplaceable(view, look, followed);
 }
 
 function isReplaceable(view: View, look: ServerLook, { name }: FollowedSlot): boolean {
@@ -181,9 +177,8 @@ function dropLeftovers(view: View, look: ServerLook, followed: readonly Followed
   if (config === null || !config.failoverSlots.dropExtraSlots) return [];
   // The followed slots may have changed since Consul last answered.
   if (view.consul.contact.kind !== 'good') return [hold('leftover slots', { code: 'consul_silent' })];
-  const names = new Set(followed.map((slot) => slot.name));
-  return logicalSlots(look)
-    .filter((slot) => !names.has(slot.name) && !isTransient(slot) && !slot.synced && !isIgnored(config, slot))
+  return slotsBesides(followed, look)
+    .filter((slot) => !isTransient(slot) && !slot.synced && !isIgnored(config, slot))
     .filter((slot) => !isTemplateName(slot.name) && !isConsumersOwn(view.ledger, look, slot))
     .filter((slot) => !isLastCopy(view, slot))
     .map((slot) => dropLeftover(view, slot));

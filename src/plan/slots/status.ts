@@ -1,5 +1,6 @@
 import { equal } from '../../base/equal.ts';
-import { onceForEachPair } from '../../base/once.ts';
+import { onceForEach, onceForEachPair } from '../../base/once.ts';
+import { withFields } from '../../base/with-fields.ts';
 import { memberSlotIn, serviceNamesReport } from '../../cluster/names.ts';
 import { isCompactStatusWanted } from '../../cluster/status-format.ts';
 import type { LogicalSlotReport, LostSlot, PhysicalSlotReport, Status, StatusExtras } from '../../domain/cluster.ts';
@@ -53,13 +54,6 @@ export const followedOnPrimary = onceForEachPair((view: View, look: ServerLook):
     return isWanted(view, config, look, slot) || retiringSlots(view).has(slot.name);
   });
 });
-
-export function matchesDeclaration(
-  slot: LogicalSlot,
-  declared: { type: string; database?: string; plugin?: string },
-): boolean {
-  return declared.type === 'logical' && declared.database === slot.database && declared.plugin === slot.plugin;
-}
 
 /** The wanted value of the key `status`; null while too little is known about this server. */
 export function wantedStatus(view: View): Status | null {
@@ -157,11 +151,10 @@ export function physicalReports(look: ServerLook): ReadonlyMap<string, PhysicalS
 }
 
 function reportOf(view: View, look: ServerLook, slot: LogicalSlot): LogicalSlotReport {
-  return {
+  const report: LogicalSlotReport = {
     database: slot.database,
     plugin: slot.plugin,
     twoPhase: slot.twoPhase,
-    ...(slot.twoPhaseAt === undefined ? {} : { twoPhaseAt: slot.twoPhaseAt }),
     failover: isMarkedSoon(view, look, slot),
     restartLsn: slot.restartLsn,
     catalogXmin: slot.catalogXmin,
@@ -169,6 +162,7 @@ function reportOf(view: View, look: ServerLook, slot: LogicalSlot): LogicalSlotR
     made: view.ledger?.slots.get(slot.name)?.made ?? false,
     invalidation: invalidationOf(slot),
   };
+  return slot.twoPhaseAt === undefined ? report : withFields(report, { twoPhaseAt: slot.twoPhaseAt });
 }
 
 /**
@@ -197,8 +191,8 @@ function lostSlots(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> 
   const wasLogical = (name: string): boolean => (config === null ? !isPhysical(name) : isDeclared(name));
   const had = before.extras?.logical.keys() ?? [...before.slots.keys()].filter(wasLogical);
   for (const name of had) {
-    const from = before.slots.get(name);
-    if (present.has(name) || from === undefined) continue;
+    const from = present.has(name) ? undefined : before.slots.get(name);
+    if (from === undefined) continue;
     // A slot that the agent dropped has its own record.
     const drop = dropOfPublished(view.memory, name);
     if (drop !== undefined && drop.state !== 'vanished') continue;
@@ -239,10 +233,13 @@ function isOfSameServer(view: View, look: ServerLook, { extras }: Status): boole
  */
 function usableSlots(view: View, look: ServerLook): ReadonlySet<string> {
   if (isToldOfRemote(view, look)) return new Set(toldRemoteSlots(view, look).logical.keys());
-  if (look.role === 'standby') return new Set();
+  return look.role === 'standby' ? new Set() : usableOnPrimary(look);
+}
+
+const usableOnPrimary = onceForEach((look: ServerLook): ReadonlySet<string> => {
   const usable = logicalSlots(look).filter((slot) => slot.confirmedFlushLsn !== null && invalidationOf(slot) === null);
   return new Set(usable.map((slot) => slot.name));
-}
+});
 
 /**
  * Consul has no readable `status`: its keys were deleted, for example before a restore from a backup, which contains no slots. The ledger
@@ -293,7 +290,7 @@ export function statusChange(before: Status | null, wanted: Status): StatusChang
   const to = wanted.extras;
   if (before === null || from === null || to === null) return 'slots';
   if (from.term !== to.term || from.timeline !== to.timeline || from.isCompact !== to.isCompact) return 'slots';
-  if (!sameKeys(from.lost, to.lost) || !sameKeys(from.logical, to.logical) || !sameKeys(from.physical, to.physical))
+  if (!sameKeys(from.lost, to.lost) || from.logical.size !== to.logical.size || !sameKeys(from.physical, to.physical))
     return 'slots';
   if (!equal(from.declared, to.declared) || !equal(from.retiring, to.retiring)) return 'slots';
   if (!sameKeys(from.unprotected, to.unprotected) || !equal(from.walReserve, to.walReserve)) return 'slots';

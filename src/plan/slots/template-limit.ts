@@ -10,10 +10,11 @@ import type { View } from '../../view/view.ts';
  * source of further ones, until a look that began after its action.
  */
 export function templateLsn({ running, unconfirmed }: View, look: ServerLook, end: Lsn): Lsn {
+  const creating = [...running].filter(([, { action }]) => action.kind === 'create_logical_slot').map(([lane]) => lane);
+  const lanes = new Set([...creating, ...unconfirmed.keys()].filter((lane) => lane.startsWith('slot:')));
   const limitOf = ({ name, confirmedFlushLsn, restartLsn }: LogicalSlot): Lsn | null => {
     if (confirmedFlushLsn === null) return restartLsn;
-    const lane = `slot:${name}`;
-    return running.get(lane)?.action.kind === 'create_logical_slot' || unconfirmed.has(lane) ? confirmedFlushLsn : null;
+    return lanes.size > 0 && lanes.has(`slot:${name}`) ? confirmedFlushLsn : null;
   };
   return logicalSlots(look).reduce((least, slot) => minLsn(least, limitOf(slot) ?? least), end);
 }

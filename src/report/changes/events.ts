@@ -165,6 +165,7 @@ function clusterEvents(before: ClusterKeys | null, view: View): AgentEvent[] {
 }
 
 function holdEvents(before: Plan | null, next: Plan): AgentEvent[] {
+  if (before?.holds === next.holds) return [];
   const was = new Map(before?.holds.map((hold) => [hold.subject, hold.why]));
   const is = new Map(next.holds.map((hold) => [hold.subject, hold]));
   const held = [...is.values()].filter(({ subject, why }) => !isSameReason(why, was.get(subject) ?? null));

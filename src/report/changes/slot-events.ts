@@ -31,6 +31,11 @@ export function verdictEvents(
   view: View,
 ): { readonly told: ToldSlots; readonly events: readonly AgentEvent[] } {
   const { nowMs, verdicts } = view;
+  const staysReady = ({ slot, type, verdict }: SlotVerdict): boolean => {
+    const was = before.get(slot)?.found;
+    return verdict.kind === 'ready' && was?.verdict.kind === 'ready' && was.type === type;
+  };
+  if (verdicts.length === before.size && verdicts.every(staysReady)) return { told: before, events: [] };
   const look = freshLook(view.local);
   const events: AgentEvent[] = [];
   const told = new Map<string, ToldSlot>();
@@ -73,6 +78,7 @@ export function verdictEvents(
 
 /** Positions and ids in a reason change all the time, which does not change the verdict. */
 function isSameVerdict(a: Verdict, b: Verdict): boolean {
+  if (a === b) return true;
   if (a.kind === 'ready' || b.kind === 'ready') return a.kind === b.kind;
   return a.kind === b.kind && isSameReason(a.reason, b.reason);
 }

@@ -1,3 +1,4 @@
+import { onceForLastTwo } from '../../base/once.ts';
 import type { Arrivals } from '../../domain/consumer-memory.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -6,7 +7,8 @@ import type { View } from '../view.ts';
 
 /** The highest position that each slot's consumer has confirmed or asked for. */
 export function claimedPositions(look: ServerLook): ReadonlyMap<string, Lsn> {
-  const claimed = confirmedPositions(look);
+  if (look.replication.every(({ startLsn }) => startLsn === undefined)) return confirmedPositions(look);
+  const claimed = new Map(confirmedPositions(look));
   for (const { slotName, startLsn } of look.replication)
     if (slotName !== null && startLsn !== undefined && startLsn > (claimed.get(slotName) ?? startLsn))
       claimed.set(slotName, startLsn);
@@ -14,12 +16,12 @@ export function claimedPositions(look: ServerLook): ReadonlyMap<string, Lsn> {
 }
 
 /** The confirmed positions of the logical slots that can outlive a failover. */
-export function confirmedPositions(look: ServerLook): Map<string, Lsn> {
+export const confirmedPositions = onceForLastTwo((look: ServerLook): ReadonlyMap<string, Lsn> => {
   const positions = new Map<string, Lsn>();
   for (const slot of logicalSlots(look))
     if (slot.confirmedFlushLsn !== null && !isTransient(slot)) positions.set(slot.name, slot.confirmedFlushLsn);
   return positions;
-}
+});
 
 /** The memory after a poll that `view` does not contain yet; null on a standby. */
 export function arrivalsAfterLook(view: View, look: ServerLook, startedAtMs: number): Arrivals | null {

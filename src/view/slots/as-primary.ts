@@ -41,7 +41,7 @@ export function asPrimaryAfterDisk(view: View, disk: DiskState): AsPrimary | nul
 }
 
 function whileRunning({ memory, nowMs }: View, look: ServerLook): AsPrimary {
-  const read = confirmedPositions(look);
+  const read = new Map(confirmedPositions(look));
   const raise = (slot: string, position: Lsn): void => {
     if (position > (read.get(slot) ?? position)) read.set(slot, position);
   };

@@ -1,3 +1,4 @@
+import { onceForEach, onceForEachPair, onceForEveryKey } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import type { ClusterKeys, PhysicalSlotReport } from '../../domain/cluster.ts';
 import { leaderName } from '../../domain/cluster.ts';
@@ -23,6 +24,12 @@ export type Protection =
  * than `catalogXmin`. This needs hot_standby_feedback and a physical slot on each link (FACTS 2).
  */
 export function protectionOf(view: View, catalogXmin: Xid): Protection {
+  return protectionsIn(view)(catalogXmin);
+}
+
+const protectionsIn = onceForEach((view: View) => onceForEveryKey((xmin: Xid) => checkLinks(view, xmin)));
+
+function checkLinks(view: View, catalogXmin: Xid): Protection {
   const keys = view.consul.keys;
   const look = view.local.look;
   const status = currentStatus(keys);
@@ -60,18 +67,20 @@ export function protectionOf(view: View, catalogXmin: Xid): Protection {
  * What the upstream reports about the physical slot that this server streams through; null = not known. In a standby cluster, no
  * link protects more than the leader's own link to the remote primary.
  */
-export function ownLink(view: View, look: ServerLook): Pick<PhysicalSlotReport, 'catalogXmin'> | null {
-  const { keys } = view.consul;
-  const upstream = ownUpstream(view);
-  const status = currentStatus(keys)?.extras;
-  const isLed = keys !== null && leaderName(keys) === view.self.name;
-  if (status?.remote !== undefined && isLed) return status.remote.atWallMs === 0 ? null : status.remote;
-  if (keys === null || upstream === null || status?.remote?.catalogXmin === null) return null;
-  const extras = upstream === leaderName(keys) ? status : keys.members.get(upstream)?.value?.extras;
-  const link = extras?.physical.get(look.settings.primarySlotName) ?? null;
-  // Feedback has no effect on an invalidated slot.
-  return link?.invalidation === undefined ? link : null;
-}
+export const ownLink = onceForEachPair(
+  (view: View, look: ServerLook): Pick<PhysicalSlotReport, 'catalogXmin'> | null => {
+    const { keys } = view.consul;
+    const upstream = ownUpstream(view);
+    const status = currentStatus(keys)?.extras;
+    const isLed = keys !== null && leaderName(keys) === view.self.name;
+    if (status?.remote !== undefined && isLed) return status.remote.atWallMs === 0 ? null : status.remote;
+    if (keys === null || upstream === null || status?.remote?.catalogXmin === null) return null;
+    const extras = upstream === leaderName(keys) ? status : keys.members.get(upstream)?.value?.extras;
+    const link = extras?.physical.get(look.settings.primarySlotName) ?? null;
+    // Feedback has no effect on an invalidated slot.
+    return link?.invalidation === undefined ? link : null;
+  },
+);
 
 /**
  * The leader of a standby cluster streams from the remote primary. That server reports its physical and logical slots in one

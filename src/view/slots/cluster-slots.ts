@@ -1,12 +1,13 @@
-import { onceForEach } from '../../base/once.ts';
+import { onceForEach, onceForEachPair, onceForInputs } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { runningTableSyncs } from '../../cluster/table-syncs.ts';
+import type { Status } from '../../domain/cluster.ts';
 import type { Ledger } from '../../domain/local.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
-import { followedSlots, freshLook, logicalSlots } from '../select.ts';
+import { followedByName, type FollowedSlot, followedSlots, freshLook, logicalSlots } from '../select.ts';
 import type { View, LocalView } from '../view.ts';
 import { isOtherIdentity } from './first-positions.ts';
 import { templatesSince } from './method.ts';
@@ -34,18 +35,26 @@ export function rememberClusterSlots(before: View, view: View): View {
 function isListedExactly(view: View, look: ServerLook, { clusterSlots }: Ledger): boolean {
   const followed = publishedNames(view);
   if (clusterSlots === undefined || followed?.length !== clusterSlots.length) return false;
-  const [here, listed] = [slotsOn(look), asSet(clusterSlots)];
-  const isListed = (name: string): boolean => listed.has(name);
-  return here.length === followed.length && here.every(({ name }) => isListed(name)) && followed.every(isListed);
+  return hasExactly(look, clusterSlots) && areListed(followed, clusterSlots);
 }
+
+const hasExactly = onceForEachPair((look: ServerLook, listed: readonly string[]): boolean => {
+  const here = slotsOn(look);
+  return here.length === listed.length && here.every(({ name }) => asSet(listed).has(name));
+});
+
+const areListed = onceForEachPair((names: readonly string[], listed: readonly string[]): boolean =>
+  names.every((name) => asSet(listed).has(name)),
+);
 
 /** The primary's slots of which standbys keep copies; undefined = not known. */
 function publishedNames(view: View): readonly string[] | undefined {
-  const tableSyncs = runningTableSyncs(currentStatus(view.consul.keys)).map(([name]) => name);
-  return followedSlots(view)
-    ?.map(({ name }) => name)
-    .concat(tableSyncs);
+  return namesOf(followedSlots(view), currentStatus(view.consul.keys));
 }
+
+const namesOf = onceForInputs((followed: readonly FollowedSlot[] | null, status: Status | null) =>
+  followed?.map(({ name }) => name).concat(runningTableSyncs(status).map(([name]) => name)),
+);
 
 /** Every slot on a primary, except what a consumer had created here before the promotion. Such a slot joins once it is followed. */
 function onPrimary(before: View, view: View, look: ServerLook, ledger: Ledger): readonly string[] {
@@ -85,12 +94,15 @@ function onStandby(
   // A copy in creation may not be visible yet.
   const isTouched = (name: string): boolean =>
     [`slot:${name}`, 'server'].some((lane) => view.running.has(lane) || view.unconfirmed.has(lane));
-  return [...wanted, ...clusterSlots.filter((name) => here.has(name) || isTouched(name))];
+  return [
+    ...wanted,
+    ...clusterSlots.filter((name) => here.has(name) || (!followedByName(view).has(name) && isTouched(name))),
+  ];
 }
 
-function slotsOn(look: ServerLook): readonly LogicalSlot[] {
-  return logicalSlots(look).filter((slot) => !slot.temporary && !isTemplateName(slot.name));
-}
+const slotsOn = onceForEach((look: ServerLook): readonly LogicalSlot[] =>
+  logicalSlots(look).filter((slot) => !slot.temporary && !isTemplateName(slot.name)),
+);
 
 /** Whether a consumer created the slot on this standby for itself, as far as is known. */
 export function isConsumersOwn(ledger: Ledger | null, look: ServerLook, slot: LogicalSlot): boolean {
@@ -104,3 +116,7 @@ export function isConsumersOwn(ledger: Ledger | null, look: ServerLook, slot: Lo
     return false;
   return ledger?.clusterSlots !== undefined && !asSet(ledger.clusterSlots).has(slot.name);
 }
+
+export const consumersOwnSlots = onceForInputs((ledger: Ledger | null, look: ServerLook): readonly LogicalSlot[] =>
+  logicalSlots(look).filter((slot) => isConsumersOwn(ledger, look, slot)),
+);

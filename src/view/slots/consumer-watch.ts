@@ -58,7 +58,8 @@ export function consumerWatchAfterLook(view: View, look: ServerLook): ConsumerWa
         imminentGrowth(stall, samples, end, invalidAt, view.nowMs),
       );
     }
-    const report = { invalidAt, growth, ...connection };
+    const { isConnected, sinceWallMs, isSinceExact, clientAddress, applicationName } = connection;
+    const report = { invalidAt, growth, isConnected, sinceWallMs, isSinceExact, clientAddress, applicationName };
     // Unchanged reports keep their objects, which makes later comparisons cheap.
     reports.set(slot.name, known !== undefined && equal(known, report) ? known : report);
   }

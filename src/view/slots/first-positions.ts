@@ -2,7 +2,7 @@ import type { Ledger } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { type LogicalSlot, invalidationOf } from '../../domain/slot.ts';
-import { logicalSlots } from '../select.ts';
+import { findSlot, logicalSlots } from '../select.ts';
 
 type SlotTraits = Pick<LogicalSlot, 'plugin' | 'invalidation'>;
 
@@ -17,15 +17,10 @@ export function firstPositionsBetween(
   look: ServerLook,
   ledger: Ledger | null,
 ): ReadonlyMap<string, Lsn> {
-  const old = new Map(
-    logicalSlots(before ?? look)
-      .filter((slot) => slot.confirmedFlushLsn !== null)
-      .map((slot) => [slot.name, slot]),
-  );
   const next = new Map<string, Lsn>();
   for (const slot of logicalSlots(look)) {
-    const was = old.get(slot.name);
-    const isSameAsBefore = was !== undefined && !isRecreated(was, slot);
+    const was = findSlot(before ?? look, slot.name);
+    const isSameAsBefore = was?.type === 'logical' && was.confirmedFlushLsn !== null && !isRecreated(was, slot);
     const known = firstPositions.get(slot.name) ?? (before === null ? sinceLastRun(slot, ledger) : null);
     const first = isSameAsBefore ? known : slot.confirmedFlushLsn;
     if (first != null) next.set(slot.name, first);

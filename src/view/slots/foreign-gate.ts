@@ -3,7 +3,7 @@ import { memberSlotIn } from '../../cluster/names.ts';
 import type { ReasonOf } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, Slot } from '../../domain/slot.ts';
-import { configOf, findSlot, followedSlots, freshLook, logicalSlots } from '../select.ts';
+import { configOf, findSlot, followedByName, freshLook, logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
 import { wantedPhysicalSlots } from './physical-slots.ts';
 
@@ -18,8 +18,7 @@ export type GateBlock = ReasonOf<'gate_blocks'>;
  * the slots of other standbys is sound, because those get their slots when they follow the new primary.
  */
 export function blockAfterPromotion(view: View, look: ServerLook, copy: LogicalSlot): GateBlock | null {
-  const isMarked = (): boolean =>
-    copy.failover || followedSlots(view)?.find(({ name }) => name === copy.name)?.report.failover === true;
+  const isMarked = (): boolean => copy.failover || followedByName(view).get(copy.name)?.report.failover === true;
   return blockOf(view, look, isMarked, (name) => wouldBeUsed(view, look, name));
 }
 

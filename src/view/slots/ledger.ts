@@ -82,7 +82,10 @@ export function ledgerAfterLook(
       const report = reports?.get(slot.name);
       const told = look.role === 'primary' || hasJoined(before, slot, report) ? report?.incarnation : undefined;
       const incarnation = firstPositions.get(slot.name) ?? told ?? before.incarnation;
-      slots.set(slot.name, { ...provenBy(look, slot, before), made: isMade(slot.name, before), incarnation });
+      const proven = provenBy(look, slot, before);
+      const made = isMade(slot.name, before);
+      const isSame = proven.made === made && proven.incarnation === incarnation;
+      slots.set(slot.name, isSame ? proven : { ...proven, made, incarnation });
     }
   }
   for (const [name, before] of ledger.slots) {
@@ -108,10 +111,13 @@ function provenBy(look: ServerLook, slot: LogicalSlot, before: LedgerSlot): Ledg
   const starts = slot.snapshotOnDisk === true || slot.startsWithoutSnapshot === true;
   const decodable = before.decodable || look.role === 'primary' || starts || moved;
   const mappingsFrom = before.mappingsFrom ?? (slot.mappings?.kind === 'complete' ? slot.restartLsn : null);
+  const identity = slot.identity ?? before.identity;
+  const isKnown = decodable === before.decodable && first === before.firstRestartLsn && identity === before.identity;
+  if (isKnown && mappingsFrom === (before.mappingsFrom ?? null)) return before;
   return withFields(before, {
     decodable,
     firstRestartLsn: first,
-    identity: slot.identity ?? before.identity,
+    identity,
     ...(mappingsFrom === null ? {} : { mappingsFrom }),
   });
 }
@@ -184,16 +190,6 @@ export function ledgerAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
         action.kind === 'bring_slots' ? withClusterSlots(ledger, action.request) : ledger,
       );
     }
-    case 'copy_from_template': {
-      const report = currentStatus(view.consul.keys)?.extras?.logical.get(action.slot);
-      return withSlot(ledger, action.slot, {
-        ...unknownSlot,
-        made: report?.made ?? false,
-        // The template was created on this server, so decoding from its start loses nothing. The copy has the same start.
-        decodable: true,
-        incarnation: report?.incarnation ?? null,
-      });
-    }
     case 'drop_slot': {
       if (result !== true) return ledger;
       const slots = new Map(ledger.slots);
@@ -207,6 +203,25 @@ export function ledgerAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
     default:
       return ledger;
   }
+}
+
+export function ledgerAfterTemplateCopies(
+  { ledger, consul }: View,
+  copies: readonly { readonly slot: string }[],
+): Ledger | null {
+  if (ledger === null) return null;
+  const slots = new Map(ledger.slots);
+  for (const { slot } of copies) {
+    const report = currentStatus(consul.keys)?.extras?.logical.get(slot);
+    slots.set(slot, {
+      ...unknownSlot,
+      made: report?.made ?? false,
+      // The template was created on this server, so decoding from its start loses nothing. The copy has the same start.
+      decodable: true,
+      incarnation: report?.incarnation ?? null,
+    });
+  }
+  return { ...ledger, slots };
 }
 
 /**

@@ -22,6 +22,6 @@ export function isToBeMarked(view: View, look: ServerLook, name: string): boolea
  */
 export function isMarkedSoon(view: View, look: ServerLook, slot: LogicalSlot): boolean {
   if (slot.failover) return true;
-  const isPossible = !slot.active && invalidationOf(slot) === null && !view.failures.has(`set_failover:${slot.name}`);
-  return isPossible && isToBeMarked(view, look, slot.name);
+  if (slot.active || invalidationOf(slot) !== null || !isToBeMarked(view, look, slot.name)) return false;
+  return !view.failures.has(`set_failover:${slot.name}`);
 }

@@ -37,9 +37,9 @@ export function withMovedSlots(look: ServerLook, positions: ReadonlyMap<string, 
 
 function movedTo(slot: Slot, { position, restartLsn, catalogXmin }: SlotPosition): Slot {
   if (slot.type === 'physical') return { ...slot, restartLsn: position };
-  const isSameStart = restartLsn === slot.restartLsn;
-  const unseen = { snapshotOnDisk: null, startsWithoutSnapshot: null, walOnDisk: null };
-  return { ...slot, ...(isSameStart ? {} : unseen), confirmedFlushLsn: position, restartLsn, catalogXmin };
+  const moved = { ...slot, confirmedFlushLsn: position, restartLsn, catalogXmin };
+  if (restartLsn === slot.restartLsn) return moved;
+  return { ...moved, snapshotOnDisk: null, startsWithoutSnapshot: null, walOnDisk: null };
 }
 
 /** Adds moves that ended after the look began, which `before` already contains. */

@@ -1,4 +1,5 @@
 import { equal } from '../../base/equal.ts';
+import { onceForEach, onceForEachPair } from '../../base/once.ts';
 import { withFields } from '../../base/with-fields.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import type { Outcome } from '../../domain/action.ts';
@@ -6,9 +7,8 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { IdleSlot, IdleSlotMove, NativeMemory, SyncedFrom, SyncedSlotFlaw } from '../../domain/native.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import type { LogicalSlot } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
-import { findSlot, followedSlots, freshLook, isTransient, logicalSlots, ownUpstream } from '../select.ts';
+import { findSlot, followedSlots, freshLook, isTransient, logicalSlots, ownUpstream, syncedSlots } from '../select.ts';
 import type { FollowedSlot } from '../select.ts';
 import type { View, Memory } from '../view.ts';
 import { nativeSince, templatesSince } from './method.ts';
@@ -122,6 +122,7 @@ function onStandby(view: View, look: ServerLook): NativeMemory {
   const followed = followedSlots(view);
   // The primary's slots are unknown for the moment. What was learnt under this primary still holds later.
   if (followed === null || !isOnTimeline(view.consul, look)) return before;
+  const mayBeSynced = syncedSlots(look).length === 0 ? [] : followed;
   const isSame = before.timeline === look.timeline;
   const awaited = awaitedNativeSlots(view, look);
   const slots = new Map(awaited.map((slot) => [slot.name, stateOf(look, slot)]));
@@ -129,10 +130,10 @@ function onStandby(view: View, look: ServerLook): NativeMemory {
   return {
     ...before,
     timeline: look.timeline,
-    synced: syncedAfter(view, look, followed, isSame ? before : noNativeMemory(view.nowMs)),
+    synced: syncedAfter(view, look, mayBeSynced, isSame ? before : noNativeMemory(view.nowMs)),
     waiting: isSame && equal(slots, before.waiting.slots) ? before.waiting : { slots, sinceMs: view.nowMs },
     waitingFor: isSame && starts === before.waitingFor.starts ? before.waitingFor : { starts, sinceMs: view.nowMs },
-    behindSinceMs: isBehind(look, followed) ? (before.behindSinceMs ?? view.nowMs) : null,
+    behindSinceMs: isBehind(look, mayBeSynced) ? (before.behindSinceMs ?? view.nowMs) : null,
   };
 }
 
@@ -187,14 +188,28 @@ function syncedAfter(
 
 function onPrimary(view: View, look: ServerLook): NativeMemory {
   const before = view.memory.native;
-  const idle = new Map<string, IdleSlot>();
-  for (const slot of logicalSlots(look)) {
-    if (slot.active || isTransient(slot) || slot.confirmedFlushLsn === null) continue;
-    idle.set(slot.name, idleAfter(view, slot, slot.confirmedFlushLsn));
-  }
+  const unused = unusedPositions(look);
+  const idle = isCurrent(before.idle, unused)
+    ? before.idle
+    : new Map(unused.map(({ name, position }) => [name, idleAfter(view, name, position)]));
   const unread = new Map([...before.unread].filter(([name, position]) => isUnread(view, look, name, position)));
   return { ...noNativeMemory(before.waiting.sinceMs), idle, unread, marked: markedBefore(view.memory, look) };
 }
+
+type Unused = Pick<FollowedSlot, 'name' | 'position'>;
+
+const unusedPositions = onceForEach((look: ServerLook): readonly Unused[] => {
+  const unused: Unused[] = [];
+  for (const slot of logicalSlots(look))
+    if (!slot.active && !isTransient(slot) && slot.confirmedFlushLsn !== null)
+      unused.push({ name: slot.name, position: slot.confirmedFlushLsn });
+  return unused;
+});
+
+const isCurrent = onceForEachPair(
+  (idle: NativeMemory['idle'], unused: readonly Unused[]): boolean =>
+    idle.size === unused.length && unused.every(({ name, position }) => idle.get(name)?.position === position),
+);
 
 /** While one of our own actions uses the slot, it may be active or move. */
 function isUnread(view: View, look: ServerLook, name: string, position: Lsn): boolean {
@@ -204,8 +219,8 @@ function isUnread(view: View, look: ServerLook, name: string, position: Lsn): bo
   return slot?.type === 'logical' && !slot.active && slot.confirmedFlushLsn === position;
 }
 
-function idleAfter(view: View, slot: LogicalSlot, position: IdleSlot['position']): IdleSlot {
-  const before = view.memory.native.idle.get(slot.name);
+function idleAfter(view: View, name: string, position: IdleSlot['position']): IdleSlot {
+  const before = view.memory.native.idle.get(name);
   if (before?.position === position) return before;
   // Somebody moved the slot, so it is not known whether changes wait for its consumer now.
   const tried = before?.tried ?? null;

@@ -1,8 +1,9 @@
 import { onceForEach } from '../../base/once.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
-import { configOf, followedSlots, freshLook, holdsLeader } from '../select.ts';
+import { configOf, followedByName, freshLook, holdsLeader } from '../select.ts';
 import type { View } from '../view.ts';
+import { declaredPhysicalNames } from './declarations.ts';
 
 /**
  * Who should stream through a physical slot: its member from this server, its member from another server, or unknown. Unknown
@@ -26,12 +27,12 @@ export const wantedPhysicalSlots = onceForEach((view: View): ReadonlyMap<string,
     for (const slot of view.memory.lead.memberSlots.keys())
       if (isKept && !isLast && !wanted.has(slot)) wanted.set(slot, 'unknown');
   }
-  for (const [slot, { type }] of configOf(view)?.slots ?? [])
-    if (type === 'physical' && !isLast && !wanted.has(slot)) wanted.set(slot, 'unknown');
+  for (const slot of declaredPhysicalNames(configOf(view)))
+    if (!isLast && !wanted.has(slot)) wanted.set(slot, 'unknown');
   wanted.delete(memberSlotIn(view.consul.keys, view.self.name));
   wanted.delete(view.local.look?.settings.primarySlotName ?? '');
   // The primary has a logical slot of this name. A physical one here would block its copy.
-  for (const { name } of followedSlots(view) ?? []) wanted.delete(name);
+  for (const name of wanted.keys()) if (followedByName(view).has(name)) wanted.delete(name);
   return new Map([...wanted].sort(([a], [b]) => (a < b ? -1 : 1)));
 });
 

@@ -7,7 +7,7 @@ import {
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import { positionOf, type ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type LogicalSlot } from '../../domain/slot.ts';
-import { followedSlots, logicalSlots } from '../select.ts';
+import { followedByName, followedSlots, logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
 import { followedTableSyncs } from './table-syncs.ts';
 
@@ -110,5 +110,5 @@ function isDueOnStandby({ bytes, room }: Retention, additional: number, factor: 
 function beyondOriginal(view: View, { name, restartLsn }: LogicalSlot, end: Lsn): number {
   const followed = followedSlots(view);
   if (followed === null || restartLsn === null || followedTableSyncs(view).some((slot) => slot.name === name)) return 0;
-  return Number((followed.find((slot) => slot.name === name)?.report.restartLsn ?? end) - restartLsn);
+  return Number((followedByName(view).get(name)?.report.restartLsn ?? end) - restartLsn);
 }

@@ -1,5 +1,7 @@
+import { equal } from '../../base/equal.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import type { Slot } from '../../domain/slot.ts';
 import type { Xid } from '../../domain/xid.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
 import type { FollowedSlot } from '../select.ts';
@@ -23,11 +25,39 @@ export function isConsumerIdle({ memory, nowMs }: Pick<View, 'memory' | 'nowMs'>
   return nowMs - (memory.consumers.get(slot)?.movedAtMs ?? nowMs) >= consumerTimeoutMs;
 }
 
-/** Updates what is remembered of a followed slot on this standby. */
-export function memoryOf(view: View, look: ServerLook, followed: FollowedSlot, isOtherPrimary: boolean): SlotMemory {
-  const before = view.memory.slots.get(followed.name) ?? unknownSlot;
-  const local = findSlot(look, followed.name);
-  if (local?.type !== 'logical' || local.catalogXmin === null)
+/** Updates what is remembered of the slots on this standby. The map is copied only if something has changed. */
+export function slotMemoriesAfter(
+  view: View,
+  look: ServerLook,
+  followed: readonly FollowedSlot[],
+  isOtherPrimary: boolean,
+): ReadonlyMap<string, SlotMemory> {
+  const before = view.memory.slots;
+  let changed: Map<string, SlotMemory> | null = null;
+  for (const slot of followed) {
+    const local = findSlot(look, slot.name);
+    if (local === undefined) continue;
+    const known = before.get(slot.name);
+    const now = memoryOf(view, look, { followed: slot, local, before: known ?? unknownSlot }, isOtherPrimary);
+    if (!equal(known, now)) (changed ??= new Map(before)).set(slot.name, now);
+  }
+  for (const name of before.keys()) if (findSlot(look, name) === undefined) (changed ??= new Map(before)).delete(name);
+  return changed ?? before;
+}
+
+interface KnownSlot {
+  readonly followed: FollowedSlot;
+  readonly local: Slot;
+  readonly before: SlotMemory;
+}
+
+function memoryOf(
+  view: View,
+  look: ServerLook,
+  { followed, local, before }: KnownSlot,
+  isOtherPrimary: boolean,
+): SlotMemory {
+  if (local.type !== 'logical' || local.catalogXmin === null)
     return { ...before, protectedFrom: null, protectedSinceLsn: null, aheadSinceMs: null };
   const ahead = local.confirmedFlushLsn !== null && local.confirmedFlushLsn > followed.position;
   const protectedFrom = protectedFromOf(

@@ -24,10 +24,11 @@ const earlyStarts: ReadonlySet<Reason['code']> = new Set([
 /** How long a slot may stay ahead of its consumer before it is replaced. Most consumers pass it long before. */
 const aheadTimeoutMs = 60_000;
 
-const reasonsBySlot = onceForEach(
-  (verdicts: readonly SlotVerdict[]): ReadonlyMap<string, Reason> =>
-    new Map(verdicts.flatMap(({ slot, verdict }) => (verdict.kind === 'not_ready' ? [[slot, verdict.reason]] : []))),
-);
+const reasonsBySlot = onceForEach((verdicts: readonly SlotVerdict[]): ReadonlyMap<string, Reason> => {
+  const reasons = new Map<string, Reason>();
+  for (const { slot, verdict } of verdicts) if (verdict.kind === 'not_ready') reasons.set(slot, verdict.reason);
+  return reasons;
+});
 
 /**
  * Whether another advance to the same position may make the copy ready. One advance moves restart_lsn and catalog_xmin only to

@@ -5,7 +5,7 @@ import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { walHolderName, isTemplateName, templateName } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
-import type { FollowedSlot } from '../select.ts';
+import { followedByName, type FollowedSlot } from '../select.ts';
 import { configOf, findSlot, followedSlots, freshLook, logicalSlots } from '../select.ts';
 import type { View, LocalView } from '../view.ts';
 import { excludedBecause } from './exclusion.ts';
@@ -131,9 +131,14 @@ export function waitsForSnapshot(view: View): boolean {
   if (look?.role !== 'standby' || majorOf(look.versionNum) < templatesSince) return false;
   const database = templateDatabase(view, look);
   if (database !== null && templateIn(look, database)?.confirmedFlushLsn == null) return true;
-  return (followedSlots(view) ?? []).some((slot) => {
-    const local = findSlot(look, slot.name);
-    if (local?.type !== 'logical' || local.synced) return false;
-    return view.ledger?.slots.get(slot.name)?.decodable === false;
+  return unprovenIn(view.ledger).some((name) => {
+    const local = findSlot(look, name);
+    if (local?.type !== 'logical' || local.synced || !followedByName(view).has(name)) return false;
+    // The end of the copy is the proof.
+    return view.running.get(`slot:${name}`)?.action.kind !== 'copy_from_template';
   });
 }
+
+const unprovenIn = onceForEach((ledger: View['ledger']): readonly string[] =>
+  [...(ledger?.slots ?? [])].filter(([, { decodable }]) => !decodable).map(([name]) => name),
+);

@@ -10,6 +10,7 @@ import { isTemplateName } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
 import { isIgnored, isTransient, logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
+import { undeclaredSlots } from './declarations.ts';
 import { mayRestartFor, nativeSince, templatesSince } from './method.ts';
 
 /** Whether every slot is followed without being declared: only where that costs the standbys no restart. */
@@ -33,12 +34,12 @@ export const unfollowedSlots = onceForEachPair((view: View, look: ServerLook): r
   const followed = currentStatus(consul.keys)?.extras?.logical;
   const willBeFollowed = (slot: LogicalSlot): boolean => {
     if (config === null) return ledger?.slots.get(slot.name)?.made === true;
-    if (config.slots.get(slot.name)?.type === 'logical') return true;
     return isSelected(config, look, slot) && !slotsOverLimit(view, look).has(slot.name);
   };
-  return logicalSlots(look).filter(
-    (slot) => followed?.has(slot.name) !== true && isUsable(slot) && !willBeFollowed(slot),
-  );
+  const undeclared = config === null ? look.slots : undeclaredSlots(config, look);
+  return undeclared
+    .filter((slot) => slot.type === 'logical')
+    .filter((slot) => followed?.has(slot.name) !== true && isUsable(slot) && !willBeFollowed(slot));
 });
 
 /**

@@ -1,14 +1,17 @@
 import { sql } from '../../base/command.ts';
+import { equal } from '../../base/equal.ts';
+import { onceForInputs } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';
-import type { LostSlot } from '../../domain/cluster.ts';
+import type { LostSlot, Status } from '../../domain/cluster.ts';
 import { leaderName } from '../../domain/cluster.ts';
+import type { DynamicConfig } from '../../domain/config.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, SlotVerdict, Verdict } from '../../domain/slot.ts';
 import { invalidationOf } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { standbyClusterOf } from '../lead/standby-cluster.ts';
-import type { FollowedSlot } from '../select.ts';
+import { followedByName, type FollowedSlot, slotsBesides } from '../select.ts';
 import {
   configOf,
   findSlot,
@@ -42,31 +45,52 @@ import { excludedBy, protectionOf, unfollowedSlots } from './unprotected.ts';
  */
 export function verdictsOf(view: View): readonly SlotVerdict[] {
   const look = freshLook(view.local);
-  if (look === null) return [];
+  if (look === null) return reusing(view.verdicts, []);
   const verdicts = look.role === 'primary' ? onPrimary(view, look) : onStandby(view, look);
-  return [...verdicts].sort((a, b) => (a.slot < b.slot ? -1 : 1));
+  return reusing(
+    view.verdicts,
+    verdicts.sort((a, b) => (a.slot < b.slot ? -1 : 1)),
+  );
 }
 
+/** Unchanged verdicts keep their objects, and so does an unchanged list. What is derived from them is then reused too. */
+function reusing(before: readonly SlotVerdict[], now: readonly SlotVerdict[]): readonly SlotVerdict[] {
+  const kept = now.map((found, at) => {
+    const was = before[at];
+    return was?.position === found.position && equal(was, found) ? was : found;
+  });
+  return kept.length === before.length && kept.every((found, at) => found === before[at]) ? before : kept;
+}
+
+const ready: Verdict = { kind: 'ready' };
+
+/** The verdicts on the primary's logical slots that are published, lost, declared or being created. */
+const onProtected = onceForInputs(
+  (look: ServerLook, config: DynamicConfig | null, status: Status | null, leads: boolean) => {
+    const lost: ReadonlyMap<string, LostSlot> = status?.extras?.lost ?? new Map<string, LostSlot>();
+    const names = new Set([...(status?.extras?.logical.keys() ?? []), ...lost.keys()]);
+    for (const [name, declared] of config?.slots ?? []) if (declared.type === 'logical') names.add(name);
+    for (const slot of logicalSlots(look)) if (isBeingCreated(config, slot)) names.add(slot.name);
+    const verdicts: SlotVerdict[] = [];
+    for (const name of names) {
+      const slot = findSlot(look, name);
+      if (slot !== undefined && slot.type !== 'logical') continue;
+      const isToCome = slot === undefined && !lost.has(name);
+      const awaited = isToCome ? awaitedPublications(look, name, config?.slots.get(name)) : null;
+      verdicts.push({
+        slot: name,
+        type: 'logical',
+        verdict: awaited === null ? verdictOnPrimary(slot, lost.get(name), leads) : notReady(awaited),
+        position: slot?.confirmedFlushLsn ?? null,
+      });
+    }
+    return { names, found: verdicts };
+  },
+);
+
 function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
-  const config = configOf(view);
-  const status = currentStatus(view.consul.keys);
-  const lost: ReadonlyMap<string, LostSlot> = status?.extras?.lost ?? new Map<string, LostSlot>();
-  const names = new Set([...(status?.extras?.logical.keys() ?? []), ...lost.keys()]);
-  for (const [name, declared] of config?.slots ?? []) if (declared.type === 'logical') names.add(name);
-  for (const slot of logicalSlots(look)) if (isBeingCreated(view, slot)) names.add(slot.name);
-  const verdicts: SlotVerdict[] = [];
-  for (const name of names) {
-    const slot = findSlot(look, name);
-    if (slot !== undefined && slot.type !== 'logical') continue;
-    const isToCome = slot === undefined && !lost.has(name);
-    const awaited = isToCome ? awaitedPublications(look, name, config?.slots.get(name)) : null;
-    verdicts.push({
-      slot: name,
-      type: 'logical',
-      verdict: awaited === null ? verdictOnPrimary(slot, lost.get(name), holdsLeader(view)) : notReady(awaited),
-      position: slot?.confirmedFlushLsn ?? null,
-    });
-  }
+  const { names, found } = onProtected(look, configOf(view), currentStatus(view.consul.keys), holdsLeader(view));
+  const verdicts = [...found];
   for (const slot of unfollowedSlots(view, look)) {
     // A lost slot that its consumer has created again has a verdict until the loss leaves `status`.
     if (names.has(slot.name)) continue;
@@ -81,7 +105,7 @@ function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
 }
 
 /** PostgreSQL lists a slot while its creation waits for running transactions, which can take hours. */
-function isBeingCreated({ config }: View, slot: LogicalSlot): boolean {
+function isBeingCreated(config: DynamicConfig | null, slot: LogicalSlot): boolean {
   if (slot.confirmedFlushLsn !== null || isTransient(slot) || isTemplateName(slot.name)) return false;
   return excludedBy(config, slot) === null;
 }
@@ -93,14 +117,14 @@ function verdictOnPrimary(slot: LogicalSlot | undefined, lost: LostSlot | undefi
   }
   const invalid = invalidationOf(slot);
   if (invalid !== null) return { kind: 'lost', reason: { code: 'invalidated', on: null, by: invalid } };
-  return slot.confirmedFlushLsn === null ? notReady({ code: 'being_created' }) : { kind: 'ready' };
+  return slot.confirmedFlushLsn === null ? notReady({ code: 'being_created' }) : ready;
 }
 
 function onStandby(view: View, look: ServerLook): SlotVerdict[] {
   const followed = followedSlots(view);
   if (followed === null) return [];
   const excluded = excludedBecause(view);
-  const names = new Set(followed.map((slot) => slot.name));
+  const names = followedByName(view);
   const verdicts: SlotVerdict[] = [];
   if (excluded === null) {
     // A drill from before this server's own term was about a copy, which has been the consumer's slot since.
@@ -125,8 +149,7 @@ function onStandby(view: View, look: ServerLook): SlotVerdict[] {
       verdicts.push(withForeignGate(drilled, view, look));
     }
   }
-  for (const slot of logicalSlots(look)) {
-    if (names.has(slot.name) && excluded === null) continue;
+  for (const slot of excluded === null ? slotsBesides(followed, look) : logicalSlots(look)) {
     if (isTransient(slot) || isTemplateName(slot.name) || isIgnored(configOf(view), slot)) continue;
     // This server was the primary until now, and the last `status` may be older than the slot.
     if (isStillItsConsumers(view, look)) continue;
@@ -155,7 +178,7 @@ function declaredPhysical(view: View, look: ServerLook): SlotVerdict[] {
           ? { kind: 'lost', reason: physicalLoss(slot.invalidation) }
           : slot.restartLsn === null
             ? notReady({ code: 'no_wal_reserved' })
-            : { kind: 'ready' };
+            : ready;
     verdicts.push({ slot: name, type: 'physical', verdict, position: slot?.restartLsn ?? null });
   }
   return verdicts;
@@ -190,7 +213,7 @@ function verdictOnStandby(
       : notReady({ code: 'replacement_waits', damage: damage.reason, cause: waits });
   }
   if (local.temporary) return notReady({ code: 'temporary' });
-  if (isStillItsConsumers(view, look)) return { kind: 'ready' };
+  if (isStillItsConsumers(view, look)) return ready;
   const position = local.confirmedFlushLsn;
   if (position !== null && position > followed.position) {
     const isRead = (view.memory.slots.get(followed.name)?.reader ?? null) !== null;
@@ -214,7 +237,7 @@ function verdictOnStandby(
     predatesBecause(view.ledger, followed, local) ??
     twoPhaseBecause(local, followed.report.twoPhaseAt) ??
     overLimitBecause(look, followed, local);
-  return flaw === null ? { kind: 'ready' } : notReady(flaw);
+  return flaw === null ? ready : notReady(flaw);
 }
 
 /**

@@ -1,12 +1,15 @@
 import { describe, expect, test } from 'vitest';
+import type { LogicalSlot } from '../../../src/domain/slot.ts';
+import { templateName } from '../../../src/domain/template.ts';
 import { plan } from '../../../src/plan/plan.ts';
 import { standsDespiteAdvances } from '../../../src/plan/rounds.ts';
 import { wantedStatus } from '../../../src/plan/slots/status.ts';
 import { statusTokens, untilTokenMs } from '../../../src/view/memory.ts';
+import { waitsForSnapshot } from '../../../src/view/slots/templates.ts';
 import type { View } from '../../../src/view/view.ts';
 import { type ManySlots, withManySlots } from '../../support/many-slots.ts';
 import { actionsOf, after, done, failed, later, type Undated } from '../../support/situations.ts';
-import { aPosition, nowMs, nowWallMs } from '../../support/turns.ts';
+import { aLogicalSlot, aPosition, nowMs, nowWallMs } from '../../support/turns.ts';
 
 const behind: ManySlots = { member: 'beta', slot: { confirmedFlushLsn: 0x2800n } };
 const native: ManySlots = { member: 'beta', versionNum: 170_002, report: { failover: true } };
@@ -60,6 +63,46 @@ test('a batch gives the same view as its observations one by one', () => {
   );
   expect(after(view, [batch(starts)], 0)).toEqual(after(view, starts, 0));
   expect(after(view, [batch(starts), batch(ends)], 0)).toEqual(after(view, [...starts, ...ends], 0));
+});
+
+test.each(['alpha', 'beta'] as const)('on %s, unchanged verdicts keep their objects', (member) => {
+  const view = later(withManySlots(3, { member }), 0);
+  expect(later(view, 10).verdicts).toBe(view.verdicts);
+  const look = view.local.look!;
+  const slots = look.slots.map((slot, at) => (at === 1 ? { ...slot, walStatus: 'lost' as const } : slot));
+  const { verdicts } = after(view, [{ kind: 'look', startedAtMs: nowMs, look: { ...look, slots } }]);
+  expect(verdicts.map((found, at) => found === view.verdicts[at])).toEqual([true, false, true]);
+  expect(verdicts[1]?.verdict.kind).toBe('lost');
+});
+
+describe('copies of the template', () => {
+  const lacking = withManySlots(600, { member: 'beta', present: 'half' });
+  const template = aLogicalSlot({ name: templateName('shop'), confirmedFlushLsn: 0x2800n });
+  const seeing = (view: View, ...more: readonly LogicalSlot[]): View => {
+    const look = { ...view.local.look!, slots: [...view.local.look!.slots, ...more] };
+    return after(view, [{ kind: 'look', startedAtMs: view.nowMs, look }], 0);
+  };
+  const view = seeing(lacking, template);
+  const copies = actionsOf(view, 'copy_from_template');
+  const starts = copies.slice(0, 100).map((action): Undated => ({ kind: 'started', action }));
+
+  test('start at once, also while others are running', () => {
+    expect(copies).toHaveLength(300);
+    expect(actionsOf(after(view, [batch(starts)], 0), 'copy_from_template')).toHaveLength(200);
+  });
+
+  test('give the same view in a batch as one by one', () => {
+    const ends = copies.slice(0, 5).map((action, at) => (at === 3 ? failed(action) : done(action, 0x3000n)));
+    expect(after(view, [batch(starts), batch(ends)], 0)).toEqual(after(view, [...starts, ...ends], 0));
+  });
+
+  test('ask the primary for no snapshot while they are running', () => {
+    const [first] = copies;
+    const copy = aLogicalSlot({ name: first!.slot, snapshotOnDisk: false, startsWithoutSnapshot: null });
+    const running = seeing(after(view, [batch(starts)], 0), copy);
+    expect(waitsForSnapshot(running)).toBe(false);
+    expect(waitsForSnapshot(after(running, [failed(first!)]))).toBe(true);
+  });
 });
 
 test('all advances start at once, creations in waves of 256', () => {
@@ -117,8 +160,7 @@ test.each([
 
 test.each([
   [1, 2_000],
-  [500, 2_000],
-  [1_000, 4_000],
+  [1_000, 2_000],
 ])('the positions of %i moving slots are published every %i ms', (count, everyMs) => {
   const view = withManySlots(count, { member: 'alpha' });
   expect(untilTokenMs({ ...view, memory: { ...view.memory, statusBudget: { tokens: -1, atMs: nowMs } } })).toBe(
