@@ -82,7 +82,9 @@ describe('ha: observe, servers that refuse new logins', { timeout: 4 * timeoutMs
   test('the WAL is skipped on the open session, while the key of the dead primary is still there', async () => {
     const [old, next] = await refuseLogins(cluster());
     const ceiling = await ceilingOf(cluster());
-    await lose(old);
+    // An agent that saw its server die would release the key.
+    await old.agent.kill();
+    await old.server.kill();
     const session = await sessionOn(next);
     await session.query('select pg_promote()');
     const skipped = `select where pg_current_wal_insert_lsn() - '0/0' >= ${ceiling}`;
