@@ -23,7 +23,7 @@ import { severalPrimaries } from '../leadership.ts';
 import { planCopy } from './copy.ts';
 import { dropUnused } from './drop-unused.ts';
 import { stuckNativeSlots } from './native-copies.ts';
-import { planTemplateCopies, planTemplates } from './templates.ts';
+import { isTemplateCatchingUp, planTemplateCopies, planTemplates } from './templates.ts';
 
 /**
  * How long a consumer may read here before its stream is ended. With an outdated address it comes back, so this is not done
@@ -67,6 +67,15 @@ export function planStandbySlots(view: View): readonly Intent[] {
   );
   const fromTemplate = by('template');
   const toFileCopy = [...by('file_copy'), ...fromTemplate.filter((slot) => isFileCopyDue(view, look, slot))];
+  // If the template passed a copy that may yet be replaced, only a restart could replace it.
+  const doubtful = present.filter(
+    (slot) => isOlder(view, look, slot) && isReplaceable(view, look, slot) && methodOf(slot) === 'template',
+  );
+  const templates = planTemplates(view, look, [...fromTemplate, ...doubtful]);
+  const copyNow =
+    fromTemplate.length > 1 && isTemplateCatchingUp(view, look, templates)
+      ? []
+      : fromTemplate.filter((slot) => !isFileCopyDue(view, look, slot));
   const upkeep: Intent[] = [];
   for (const slot of present)
     upkeep.push(...inTheWay(look, slot), ...endReader(view, slot), ...advance(view, look, slot));
@@ -78,12 +87,12 @@ export function planStandbySlots(view: View): readonly Intent[] {
       ...stalled,
       ...stuckNativeSlots(view, look),
     ]),
-    ...planTemplates(view, look, fromTemplate),
+    ...templates,
     ...planTemplateCopies(
       view,
       look,
-      fromTemplate.filter((slot) => isMissing(slot) && !isFileCopyDue(view, look, slot)),
-      fromTemplate.filter((slot) => damaged.has(slot) && !isFileCopyDue(view, look, slot)),
+      copyNow.filter(isMissing),
+      copyNow.filter((slot) => damaged.has(slot)),
     ),
     ...dropLeftovers(view, look, followed),
   ];
@@ -132,9 +141,14 @@ function endReader(view: View, { name }: FollowedSlot): readonly Intent[] {
 export function needsReplacement(view: View, look: ServerLook, followed: FollowedSlot): boolean {
   const local = localLogical(look, followed.name);
   if (local === null) return false;
-  const staysOlder = isConsumerIdle(view, followed.name) && !belongsTo(view.ledger, followed, local);
+  const staysOlder = isConsumerIdle(view, followed.name) && isOlder(view, look, followed);
   const isUnusable = damageOf(followed, local) !== null || staysOlder || staysAhead(view, followed);
   return isUnusable && isReplaceable(view, look, followed);
+}
+
+function isOlder({ ledger }: View, look: ServerLook, followed: FollowedSlot): boolean {
+  const local = localLogical(look, followed.name);
+  return local !== null && !belongsTo(ledger, followed, local);
 }
 
 function isReplaceable(view: View, look: ServerLook, { name }: FollowedSlot): boolean {

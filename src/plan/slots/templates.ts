@@ -1,4 +1,5 @@
 import { currentStatus } from '../../cluster/members.ts';
+import { keyOf, laneOf } from '../../domain/action.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { minLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
@@ -90,6 +91,25 @@ function advanceTemplate(view: View, template: LogicalSlot, waiting: readonly Fo
   const last = view.memory.slots.get(template.name)?.lastAdvance ?? null;
   if (last !== null && view.nowMs < last.endedAtMs + Math.max(advanceEveryMs, last.tookMs / advanceShare)) return [];
   return [act({ kind: 'advance_logical_slot', slot: template.name, database: template.database, target })];
+}
+
+const farBehindBytes = 4n * 1024n * 1024n;
+
+/**
+ * Whether a long advance of the template is running or among `planned`. Each copy that did not wait for it would decode the same
+ * WAL. Copies begin in the pause after it, or once it has failed.
+ */
+export function isTemplateCatchingUp(
+  { running, failures }: View,
+  look: ServerLook,
+  planned: readonly Intent[],
+): boolean {
+  const actions = planned.flatMap((intent) => (intent.kind === 'act' ? [intent.action] : []));
+  return templateSlots(look).some(({ name, confirmedFlushLsn: from }) => {
+    const action = running.get(`slot:${name}`)?.action ?? actions.find((each) => laneOf(each) === `slot:${name}`);
+    if (action?.kind !== 'advance_logical_slot' || from === null || failures.has(keyOf(action))) return false;
+    return action.target - from >= farBehindBytes;
+  });
 }
 
 /**

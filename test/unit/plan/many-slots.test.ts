@@ -8,7 +8,7 @@ import { statusTokens, untilTokenMs } from '../../../src/view/memory.ts';
 import { waitsForSnapshot } from '../../../src/view/slots/templates.ts';
 import type { View } from '../../../src/view/view.ts';
 import { type ManySlots, withManySlots } from '../../support/many-slots.ts';
-import { actionsOf, after, done, failed, later, type Undated } from '../../support/situations.ts';
+import { actionsOf, after, done, failed, later, statusKey, type Undated } from '../../support/situations.ts';
 import { aLogicalSlot, aPosition, nowMs, nowWallMs } from '../../support/turns.ts';
 
 const behind: ManySlots = { member: 'beta', slot: { confirmedFlushLsn: 0x2800n } };
@@ -89,6 +89,41 @@ describe('copies of the template', () => {
   test('start at once, also while others are running', () => {
     expect(copies).toHaveLength(300);
     expect(actionsOf(after(view, [batch(starts)], 0), 'copy_from_template')).toHaveLength(200);
+  });
+
+  /** The consumers are at `position`, and the limit for the template is a little further. */
+  const publishing = (of: View, position: bigint, report: object = {}): View => {
+    const { keys } = of.consul;
+    const { extras, slots } = keys!.status!.value!;
+    const logical = new Map([...extras!.logical].map(([name, known]) => [name, { ...known, ...report }]));
+    const status = statusKey(
+      { logical, templateLsn: position + 0x100n },
+      { slots: new Map([...slots.keys()].map((name) => [name, position])) },
+    );
+    return after(of, [{ kind: 'keys', keys: { ...keys!, status } }], 0);
+  };
+  const templateAdvance = (of: View) =>
+    actionsOf(of, 'advance_logical_slot').find(({ slot }) => slot === template.name)!;
+
+  test('wait for one advance of a template that is far behind, however it ends', () => {
+    const far = publishing(view, 0x900_0000n);
+    const action = templateAdvance(far);
+    const running = after(far, [{ kind: 'started', action }]);
+    const ends = [done(action, aPosition(0x3000n), 0, running.nowMs), failed(action)].map((end) =>
+      after(running, [end]),
+    );
+    expect([far, running, ...ends].map((each) => actionsOf(each, 'copy_from_template').length)).toEqual([
+      0, 0, 300, 300,
+    ]);
+  });
+
+  test('that an earlier run left unrecorded hold the template, so that replacing them needs no restart', () => {
+    const copied = seeing(withManySlots(2, behind), template);
+    const unrecorded = publishing(copied, 0x3000n, { incarnation: 0x3000n, restartLsn: 0x2f00n });
+    expect([publishing(copied, 0x3000n), unrecorded].map((each) => templateAdvance(each).target)).toEqual([
+      0x3100n,
+      0x3000n,
+    ]);
   });
 
   test('give the same view in a batch as one by one', () => {
