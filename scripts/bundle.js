@@ -1,8 +1,8 @@
-// Makes the bundle that src/bundle.ts loads, and its source map.
+// Makes the bundle that src/bundle.ts loads, its source map, and the bundles of the agent's helpers.
 
 import { createHash } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
-import { join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { build } from 'esbuild';
 
 /** The files of the bundle in dist/. */
@@ -20,6 +20,8 @@ export async function makeBundle(root) {
     ...{ bundle: true, write: false, platform: 'node', target: 'node20', format: 'iife', globalName: 'program' },
     // pino starts threads from its own files. pg looks for pg-native only on request.
     external: ['pino', 'pg-native'],
+    // The build that rxjs offers to Node.js is CommonJS, from which no unused operator can be removed.
+    alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' },
     // A script cannot use import(). A command's modules are still evaluated only when it imports them.
     supported: { 'dynamic-import': false },
     // Names stay, for stack traces and profiles. Node.js prints the whole line of an uncaught error.
@@ -28,22 +30,54 @@ export async function makeBundle(root) {
     // The first line is for the hash.
     banner: { js: '\n(function (require, bundleUrl) {"use strict";' },
     footer: { js: 'return program;})' },
-    plugins: [ownLocations(root), withoutZodLocales],
+    plugins: [ownLocations(root, 'bundleUrl', '.')],
   });
   for (const { path, text } of outputFiles) {
     const hash = createHash('sha256').update(text).digest('hex');
-    // An agent may be starting from this folder.
-    await writeFile(`${path}.new`, path.endsWith('.map') ? text : `// ${hash}${asAscii(text)}`);
-    await rename(`${path}.new`, path);
+    await replaceFile(path, path.endsWith('.map') ? text : `// ${hash}${asAscii(text)}`);
   }
+  for (const entry of helpers) await bundleHelper(root, entry);
+}
+
+/** What runs beside every agent with a heap of its own. Each separate module would cost memory there. */
+const helpers = ['lifeline/main', 'report/rest/front-thread'];
+
+/**
+ * Replaces the compiled entry point with a module that contains its imports.
+ * @param {string} root
+ * @param {string} entry
+ * @returns {Promise<void>}
+ */
+async function bundleHelper(root, entry) {
+  const { outputFiles } = await build({
+    absWorkingDir: root,
+    entryPoints: [`src/${entry}.ts`],
+    outfile: `dist/${entry}.js`,
+    ...{ bundle: true, write: false, platform: 'node', target: 'node20', format: 'esm' },
+    plugins: [ownLocations(root, 'import.meta.url', dirname(entry))],
+  });
+  for (const { path, text } of outputFiles) await replaceFile(path, text);
+}
+
+/**
+ * Atomically, because an agent may be starting from this folder.
+ * @param {string} path
+ * @param {string} text
+ * @returns {Promise<void>}
+ */
+async function replaceFile(path, text) {
+  await writeFile(`${path}.new`, text);
+  await rename(`${path}.new`, path);
 }
 
 /**
  * In the bundle, `import.meta.url` remains the location of the module's own file. Modules find their neighbours with it.
  * @param {string} root
+ * @param {string} bundleUrl An expression for the bundle's location.
+ * @param {string} folder The bundle's folder in dist/.
  * @returns {import('esbuild').Plugin}
  */
-function ownLocations(root) {
+function ownLocations(root, bundleUrl, folder) {
   return {
     name: 'own locations',
     setup(bundler) {
@@ -54,23 +88,13 @@ function ownLocations(root) {
         const location = isOurs
           ? relative(join(root, 'src'), path).replace(/\.ts$/, '.js')
           : `..${path.slice(path.indexOf('/node_modules/'))}`;
-        const contents = text.replaceAll('import.meta.url', `new URL(${JSON.stringify(location)}, bundleUrl).href`);
+        const fromBundle = JSON.stringify(relative(join(root, 'dist', folder), join(root, 'dist', location)));
+        const contents = text.replaceAll('import.meta.url', `new URL(${fromBundle}, ${bundleUrl}).href`);
         return { contents, loader: isOurs ? 'ts' : 'js' };
       });
     },
   };
 }
-
-/**
- * zod imports its messages in some fifty languages. It imports the English ones directly too.
- * @type {import('esbuild').Plugin}
- */
-const withoutZodLocales = {
-  name: 'without zod locales',
-  setup(bundler) {
-    bundler.onLoad({ filter: /\/zod\/v4\/locales\/index\.js$/ }, () => ({ contents: 'export {};' }));
-  },
-};
 
 /**
  * V8 then keeps the source in one byte per character. esbuild escapes everything except regular expressions and tagged templates.

@@ -1,3 +1,4 @@
+import { equal } from '../base/equal.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import { parseUrl, restAddressOf } from '../domain/url.ts';
 import { forgetAddress, prepareAddress } from './lookup.ts';
@@ -10,7 +11,7 @@ export function memberAddresses(): (keys: ClusterKeys | null) => void {
   let seen: ClusterKeys['members'] | null = null;
   let kept: ReadonlyMap<string, string> = new Map();
   return (keys) => {
-    if (keys === null || keys.members === seen) return;
+    if (keys === null || equal(keys.members, seen)) return;
     seen = keys.members;
     const wanted = new Map(
       [...keys.members.values()].flatMap(({ session, value }) =>

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { describeError } from '../../base/errors.ts';
 import { candidatesFor, whyNot } from '../../cluster/candidates.ts';
 import { configIn } from '../../cluster/config.ts';

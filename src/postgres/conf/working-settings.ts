@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
 import { ownPrefix, storedFiles } from '../../domain/stored-files.ts';
 import type { Connection } from '../connection/client.ts';

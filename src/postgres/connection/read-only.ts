@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Statement, oneRow } from './statement.ts';
 
 /** libpq's test for `target_session_attrs=read-write`. It also works on a physical replication connection. */

@@ -1,5 +1,5 @@
 import { readFile, readlink, stat } from 'node:fs/promises';
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
 import { unitOfServer } from './server-unit.ts';
 

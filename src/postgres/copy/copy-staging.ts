@@ -1,6 +1,6 @@
 import { readFile, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { hasCode } from '../../base/errors.ts';
 import { formatLsn, parseLsn, snapshotFileName } from '../../domain/lsn.ts';
 import { slotNamePattern } from '../../domain/slot.ts';

@@ -1,6 +1,6 @@
 import { lstat, readFile, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { stamped } from '../../domain/stored-format.ts';
 import { restoredAfterCopy, storedFiles } from '../../domain/stored-files.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';

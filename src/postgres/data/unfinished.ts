@@ -1,6 +1,6 @@
 import { readFile, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Clock } from '../../base/clock.ts';
 import type { UnfinishedWork } from '../../domain/disk.ts';
 import { NewerFormatError, parseStored, stamped } from '../../domain/stored-format.ts';

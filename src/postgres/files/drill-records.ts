@@ -1,6 +1,6 @@
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { describeError } from '../../base/errors.ts';
 import { conclusiveOutcomes, type DrillRecord, type DrillRecords } from '../../domain/last-drill.ts';
 import { formatLsn, parseLsn } from '../../domain/lsn.ts';

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { describeError } from '../../base/errors.ts';
 import type { Ledger } from '../../domain/local.ts';
 import { remainsOf } from '../../domain/local.ts';

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Lsn } from '../../domain/lsn.ts';
 import { beyondAtBranch, type SkipTarget } from '../../domain/skip-target.ts';
 import { parseStored, stamped } from '../../domain/stored-format.ts';

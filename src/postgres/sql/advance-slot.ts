@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
 import type { SlotPosition } from '../../domain/slot.ts';
 import { type Statement, rowsOf } from '../connection/statement.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { oneRow, type Statement } from '../connection/statement.ts';
 
 const answer = oneRow(z.object({ bytes: z.string().transform(Number) }));

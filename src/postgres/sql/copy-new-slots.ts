@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
 import { type Statement, rowsOf } from '../connection/statement.ts';
 

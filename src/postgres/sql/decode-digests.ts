@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { type Statement, rowsOf } from '../connection/statement.ts';
 import { identifier } from './quote.ts';

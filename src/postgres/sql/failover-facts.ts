@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Statement, oneRow } from '../connection/statement.ts';
 
 /** A standby needs at least the primary's value of each of these, or it does not start or replay. */

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Lsn, formatLsn, parseLsn } from '../../domain/lsn.ts';
 import { type Statement, oneRow, rowOrNone } from '../connection/statement.ts';
 

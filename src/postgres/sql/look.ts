@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { majorOf } from '../../domain/version.ts';
 import { type Statement, oneRow } from '../connection/statement.ts';
 import { checkFilesPrivilege } from './running-settings.ts';

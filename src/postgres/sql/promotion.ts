@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import { type Statement, oneRow, rowsOf } from '../connection/statement.ts';
 

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { formatLsn, type Lsn, parseLsn } from '../../domain/lsn.ts';
 import type { Xid } from '../../domain/xid.ts';
 import { type Statement, nothing, oneRow, rowsOf } from '../connection/statement.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Statement, oneRow } from '../connection/statement.ts';
 
 /**

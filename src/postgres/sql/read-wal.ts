@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { majorOf } from '../../domain/version.ts';
 import { parseLsn } from '../../domain/lsn.ts';
 import { type Statement, oneRow } from '../connection/statement.ts';

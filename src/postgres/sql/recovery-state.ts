@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { PendingRestart } from '../../domain/managed.ts';
 import { type Statement, nothing, oneRow, rowsOf } from '../connection/statement.ts';
 

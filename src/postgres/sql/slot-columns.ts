@@ -1,6 +1,6 @@
 // The slots in a poll, as one array for each column. An object for each slot would take three times the text.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { physicalInvalidation } from './invalidated-physical.ts';
 
 export const lsnText = z.string().regex(/^[0-9A-F]+\/[0-9A-F]+$/);

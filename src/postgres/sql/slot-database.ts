@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Statement, rowOrNone } from '../connection/statement.ts';
 
 /** `database` null = the slot belongs to none: a physical one, or one whose database is gone. */

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Lsn } from '../../domain/lsn.ts';
 import { rowOrNone, type Statement } from '../connection/statement.ts';
 

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Statement, nothing, oneRow, rowsOf } from '../connection/statement.ts';
 import { identifier, literal } from './quote.ts';
 

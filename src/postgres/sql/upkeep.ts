@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Statement, oneRow } from '../connection/statement.ts';
 
 /** A slot that nobody reads from, and what the server keeps for it. */

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Statement, nothing, oneRow } from '../connection/statement.ts';
 
 /** The whole `primary_conninfo`, with its password. Throws 42501 if the role may not see it. */

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { HeldReserve } from '../../domain/wal-skip.ts';
 import { nothing, oneRow, type Statement } from '../connection/statement.ts';
 

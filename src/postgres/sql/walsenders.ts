@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Statement, rowsOf } from '../connection/statement.ts';
 
 const walsender = z.object({ pid: z.number(), applicationName: z.string(), slotName: z.string().nullable() });

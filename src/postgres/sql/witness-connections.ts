@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { WitnessConnection } from '../../domain/lease.ts';
 import { type Statement, rowsOf } from '../connection/statement.ts';
 

@@ -54,6 +54,7 @@ export class PageServer {
   readonly #sent = new Map<string, string>();
   #headers: Readonly<Record<string, string>> = {};
   #newest: { readonly untilMs: number; readonly page: Promise<Page | null> } | null = null;
+  #runbook: string | null = null;
   #timer: NodeJS.Timeout | null = null;
   #aliveAtMs = 0;
   #isTelling = false;
@@ -69,7 +70,8 @@ export class PageServer {
     const file = this.#files.get(path);
     if (path === '/page/live' && request.method === 'GET') this.#begin(request, response);
     else if (path === '/') this.#send(request, response, await this.#document());
-    else if (path === '/runbook') this.#send(request, response, { status: 200, type: htmlType, content: runbookPage });
+    else if (path === '/runbook')
+      this.#send(request, response, { status: 200, type: htmlType, content: (this.#runbook ??= runbookPage()) });
     else this.#send(request, response, file === undefined ? notFound : { status: 200, ...file });
   }
 

@@ -42,3 +42,20 @@ test('--debug shows positions in the source', async () => {
     stderr: expect.stringMatching(/\(src\/cli\/cluster\.ts:\d+:\d+\)/) as string,
   });
 });
+
+test('the bundle leaves out unused parts of zod and rxjs', async () => {
+  const { sources } = JSON.parse(await readFile(join(folder, 'dist/program.bundle.map'), 'utf8')) as {
+    sources: string[];
+  };
+  const namesIn = (path: string) => sources.flatMap((source) => source.split(path).slice(1));
+  expect(namesIn('/zod/v4/locales/')).toEqual(['en.js', 'index.js']);
+  expect(namesIn('/internal/operators/')).toContain('switchMap.js');
+  expect(namesIn('/internal/operators/')).not.toContain('windowToggle.js');
+});
+
+test.each(['lifeline/main.js', 'report/rest/front-thread.js'])('%s loads without any other module', async (entry) => {
+  await cp(join(root, 'dist', entry), join(folder, 'dist', entry));
+  const running = node(join('dist', entry));
+  running.child.stdin?.end();
+  expect(await running).toEqual({ stdout: '', stderr: '' });
+});

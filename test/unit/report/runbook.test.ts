@@ -28,7 +28,7 @@ const indexed: readonly string[] = symptoms.flatMap(({ codes }) => codes);
 
 test.each([
   ['document', runbookDocument(), /\]\(#(\w+)\)/g, /^### (\w+)$/gm],
-  ['page', runbookPage, /<a href="#(\w+)">/g, /<section id="(\w+)">/g],
+  ['page', runbookPage(), /<a href="#(\w+)">/g, /<section id="(\w+)">/g],
 ])('the %s starts with the index by symptom, and each code in it links to an entry', (_, text, link, entry) => {
   const codesOf = (part: string, pattern: RegExp) => [...part.matchAll(pattern)].map(([, code]) => code);
   expect(codesOf(text.slice(0, text.search(entry)), link)).toEqual(indexed);
