@@ -49,8 +49,8 @@ test('the bundle leaves out unused parts of zod and rxjs', async () => {
   };
   const namesIn = (path: string) => sources.flatMap((source) => source.split(path).slice(1));
   expect(namesIn('/zod/v4/locales/')).toEqual(['en.js', 'index.js']);
-  expect(namesIn('/internal/operators/')).toContain('switchMap.js');
-  expect(namesIn('/internal/operators/')).not.toContain('windowToggle.js');
+  expect(namesIn('/internal/operators/')).toContain('switchMap.ts');
+  expect(namesIn('/internal/operators/')).not.toContain('windowToggle.ts');
 });
 
 test.each(['lifeline/main.js', 'report/rest/front-thread.js'])('%s loads without any other module', async (entry) => {
