@@ -189,7 +189,11 @@ export async function runAgent(
       return { self: agentSettings(latest, agentVersion).self, problems };
     }),
   );
-  const problems$ = merge(watchCredentials(credentials, outside.clock), watchRestFailures(said$, outside.clock));
+  const problems$ = merge(
+    watchCredentials(credentials, outside.clock),
+    watchRestFailures(said$, outside.clock),
+    lifeline?.problems$ ?? EMPTY,
+  );
   const ports = { ...outside, lifeline, requests$, reloads$, problems$ };
   const tally = outcomeTally();
   const rest = await openRest(

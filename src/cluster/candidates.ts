@@ -71,6 +71,7 @@ function notElected(name: string, member: Member): Reason | null {
 /** Obstacles that neither a request nor a short wait removes. */
 const lasting: ReadonlySet<string | null> = new Set<ReasonCode>([
   'watchdog_required',
+  'lifeline_required',
   'promotion_failed',
   'server_too_old',
   'foreign_to_scope',

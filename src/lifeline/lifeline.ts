@@ -1,8 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
+import { BehaviorSubject, type Observable } from 'rxjs';
 import type { Clock } from '../base/clock.ts';
 import { equal } from '../base/equal.ts';
+import { describeError } from '../base/errors.ts';
+import type { ProblemChange } from '../credentials/watch.ts';
 import type { Guard } from '../domain/lead.ts';
 import type { Lifeline } from '../postgres/managed-port.ts';
 import { processWith } from '../process/process-table.ts';
@@ -16,6 +19,7 @@ import {
   type Request,
   type NoticeFacts,
 } from './message.ts';
+import { lifelineProblems } from './problem.ts';
 import { within } from './timeout.ts';
 import { watchdogNeeds, watchdogObstacle } from './watchdog.ts';
 
@@ -29,6 +33,7 @@ export interface LifelineProcess extends Lifeline {
   /** Passes rotated credentials to the lifeline, and to any that replaces it. */
   useConsul(consul: ConsulAccess): void;
   onClockJump(listener: () => void): () => void;
+  readonly problems$: Observable<ProblemChange>;
 }
 
 /** The heap stays small, and one thread is enough: it only ever handles a few lines a second. */
@@ -63,6 +68,7 @@ export function createLifeline(
 ): LifelineProcess {
   const waiting = new Map<number, Waiting>();
   const jumpListeners = new Set<() => void>();
+  const obstacle$ = new BehaviorSubject<string | null>(null);
   const agent = processWith(process.pid);
   let { consul } = order;
   let child: ChildProcess | null = null;
@@ -70,6 +76,7 @@ export function createLifeline(
   let newest: Guard = { kind: 'none' };
   let lastNumber = 0;
   let isClosed = false;
+  let hasAnswered = false;
 
   const send = (request: Request): void => {
     child?.stdin?.write(asLine(request));
@@ -79,6 +86,9 @@ export function createLifeline(
       report(reply.text, { wasDown: reply.wasDown === true, ...(reply.wasDown === false ? { hasFenced: true } : {}) });
       return;
     }
+    if (!hasAnswered) obstacle$.next(null);
+    hasAnswered = true;
+    if (reply.kind === 'ready') return;
     if (reply.kind === 'clock_jumped') {
       for (const listener of jumpListeners) listener();
       return;
@@ -88,7 +98,25 @@ export function createLifeline(
     if (reply.kind === 'in_force') waiter?.resolve();
     else waiter?.reject(new Error(reply.why));
   };
+  const replace = (how: string): void => {
+    child = null;
+    if (isClosed) return;
+    for (const { reject } of waiting.values()) reject(new Error(`the lifeline ${how}`));
+    waiting.clear();
+    report(`the lifeline ${how}; starting a new one`);
+    if (!hasAnswered) obstacle$.next(`the lifeline ${how}`);
+    clock.scheduler.schedule(restart, Math.max(0, restartedAtMs + restartMs - machineMs()));
+  };
   const start = (): void => {
+    hasAnswered = false;
+    try {
+      launch();
+    } catch (error) {
+      // Node.js throws some failures, such as a lack of memory, and emits the others.
+      replace(`could not be started: ${describeError(error)}`);
+    }
+  };
+  const launch = (): void => {
     const started = spawn(process.execPath, [...nodeOptions, program], {
       cwd: '/',
       detached: true,
@@ -96,6 +124,15 @@ export function createLifeline(
       stdio: ['pipe', 'pipe', 'inherit'],
     });
     child = started;
+    const lose = (how: string): void => {
+      if (child === started) replace(how);
+    };
+    started.once('error', (error) => lose(`could not be started: ${error.message}`));
+    started.once('exit', (code, signal) =>
+      lose(signal === null ? `exited with status ${code ?? '?'}` : `was terminated by ${signal}`),
+    );
+    // Without free file descriptors there are no pipes, and an error follows.
+    if (child.stdin == null) return;
     // The agent ends when it is done, whether or not its lifeline is.
     started.unref();
     for (const pipe of [started.stdin, started.stdout] as unknown as readonly Socket[]) {
@@ -105,19 +142,6 @@ export function createLifeline(
     started.stdout.setEncoding('utf8').on(
       'data',
       eachMessage((message) => take(message as Reply)),
-    );
-    const lose = (how: string): void => {
-      if (child !== started) return;
-      child = null;
-      if (isClosed) return;
-      for (const { reject } of waiting.values()) reject(new Error(`the lifeline ${how}`));
-      waiting.clear();
-      report(`the lifeline ${how}; starting a new one`);
-      clock.scheduler.schedule(restart, Math.max(0, restartedAtMs + restartMs - machineMs()));
-    };
-    started.once('error', (error) => lose(`could not be started: ${error.message}`));
-    started.once('exit', (code, signal) =>
-      lose(signal === null ? `exited with status ${code ?? '?'}` : `was terminated by ${signal}`),
     );
     send({ kind: 'begin', order: { ...order, consul, agent } });
   };
@@ -161,6 +185,7 @@ export function createLifeline(
       ? { watchdogObstacle: (leaseMs: number) => watchdogObstacle(order.watchdog.device, leaseMs) }
       : {}),
     ...(order.watchdog.mode === 'off' ? {} : { watchdogNeeds: () => watchdogNeeds(order.watchdog) }),
+    problems$: lifelineProblems(obstacle$),
     guard: (guard) => {
       newest = guard;
       return ask(guard);
@@ -180,7 +205,7 @@ export function createLifeline(
       const open = child;
       if (open === null) return;
       const gone = new Promise<void>((resolve) => open.once('exit', () => resolve()));
-      await new Promise<void>((resolve) => (open.stdin === null ? resolve() : open.stdin.end(resolve)));
+      await new Promise<void>((resolve) => (open.stdin == null ? resolve() : open.stdin.end(resolve)));
       if (newest.kind === 'none') await within(endingMs, gone, undefined);
     },
   };

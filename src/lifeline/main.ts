@@ -34,11 +34,13 @@ const finish = (): void => {
 const take = (request: Request): void => {
   if (request.kind === 'begin') {
     kept = keeper(request.order, { reply, finish });
-    kept.catch((error: unknown) => {
-      reply({ kind: 'said', text: `could not start the lifeline: ${describeError(error)}` });
-      process.exitCode = 1;
-      finish();
-    });
+    kept
+      .then(() => reply({ kind: 'ready' }))
+      .catch((error: unknown) => {
+        reply({ kind: 'said', text: `could not start the lifeline: ${describeError(error)}` });
+        process.exitCode = 1;
+        finish();
+      });
     return;
   }
   if (request.kind === 'await_successor') {

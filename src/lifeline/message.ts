@@ -51,6 +51,8 @@ export type Reply =
   | { readonly kind: 'refused'; readonly number: number; readonly why: string }
   /** The wall clock has jumped ahead, and the guard ends soon unless the agent renews its lease. */
   | { readonly kind: 'clock_jumped' }
+  /** The lifeline has started, and can take a guard. */
+  | { readonly kind: 'ready' }
   /** For the log. */
   | ({ readonly kind: 'said'; readonly text: string } & NoticeFacts);
 

@@ -9,6 +9,12 @@ export const clusterProblems = {
     toDo: 'Start the last leader. If it is lost, promote a standby, which loses the commits that it lacks. With `ha: manage`, run `slotkeeper failover --candidate <member>`. With `ha: observe`, run `slotkeeper promote` on the standby that `slotkeeper status` names. Beside Patroni, run `patronictl failover`. If the cluster is paused, run `slotkeeper resume`.',
     over: '`slotkeeper list` shows a leader.',
   },
+  lifeline_unavailable: {
+    means:
+      'The lifeline, which stops a primary after its agent has died, cannot be started. This member cannot become the leader. If it is the leader and its agent dies, two servers can accept writes.',
+    byItself: 'The agent tries again every second. A primary keeps running.',
+    toDo: "Read the agent's standard error. Reinstall missing files, or raise the limit that was reached. If that takes long, run `slotkeeper switchover`.",
+  },
   watchdog_unusable: {
     means:
       '`watchdog.mode` is `required`, but the device is missing, not writable or too slow. This member cannot become the leader.',

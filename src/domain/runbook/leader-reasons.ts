@@ -231,6 +231,10 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
     byItself: 'A leader rewrites the key. The last leader can still be elected.',
     toDo: 'If the last leader is lost, run `slotkeeper failover --candidate` with the most advanced standby.',
   },
+  lifeline_required: {
+    means: 'This member cannot lead, because its lifeline cannot be started.',
+    toDo: 'See `slotkeeper explain lifeline_unavailable`.',
+  },
   watchdog_required: {
     means: 'This member cannot lead, because its required watchdog is not usable.',
     toDo: 'See `slotkeeper explain watchdog_unusable`.',

@@ -33,6 +33,7 @@ export const symptoms: readonly Symptom[] = [
       'led_elsewhere',
       'failsafe_unlisted',
       'watchdog_unusable',
+      'lifeline_unavailable',
       'config_unknown',
     ],
   },

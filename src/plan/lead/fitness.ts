@@ -122,6 +122,7 @@ function unconfigured(view: View): Reason | null {
 }
 
 function unguarded({ reported }: View): Reason | null {
+  if (reported.has('lifeline_unavailable')) return { code: 'lifeline_required' };
   const problem = reported.get('watchdog_unusable');
   return problem === undefined ? null : { code: 'watchdog_required', message: problem.what };
 }

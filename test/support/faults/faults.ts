@@ -183,7 +183,7 @@ async function allProcesses(scene: Scene, victim: string): Promise<readonly numb
   return [...main, ...children.flat()];
 }
 
-async function lifelinesOf(agent: number): Promise<readonly number[]> {
+export async function lifelinesOf(agent: number): Promise<readonly number[]> {
   const children = await childrenOf(agent);
   const lines = await Promise.all(children.map(commandLineOf));
   return children.filter((_, index) => /lifeline\/main\.js/.test(lines[index] ?? ''));

@@ -1,0 +1,59 @@
+import { chmod, cp, mkdtemp, rename, rm, symlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, describe, expect, test } from 'vitest';
+import { type SandboxMember, slotkeeperScript } from '../sandbox/cluster.ts';
+import { timeoutMs, untilLeads, untilNoProblem, untilProblem } from '../support/cluster-state.ts';
+import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
+import { lifelinesOf } from '../support/faults/faults.ts';
+import { completePostgres } from '../support/majors.ts';
+import { untilWhole } from '../support/managed-cluster.ts';
+
+const [postgres] = await completePostgres();
+const folder = await mkdtemp(join(tmpdir(), 'lost-lifeline-'));
+afterAll(() => rm(folder, { recursive: true }));
+
+async function copyProgram(): Promise<string> {
+  const root = dirname(dirname(slotkeeperScript()));
+  await chmod(folder, 0o755);
+  for (const name of ['dist', 'package.json']) await cp(join(root, name), join(folder, name), { recursive: true });
+  await symlink(join(root, 'node_modules'), join(folder, 'node_modules'));
+  return join(folder, 'dist/bin.js');
+}
+
+async function withoutLifeline(member: SandboxMember, check: () => Promise<void>): Promise<void> {
+  const file = join(folder, 'dist/lifeline/main.js');
+  await rename(file, `${file}.away`);
+  for (const pid of await lifelinesOf(member.agent.process().pid)) process.kill(pid, 'SIGKILL');
+  await untilProblem(member, 'lifeline_unavailable', /exited with status 1/);
+  await check();
+  await rename(`${file}.away`, file);
+  await untilNoProblem(member, 'lifeline_unavailable');
+}
+
+describe('a lifeline that cannot be restarted', { timeout: 4 * timeoutMs }, () => {
+  const cluster = useCluster({ members: oneStandby, ha: 'manage', major: postgres!.major });
+
+  test('is reported, bars a standby from leading, and lets a primary run and switch over', async () => {
+    const program = await copyProgram();
+    await Promise.all(['alpha', 'beta'].map((name) => cluster().member(name).agent.start(program)));
+    const old = cluster().member(await untilWhole(cluster()));
+    const next = cluster().member(old.name === 'alpha' ? 'beta' : 'alpha');
+    const health = () => expect.poll(() => slotkeeper(old, 'status', '--check').catch(String), { timeout: timeoutMs });
+    const switchOver = () => slotkeeper(old, 'switchover', '--force', '--candidate', next.name);
+
+    await withoutLifeline(next, async () => {
+      await health().toMatch(/CRITICAL.*lifeline/s);
+      await expect(switchOver()).rejects.toThrow(/its lifeline cannot be started/);
+    });
+    await health().not.toContain('lifeline');
+
+    await withoutLifeline(old, async () => {
+      await health().toMatch(/WARNING.*lifeline/s);
+      await old.server.query('create table still_writable ()');
+      await switchOver();
+      await untilLeads(cluster(), next.name);
+    });
+    await untilWhole(cluster());
+  });
+});

@@ -1,0 +1,35 @@
+import { spawn } from 'node:child_process';
+import { EventEmitter } from 'node:events';
+import { firstValueFrom } from 'rxjs';
+import { expect, test, vi } from 'vitest';
+import { createLifeline, type LifelineSettings } from '../../../src/lifeline/lifeline.ts';
+
+vi.mock('node:child_process');
+
+const failures = {
+  ENOMEM: () => {
+    throw new Error('spawn ENOMEM');
+  },
+  // Node.js returns a child without pipes.
+  EMFILE: () => {
+    const child = new EventEmitter();
+    process.nextTick(() => child.emit('error', new Error('spawn EMFILE')));
+    return child;
+  },
+};
+
+test.each(Object.entries(failures))('a start that fails with %s is reported and retried', async (code, fail) => {
+  vi.mocked(spawn)
+    .mockReset()
+    .mockImplementation(fail as never);
+  const scheduler = { schedule: vi.fn<(retry: () => void) => void>() };
+  const settings = { clock: { scheduler }, report: () => undefined, watchdog: { mode: 'off' } };
+  const lifeline = createLifeline(settings as unknown as LifelineSettings);
+
+  const { problem, present } = await firstValueFrom(lifeline.problems$);
+  expect([problem.code, present]).toEqual(['lifeline_unavailable', true]);
+  expect(problem.what).toContain(code);
+  await expect(lifeline.guard({ kind: 'none' })).rejects.toThrow('the lifeline is not running');
+  scheduler.schedule.mock.lastCall![0]();
+  expect(spawn).toHaveBeenCalledTimes(2);
+});
