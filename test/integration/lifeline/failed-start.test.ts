@@ -26,9 +26,9 @@ test.each(Object.entries(failures))('a start that fails with %s is reported and 
   const settings = { clock: { scheduler }, report: () => undefined, watchdog: { mode: 'off' } };
   const lifeline = createLifeline(settings as unknown as LifelineSettings);
 
-  const { problem, present } = await firstValueFrom(lifeline.problems$);
-  expect([problem.code, present]).toEqual(['lifeline_unavailable', true]);
-  expect(problem.what).toContain(code);
+  const change = await firstValueFrom(lifeline.problems$, { defaultValue: null });
+  expect(change).toMatchObject({ present: true, problem: { code: 'lifeline_unavailable' } });
+  expect(change?.problem.what).toContain(code);
   await expect(lifeline.guard({ kind: 'none' })).rejects.toThrow('the lifeline is not running');
   scheduler.schedule.mock.lastCall![0]();
   expect(spawn).toHaveBeenCalledTimes(2);
