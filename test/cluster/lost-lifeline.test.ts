@@ -1,8 +1,9 @@
-import { chmod, cp, mkdtemp, rename, rm, symlink } from 'node:fs/promises';
+import { chmod, mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { type SandboxMember, slotkeeperScript } from '../sandbox/cluster.ts';
+import { copyBuild } from '../support/build-copy.ts';
 import { timeoutMs, untilLeads, untilNoProblem, untilProblem } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { lifelinesOf } from '../support/faults/faults.ts';
@@ -12,14 +13,6 @@ import { untilWhole } from '../support/managed-cluster.ts';
 const [postgres] = await completePostgres();
 const folder = await mkdtemp(join(tmpdir(), 'lost-lifeline-'));
 afterAll(() => rm(folder, { recursive: true }));
-
-async function copyProgram(): Promise<string> {
-  const root = dirname(dirname(slotkeeperScript()));
-  await chmod(folder, 0o755);
-  for (const name of ['dist', 'package.json']) await cp(join(root, name), join(folder, name), { recursive: true });
-  await symlink(join(root, 'node_modules'), join(folder, 'node_modules'));
-  return join(folder, 'dist/bin.js');
-}
 
 async function withoutLifeline(member: SandboxMember, check: () => Promise<void>): Promise<void> {
   const file = join(folder, 'dist/lifeline/main.js');
@@ -35,7 +28,8 @@ describe('a lifeline that cannot be restarted', { timeout: 4 * timeoutMs }, () =
   const cluster = useCluster({ members: oneStandby, ha: 'manage', major: postgres!.major });
 
   test('is reported, bars a standby from leading, and lets a primary run and switch over', async () => {
-    const program = await copyProgram();
+    await chmod(folder, 0o755);
+    const program = await copyBuild(slotkeeperScript(), folder);
     await Promise.all(['alpha', 'beta'].map((name) => cluster().member(name).agent.start(program)));
     const old = cluster().member(await untilWhole(cluster()));
     const next = cluster().member(old.name === 'alpha' ? 'beta' : 'alpha');

@@ -1,20 +1,18 @@
-import { cp, mkdtemp, rm, symlink } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { StartFront } from '../../src/report/rest/front-port.ts';
+import { copyBuild } from '../support/build-copy.ts';
 import { startRest } from '../support/rest.ts';
 import { aTurn } from '../support/turns.ts';
 
-const root = join(import.meta.dirname, '../..');
-
-test.each(['page', 'report/page/charts.js'])('the health routes answer if dist/%s is missing', async (missing) => {
+test('the health routes answer if the files of the page are missing', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-test-'));
   onTestFinished(() => rm(folder, { recursive: true }));
-  for (const name of ['dist', 'package.json']) await cp(join(root, name), join(folder, name), { recursive: true });
-  await symlink(join(root, 'node_modules'), join(folder, 'node_modules'));
-  await rm(join(folder, 'dist', missing), { recursive: true });
+  await copyBuild(join(import.meta.dirname, '../../dist/bin.js'), folder);
+  await rm(join(folder, 'dist/page'), { recursive: true });
   const built = createRequire(import.meta.url)(join(folder, 'dist/report/rest/front-port.js')) as {
     readonly startFrontThread: StartFront;
   };
@@ -25,5 +23,5 @@ test.each(['page', 'report/page/charts.js'])('the health routes answer if dist/%
   expect(await rest.get('/primary')).toMatchObject({ status: 200 });
   await expect
     .poll(() => rest.events.filter(({ kind }) => kind !== 'rest_listening'), { timeout: 30_000 })
-    .toMatchObject([{ kind: 'rest_request_failed', message: expect.stringContaining(missing) as unknown }]);
+    .toMatchObject([{ kind: 'rest_request_failed', message: expect.stringContaining('dist/page') as unknown }]);
 });

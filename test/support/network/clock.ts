@@ -2,8 +2,9 @@
 // build in which Date.now adds an offset. The file with the offset is in the host's own /dev/shm, because the lifeline inherits
 // neither the environment nor the working directory.
 
-import { cp, readFile, symlink, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { copyBuild } from '../build-copy.ts';
 import type { Machine } from './machine.ts';
 
 const offsetFile = '/dev/shm/clock-offset';
@@ -14,15 +15,13 @@ Date.now = () => now() + (existsSync('${offsetFile}') ? Number(readFileSync('${o
 
 /** Copies the build of `bin` into `folder`, and returns the copy of `bin`. */
 export async function withSteppingClock(bin: string, folder: string): Promise<string> {
-  const root = dirname(dirname(bin));
-  for (const name of ['dist', 'package.json']) await cp(join(root, name), join(folder, name), { recursive: true });
-  await symlink(join(root, 'node_modules'), join(folder, 'node_modules'));
+  const copy = await copyBuild(bin, folder);
   await writeFile(join(folder, 'dist/stepper.js'), stepper);
   for (const [entry, path] of Object.entries({ 'bin.js': './stepper.js', 'lifeline/main.js': '../stepper.js' })) {
     const file = join(folder, 'dist', entry);
     await writeFile(file, `import '${path}';${(await readFile(file, 'utf8')).replace(/^#!.*/, '')}`);
   }
-  return join(folder, 'dist/bin.js');
+  return copy;
 }
 
 /** The offset lasts until the next call or the next boot. */
