@@ -12,7 +12,8 @@ export interface GuardKeeper {
 }
 
 export function guardKeeper(lifeline: Lifeline | null): GuardKeeper {
-  let kept: Guard = { kind: 'none' };
+  /** Null = unknown. A guard that failed may still come into force, for example when the lifeline is restarted. */
+  let kept: Guard | null = { kind: 'none' };
   let inForce: Promise<void> = Promise.resolve();
   return {
     keep: (guard) => {
@@ -21,7 +22,7 @@ export function guardKeeper(lifeline: Lifeline | null): GuardKeeper {
       inForce = lifeline.guard(guard);
       inForce.catch(() => {
         // The next turn tries again. A caller that waits for it gets the error.
-        if (kept === guard) kept = { kind: 'none' };
+        if (kept === guard) kept = null;
       });
     },
     ready: async (action) => {
