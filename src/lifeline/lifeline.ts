@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { BehaviorSubject, type Observable } from 'rxjs';
+import type { Observable } from 'rxjs';
 import type { Clock } from '../base/clock.ts';
 import { equal } from '../base/equal.ts';
 import { describeError } from '../base/errors.ts';
@@ -9,6 +9,7 @@ import type { ProblemChange } from '../credentials/watch.ts';
 import type { Guard } from '../domain/lead.ts';
 import type { Lifeline } from '../postgres/managed-port.ts';
 import { processWith } from '../process/process-table.ts';
+import { lifelineAvailability } from './availability.ts';
 import {
   asLine,
   type ConsulAccess,
@@ -19,7 +20,6 @@ import {
   type Request,
   type NoticeFacts,
 } from './message.ts';
-import { lifelineProblems } from './problem.ts';
 import { within } from './timeout.ts';
 import { watchdogNeeds, watchdogObstacle } from './watchdog.ts';
 
@@ -68,7 +68,7 @@ export function createLifeline(
 ): LifelineProcess {
   const waiting = new Map<number, Waiting>();
   const jumpListeners = new Set<() => void>();
-  const obstacle$ = new BehaviorSubject<string | null>(null);
+  const availability = lifelineAvailability(clock.scheduler);
   const agent = processWith(process.pid);
   let { consul } = order;
   let child: ChildProcess | null = null;
@@ -76,7 +76,6 @@ export function createLifeline(
   let newest: Guard = { kind: 'none' };
   let lastNumber = 0;
   let isClosed = false;
-  let hasAnswered = false;
 
   const send = (request: Request): void => {
     child?.stdin?.write(asLine(request));
@@ -86,8 +85,8 @@ export function createLifeline(
       report(reply.text, { wasDown: reply.wasDown === true, ...(reply.wasDown === false ? { hasFenced: true } : {}) });
       return;
     }
-    if (!hasAnswered) obstacle$.next(null);
-    hasAnswered = true;
+    // The lifeline of an earlier release sends no `ready`.
+    if (!isClosed && (reply.kind === 'ready' || reply.kind === 'in_force')) availability.answered();
     if (reply.kind === 'ready') return;
     if (reply.kind === 'clock_jumped') {
       for (const listener of jumpListeners) listener();
@@ -104,11 +103,11 @@ export function createLifeline(
     for (const { reject } of waiting.values()) reject(new Error(`the lifeline ${how}`));
     waiting.clear();
     report(`the lifeline ${how}; starting a new one`);
-    if (!hasAnswered) obstacle$.next(`the lifeline ${how}`);
+    availability.ended(how);
     clock.scheduler.schedule(restart, Math.max(0, restartedAtMs + restartMs - machineMs()));
   };
   const start = (): void => {
-    hasAnswered = false;
+    availability.started();
     try {
       launch();
     } catch (error) {
@@ -185,7 +184,7 @@ export function createLifeline(
       ? { watchdogObstacle: (leaseMs: number) => watchdogObstacle(order.watchdog.device, leaseMs) }
       : {}),
     ...(order.watchdog.mode === 'off' ? {} : { watchdogNeeds: () => watchdogNeeds(order.watchdog) }),
-    problems$: lifelineProblems(obstacle$),
+    problems$: availability.problems$,
     guard: (guard) => {
       newest = guard;
       return ask(guard);
@@ -202,6 +201,7 @@ export function createLifeline(
     close: async (leaving) => {
       if (leaving === 'for_successor') send({ kind: 'await_successor' });
       isClosed = true;
+      availability.close();
       const open = child;
       if (open === null) return;
       const gone = new Promise<void>((resolve) => open.once('exit', () => resolve()));

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { EventEmitter } from 'node:events';
-import { firstValueFrom } from 'rxjs';
+import { firstValueFrom, Subscription } from 'rxjs';
 import { expect, test, vi } from 'vitest';
 import { createLifeline, type LifelineSettings } from '../../../src/lifeline/lifeline.ts';
 
@@ -22,7 +22,7 @@ test.each(Object.entries(failures))('a start that fails with %s is reported and 
   vi.mocked(spawn)
     .mockReset()
     .mockImplementation(fail as never);
-  const scheduler = { schedule: vi.fn<(retry: () => void) => void>() };
+  const scheduler = { schedule: vi.fn<(retry: () => void) => Subscription>(() => new Subscription()) };
   const settings = { clock: { scheduler }, report: () => undefined, watchdog: { mode: 'off' } };
   const lifeline = createLifeline(settings as unknown as LifelineSettings);
 
