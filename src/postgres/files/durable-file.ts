@@ -15,17 +15,24 @@ export interface Ownership {
 
 const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_RDONLY, O_WRONLY } = constants;
 
-/** Writes a new file; its contents are synced when this resolves. Its directory entry is not: see `syncDirectory`. */
+/**
+ * Writes a new file; its contents are synced when this resolves. Its directory entry is not: see `syncDirectory`. A failure, such as
+ * a full disk, leaves no file.
+ */
 export async function writeSynced(path: string, contents: Uint8Array | string, owner: Ownership): Promise<void> {
   await inFolderOf(path, owner.uid, async (entry) => {
     // An existing entry may be a link to another file.
     await rm(entry, { force: true });
     await withFile(entry, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, owner.fileMode, async (file) => {
-      await file.writeFile(contents);
       // The umask may have removed permissions that the data directory's group needs.
       await file.chmod(owner.fileMode);
+      // Before the write, which can hang or be killed. A file of root's would fail every base backup and rewind.
       await own(file, owner);
+      await file.writeFile(contents);
       await file.sync();
+    }).catch(async (error: unknown) => {
+      if (!hasCode(error, 'EEXIST')) await rm(entry, { force: true }).catch(() => undefined);
+      throw error;
     });
   });
 }

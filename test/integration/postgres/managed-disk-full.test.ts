@@ -1,9 +1,11 @@
 import { execFile } from 'node:child_process';
-import { mkdir, readdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { dataDirectory, runningPostmaster } from '../../../src/postgres/files/data-directory.ts';
 import { createManagedServer } from '../../../src/postgres/managed-server.ts';
+import { startGuard } from '../../../src/postgres/promotion/suspension.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { makeOwned } from '../../sandbox/base-backup.ts';
@@ -60,6 +62,31 @@ describe.runIf(mountIsAllowed).each(await completePostgres())('a full disk, Post
     await member.server.clone(upstreamOf(primary), primary.url, never);
     expect((await member.server.inspect(never)).kind).toBe('cluster');
     expect(await readdir(disk)).not.toContain('data.failed-1');
+  });
+
+  test('a write barrier that finds no space leaves no file that would fail base backups', async () => {
+    const own = join(primary.home, 'filled');
+    await mkdir(own);
+    await run('mount', ['-t', 'tmpfs', '-o', 'size=150m', 'slotkeeper-test', own]);
+    await makeOwned(own);
+    const member = await managedMember(sandbox, postgres, 'filled', { dataDir: join(own, 'data') });
+    try {
+      await member.server.clone(upstreamOf(primary), primary.url, never);
+      await member.server.start(member.plan(primary), null, never);
+      const filler = join(own, 'filler');
+      await expect(writeFile(filler, Buffer.alloc(150 * 1024 * 1024))).rejects.toThrow('ENOSPC');
+      const directory = dataDirectory(member.dataDir);
+      await expect(startGuard(directory, (await runningPostmaster(directory))!)).rejects.toThrow('ENOSPC');
+      await rm(filler);
+
+      expect(await readdir(member.dataDir)).not.toContain('slotkeeper.barrier');
+      const copy = await managedMember(sandbox, postgres, 'copy');
+      await copy.server.clone(upstreamOf(member), member.url, never);
+      expect((await copy.server.inspect(never)).kind).toBe('cluster');
+    } finally {
+      await member.server.stop('immediate', never);
+      await run('umount', ['-l', own]);
+    }
   });
 
   test('mount points for WAL and logs inside the data directory survive a bootstrap, a reinit and a rewind', async () => {
