@@ -63,11 +63,11 @@ describe.runIf(mountIsAllowed)('full disks', () => {
   );
 });
 
-/** A small disk in the place of the folder, with what is in it. */
+/** A small disk in the place of the folder, with what is in it. It must hold the WAL of all rounds, including each promotion's skip. */
 async function mountOver(folder: string): Promise<void> {
   const aside = `${folder}-aside`;
   await run('cp', ['-a', folder, aside]);
-  await run('mount', ['-t', 'tmpfs', '-o', 'size=300m', 'slotkeeper-test', folder]);
+  await run('mount', ['-t', 'tmpfs', '-o', 'size=800m', 'slotkeeper-test', folder]);
   await run('cp', ['-a', `${aside}/.`, folder]);
   await rm(aside, { recursive: true });
 }
