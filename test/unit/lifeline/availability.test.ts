@@ -6,9 +6,10 @@ function watched() {
   const scheduler = new VirtualTimeScheduler();
   const availability = lifelineAvailability(scheduler);
   const reports: (string | null)[] = [];
-  availability.problems$.subscribe(({ present, problem }) =>
-    reports.push(present ? problem.what.split(',')[0]! : null),
-  );
+  availability.problems$.subscribe({
+    next: ({ present, problem }) => reports.push(present ? problem.what.split(',')[0]! : null),
+    error: (error: unknown) => reports.push(String(error)),
+  });
   const wait = (ms: number) => {
     scheduler.maxFrames = scheduler.frame + ms;
     scheduler.schedule(() => undefined, ms);
