@@ -180,13 +180,20 @@ export const scenarios = {
       await nextWrite(trial);
     },
   }),
-  'cut-standbys-then-off': (seconds = 30): Scenario => ({
-    ...failover(async (trial) => {
-      await cutReplication(trial, seconds);
-      await loseLeader(trial);
-    }),
-    synchronousBudgetSeconds: seconds + failoverSeconds,
-  }),
+  'cut-standbys-then-off': (seconds = 30): Scenario => {
+    const replaced = failover(loseLeader);
+    return {
+      ...replaced,
+      synchronousBudgetSeconds: seconds + failoverSeconds,
+      play: async (trial) => {
+        await cutReplication(trial, seconds);
+        if (!trial.isSynchronous) return replaced.play(trial);
+        // The leader has acknowledged commits alone. A standby that took over in this time would lose them.
+        await trial.lab.powerOff(trial.leader);
+        await delay(seconds * 1_000);
+      },
+    };
+  },
   blip: (seconds = 3): Scenario => ({
     leaders: 'separate',
     // TCP's retransmission back-off can double the outage for a synchronous commit.
