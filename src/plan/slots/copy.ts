@@ -104,7 +104,8 @@ function notYet(view: View, look: ServerLook, slot: FollowedSlot): Reason | null
   if (copies !== undefined) {
     const hasMoved = copies.triedFrom !== null && copies.triedFrom !== slot.report.restartLsn;
     const count = hasMoved ? 1 : copies.count;
-    const waitMs = backoffMs(recopyBackoff, count, fractionOf(view.self.name + slot.name));
+    // Slots that were copied together become due together, so that they share the next restart too.
+    const waitMs = backoffMs(recopyBackoff, count, fractionOf(view.self.name));
     if (view.nowMs - copies.lastAtMs < waitMs)
       return copies.skipped === null
         ? { code: 'copied_lately' }

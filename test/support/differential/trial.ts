@@ -58,7 +58,10 @@ export class Trial {
     }
   }
 
-  /** For copies that become ready only when their consumers move. */
+  /**
+   * For copies that become ready only when their consumers move. The work rests while an invalidated copy is replaced: it removes
+   * catalog rows so often that it would invalidate each new file copy during the restart.
+   */
   async workUntilReady(
     cluster: SandboxCluster,
     member: string,
@@ -66,10 +69,19 @@ export class Trial {
     slots: readonly TestSlot[],
   ): Promise<void> {
     const deadline = performance.now() + 2 * timeoutMs;
+    let hasLost = false;
     while (performance.now() < deadline) {
       await this.work(primary, slots, 1);
-      const keys = await cluster.read();
-      if (slots.every(({ name }) => verdictIn(keys, member, name)?.kind === 'ready')) return;
+      const kinds = await eventually(
+        async () => {
+          const keys = await cluster.read();
+          const found = slots.map(({ name }) => verdictIn(keys, member, name)?.kind);
+          hasLost = found.includes('lost') || (hasLost && found.includes(undefined));
+          return !hasLost && found;
+        },
+        { what: `the replacement of the invalidated copies on ${member}`, timeoutMs },
+      );
+      if (kinds.every((kind) => kind === 'ready')) return;
     }
     throw new Error(`the slots did not become ready on ${member}`);
   }

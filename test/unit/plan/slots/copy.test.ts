@@ -320,6 +320,18 @@ describe('a slot that was copied', () => {
     expect(kindsOf(later(times(copied, 9), 3_600_000))).toContain('copy_slots');
   });
 
+  test('shares the next restart with the slots that were copied with it', () => {
+    const names = ['orders', 'everything', 'lagging', 'audit'];
+    const logical = reports(...names.map((name) => [name, aLogicalReport()] as const));
+    const slots = new Map(names.map((name) => [name, 0x3000n]));
+    const keys = someKeys({ ...turn(sessionOf('beta')), status: statusKey({ logical }, { slots }) });
+    const all = { ...copy, request: { ...request, slots: names.map((name) => ({ ...request.slots[0]!, name })) } };
+    const result = { ...copied, copied: names.map((name) => ({ ...copied.copied[0]!, name })) };
+    let view = missingAgain(after(ready(none, { consul: { ...oursTurn.consul, keys } }), [done(all, result)]));
+    for (let step = 0; step < 100 && !kindsOf(view).includes('copy_slots'); step += 1) view = later(view, 100);
+    expect(actionsOf(view, 'copy_slots')[0]?.request.slots).toHaveLength(names.length);
+  });
+
   test('a reload ends the wait after attempts that restarted nothing, and only that', () => {
     const reloaded = (view: View): View => after(view, [{ kind: 'reloaded', self: view.self, problems: [] }]);
     const failing = (failure: Parameters<typeof failed>[1]): View =>
