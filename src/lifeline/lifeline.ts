@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import type { Observable } from 'rxjs';
+import type { Observable, Subscription } from 'rxjs';
 import type { Clock } from '../base/clock.ts';
 import { equal } from '../base/equal.ts';
 import { describeError } from '../base/errors.ts';
@@ -46,6 +46,8 @@ const nodeOptions = [
 ];
 /** A lifeline that does not answer within this time is replaced. */
 const answerMs = 2_000;
+/** A new lifeline that has said nothing for this long gets a request, so that it answers or is replaced. */
+const silentMs = 7_000;
 /** How long `close` waits for the end of a lifeline that guards nothing. */
 const endingMs = 1_000;
 /** A lifeline that dies is replaced at once, but not more often than this. */
@@ -76,6 +78,7 @@ export function createLifeline(
   let newest: Guard = { kind: 'none' };
   let lastNumber = 0;
   let isClosed = false;
+  let probe: Subscription | undefined;
 
   const send = (request: Request): void => {
     child?.stdin?.write(asLine(request));
@@ -85,6 +88,7 @@ export function createLifeline(
       report(reply.text, { wasDown: reply.wasDown === true, ...(reply.wasDown === false ? { hasFenced: true } : {}) });
       return;
     }
+    probe?.unsubscribe();
     // The lifeline of an earlier release sends no `ready`.
     if (!isClosed && (reply.kind === 'ready' || reply.kind === 'in_force')) availability.answered();
     if (reply.kind === 'ready') return;
@@ -99,6 +103,7 @@ export function createLifeline(
   };
   const replace = (how: string): void => {
     child = null;
+    probe?.unsubscribe();
     if (isClosed) return;
     for (const { reject } of waiting.values()) reject(new Error(`the lifeline ${how}`));
     waiting.clear();
@@ -143,14 +148,17 @@ export function createLifeline(
       eachMessage((message) => take(message as Reply)),
     );
     send({ kind: 'begin', order: { ...order, consul, agent } });
+    probe = clock.scheduler.schedule(askAgain, silentMs);
   };
   const restart = (): void => {
     if (isClosed) return;
     restartedAtMs = machineMs();
     start();
     // The agent was told that the guard is not in force, and will ask again. Until then it is safer to have it in force.
-    if (newest.kind === 'leader')
-      ask(newest).catch((error: unknown) => report(`the lifeline refused the request: ${String(error)}`));
+    if (newest.kind === 'leader') askAgain();
+  };
+  const askAgain = (): void => {
+    ask(newest).catch((error: unknown) => report(`the lifeline did not confirm its guard: ${describeError(error)}`));
   };
   const ask = (guard: Guard): Promise<void> => {
     const number = (lastNumber += 1);
@@ -201,6 +209,7 @@ export function createLifeline(
     close: async (leaving) => {
       if (leaving === 'for_successor') send({ kind: 'await_successor' });
       isClosed = true;
+      probe?.unsubscribe();
       availability.close();
       const open = child;
       if (open === null) return;

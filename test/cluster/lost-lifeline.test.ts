@@ -38,7 +38,7 @@ describe('a lifeline that cannot be restarted', { timeout: 4 * timeoutMs }, () =
 
     await withoutLifeline(next, async () => {
       await health().toMatch(/CRITICAL.*lifeline/s);
-      await expect(switchOver()).rejects.toThrow(/its lifeline cannot be started/);
+      await expect(switchOver()).rejects.toThrow(/it has no working lifeline/);
     });
     await health().not.toContain('lifeline');
 

@@ -107,7 +107,7 @@ export const leaderReasons = {
     `too few votes after quorum commit: ${[...missing, leader].join(' or ')} may have acknowledged commits that it lacks`,
   not_synchronous: () => 'it is not synchronous',
   sync_unreadable: () => 'the key sync is missing or invalid, so it may lack acknowledged commits',
-  lifeline_required: () => 'its lifeline cannot be started',
+  lifeline_required: () => 'it has no working lifeline',
   watchdog_required: ({ message }: Message) => message,
   shutdown_missed: ({ leader }: Leader) => `it lacks the last WAL of ${leader}, which can be elected again`,
   own_timeline_unknown: () => 'its timeline is unknown, because its agent cannot open a replication connection to it',

@@ -12,7 +12,7 @@ export const clusterProblems = {
   lifeline_unavailable: {
     means:
       'The lifeline, which stops a primary after its agent has died, cannot be started, does not answer or keeps exiting. This member cannot become the leader. If it is the leader and its agent dies, two servers can accept writes.',
-    byItself: 'The agent tries again every second. A primary keeps running.',
+    byItself: 'The agent keeps starting new lifelines. A primary keeps running.',
     toDo: "Read the agent's standard error. Reinstall missing files, or raise the limit that was reached. If that takes long, run `slotkeeper switchover`.",
   },
   watchdog_unusable: {

@@ -232,7 +232,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
     toDo: 'If the last leader is lost, run `slotkeeper failover --candidate` with the most advanced standby.',
   },
   lifeline_required: {
-    means: 'This member cannot lead, because its lifeline cannot be started.',
+    means: 'This member cannot lead, because it has no working lifeline.',
     toDo: 'See `slotkeeper explain lifeline_unavailable`.',
   },
   watchdog_required: {

@@ -1,8 +1,10 @@
 import { spawn } from 'node:child_process';
 import { EventEmitter } from 'node:events';
-import { firstValueFrom, Subscription } from 'rxjs';
+import { PassThrough } from 'node:stream';
+import { firstValueFrom, Subscription, VirtualTimeScheduler } from 'rxjs';
 import { expect, test, vi } from 'vitest';
 import { createLifeline, type LifelineSettings } from '../../../src/lifeline/lifeline.ts';
+import { asLine } from '../../../src/lifeline/message.ts';
 
 vi.mock('node:child_process');
 
@@ -32,4 +34,48 @@ test.each(Object.entries(failures))('a start that fails with %s is reported and 
   await expect(lifeline.guard({ kind: 'none' })).rejects.toThrow('the lifeline is not running');
   scheduler.schedule.mock.lastCall![0]();
   expect(spawn).toHaveBeenCalledTimes(2);
+});
+
+function silentLifeline() {
+  const [stdin, stdout] = [new PassThrough(), new PassThrough()].map((pipe) => Object.assign(pipe, { unref: vi.fn() }));
+  const child = Object.assign(new EventEmitter(), { stdin, stdout, unref: vi.fn(), kill: vi.fn() });
+  vi.mocked(spawn)
+    .mockReset()
+    .mockReturnValue(child as never);
+  const scheduler = new VirtualTimeScheduler();
+  const settings = { clock: { scheduler }, report: () => undefined, watchdog: { mode: 'off' } };
+  const changes: unknown[] = [];
+  const keep = (change: unknown) => changes.push(change);
+  createLifeline(settings as unknown as LifelineSettings).problems$.subscribe({ next: keep, error: keep });
+  const runUntil = (ms: number) => {
+    scheduler.maxFrames = ms;
+    scheduler.flush();
+  };
+  return { child, changes, runUntil };
+}
+
+test('a lifeline that hangs at its start is killed, although it has nothing to guard', () => {
+  const { child, runUntil } = silentLifeline();
+  runUntil(8_000);
+  expect(child.kill).not.toHaveBeenCalled();
+  runUntil(9_000);
+  expect(child.kill).toHaveBeenCalledWith('SIGKILL');
+});
+
+test('a lifeline of an earlier release, which only answers requests, is neither killed nor reported', () => {
+  const { child, changes, runUntil } = silentLifeline();
+  runUntil(8_000);
+  expect(String(child.stdin!.read())).toContain('"kind":"guard","number":1');
+  child.stdout!.emit('data', asLine({ kind: 'in_force', number: 1 }));
+  runUntil(60_000);
+  expect(child.kill).not.toHaveBeenCalled();
+  expect(changes).toEqual([]);
+});
+
+test('a refusal does not count as an answer', () => {
+  const { child, changes, runUntil } = silentLifeline();
+  runUntil(8_000);
+  child.stdout!.emit('data', asLine({ kind: 'refused', number: 1, why: 'it could not be started' }));
+  runUntil(10_000);
+  expect(changes).toMatchObject([{ present: true }]);
 });
