@@ -23,17 +23,23 @@ export async function writeSynced(path: string, contents: Uint8Array | string, o
   await inFolderOf(path, owner.uid, async (entry) => {
     // An existing entry may be a link to another file.
     await rm(entry, { force: true });
-    await withFile(entry, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, owner.fileMode, async (file) => {
-      // The umask may have removed permissions that the data directory's group needs.
-      await file.chmod(owner.fileMode);
-      // Before the write, which can hang or be killed. A file of root's would fail every base backup and rewind.
-      await own(file, owner);
+    await withNewFile(entry, owner, async (file) => {
       await file.writeFile(contents);
       await file.sync();
     }).catch(async (error: unknown) => {
       if (!hasCode(error, 'EEXIST')) await rm(entry, { force: true }).catch(() => undefined);
       throw error;
     });
+  });
+}
+
+/** The owner is set before `work`, which can hang or be killed. A file of root's would fail every base backup and rewind. */
+function withNewFile(path: string, owner: Ownership, work?: (file: FileHandle) => Promise<void>): Promise<void> {
+  return withFile(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, owner.fileMode, async (file) => {
+    // The umask may have removed permissions that the data directory's group needs.
+    await file.chmod(owner.fileMode);
+    await own(file, owner);
+    await work?.(file);
   });
 }
 
@@ -164,17 +170,12 @@ export async function patchFile(path: string, offset: number, contents: Buffer, 
 
 /** Creates an empty file unless one exists. A running server must never find it with another owner. */
 async function createOwned(entry: string, owner: Ownership): Promise<void> {
-  const create = (path: string): Promise<void> =>
-    withFile(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, owner.fileMode, async (file) => {
-      await file.chmod(owner.fileMode);
-      await own(file, owner);
-    });
   const user = process.geteuid?.() ?? owner.uid;
   if (user !== 0 && user !== owner.uid) throw new Error(`only root or the server's user can create ${entry}`);
   const draft = join(dirname(entry), `${draftPrefix}${basename(entry)}`);
   await rm(draft, { force: true });
   try {
-    await (user === 0 ? create(draft).then(() => link(draft, entry)) : create(entry));
+    await (user === 0 ? withNewFile(draft, owner).then(() => link(draft, entry)) : withNewFile(entry, owner));
   } catch (error) {
     if (!hasCode(error, 'EEXIST')) throw error;
   } finally {
