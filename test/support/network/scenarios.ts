@@ -191,6 +191,10 @@ export const scenarios = {
         // The leader has acknowledged commits alone. A standby that took over in this time would lose them.
         await trial.lab.powerOff(trial.leader);
         await delay(seconds * 1_000);
+        for (const standby of [trial.first, trial.second]) {
+          const [row] = await trial.lab.sql<{ is: boolean }>(standby, 'select pg_is_in_recovery() as is');
+          if (row?.is !== true) trial.lab.fail(`${standby} took over from a synchronous leader that wrote alone`);
+        }
       },
     };
   },
