@@ -215,7 +215,7 @@ function isSettled({ consul, session, local, running, unconfirmed, failures, mem
   const { scheduled, restart, reload, reinitialize } = requests;
   if ((scheduled ?? restart ?? reload ?? reinitialize ?? restored ?? promotion) !== null) return false;
   const { agreement, acceptance } = lead.failsafe;
-  if ((agreement ?? acceptance ?? lead.streamless ?? lead.ballot) !== null) return false;
+  if ((agreement ?? acceptance ?? lead.starving ?? lead.ballot) !== null) return false;
   // A failed action may no longer be wanted when its next attempt is due.
   const begunAtMs = [...copies.values(), ...failures.values()].map(({ lastAtMs }) => lastAtMs);
   if (missing.names !== '') begunAtMs.push(missing.sinceMs);

@@ -16,7 +16,7 @@ const changeOverMs = 15_000;
 
 /** A running standby looks healthy from outside. Only PostgreSQL's log says why it can't stream. */
 export function streamProblems(view: View): readonly Problem[] {
-  const { vacant, streamless, followed } = view.memory.lead;
+  const { vacant, starving, followed } = view.memory.lead;
   const look = freshLook(view.local);
   if (look === null) return [];
   const { keys } = view.consul;
@@ -24,8 +24,8 @@ export function streamProblems(view: View): readonly Problem[] {
   // In these two cases the time without a stream is not counted.
   const isUntimed = (keys !== null && leaderName(keys) === null) || look.settings.restoresFromArchive;
   if (diverged.length > 0 && isUntimed) return diverged;
-  if (vacant !== null || streamless === null) return [];
-  const sinceMs = Math.max(streamless.sinceMs, followed?.atMs ?? -Infinity);
+  if (vacant !== null || starving === null) return [];
+  const sinceMs = Math.max(starving.sinceMs, followed?.atMs ?? -Infinity);
   // Another manager needs one round of its loop to change the upstream.
   const graceMs = changeOverMs + (view.self.ha === 'manage' ? 0 : timesOf(view).loopWait * 1_000);
   if (view.nowMs - sinceMs < graceMs) return [];

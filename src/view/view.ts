@@ -318,8 +318,13 @@ export interface LeadMemory {
   readonly interruption?: Interruption | null;
   /** When this standby was last told to reconnect to its upstream. */
   readonly reconnectedAtMs?: number;
-  /** Since when this standby receives no stream. `from`: the WAL position that the leader had published by then. */
-  readonly streamless: { readonly sinceMs: number; readonly from: Lsn | null } | null;
+  /** Since when this standby has no stream. */
+  readonly streamless: { readonly sinceMs: number } | null;
+  /**
+   * The same, except that a new stream ends it only by delivering WAL. `at`: how far this standby had got. `from`: the position
+   * that the leader had published by then.
+   */
+  readonly starving: { readonly sinceMs: number; readonly at: Lsn | null; readonly from: Lsn | null } | null;
   /**
    * The start time of the server when it was last seen streaming. A server that was restarted since may have come up after the
    * leader was gone.

@@ -129,7 +129,8 @@ function leadMemories(over: Partial<typeof leadChoices> = {}): fc.Arbitrary<Lead
     mayWriteSinceMs: pick.mayWriteAgoMs === null ? null : nowMs - pick.mayWriteAgoMs,
     handover: pick.handover === null ? null : { term: pick.handover },
     guard: pick.guardMs === null ? null : { term: 30, deadlineMs: nowMs + pick.guardMs, session: 'x' },
-    streamless: pick.streamlessAgoMs === null ? null : { sinceMs: nowMs - pick.streamlessAgoMs, from: null },
+    streamless: pick.streamlessAgoMs === null ? null : { sinceMs: nowMs - pick.streamlessAgoMs },
+    starving: pick.streamlessAgoMs === null ? null : { sinceMs: nowMs - pick.streamlessAgoMs, at: null, from: null },
     downSinceMs: nowMs - pick.downAgoMs,
     data: {
       remoteLine:

@@ -145,7 +145,8 @@ export function managed(name: string, pieces: Pieces = {}): View {
     guard: isPrimary ? { term, deadlineMs: nowMs + 8_000, session: sessionOf(name) } : null,
     data: { recordedTerm: isPrimary ? term : null, compared: { found: 'held', term, startedAtWallMs } },
     streamedRun: startedAtWallMs,
-    streamless: pieces.look?.receiver === null ? { sinceMs: nowMs - 100, from: null } : null,
+    streamless: pieces.look?.receiver === null ? { sinceMs: nowMs - 100 } : null,
+    starving: pieces.look?.receiver === null ? { sinceMs: nowMs - 100, at: null, from: null } : null,
   };
   const view: View = {
     ...usual,

@@ -31,6 +31,7 @@ import { memberStreamsAfter } from './member-streams.ts';
 import { quorumAfter } from './quorum-proof.ts';
 import { interruptionAfter } from './interruption.ts';
 import { ownAfterPublish } from './own-lease.ts';
+import { starvingAfter, streamlessAfter } from './receives-no-wal.ts';
 import { remoteAfter } from './remote-slots.ts';
 import { backlogAfter } from './replay.ts';
 import { repliesAfter } from './replies.ts';
@@ -57,6 +58,7 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     gaveUp: null,
     downSinceMs: null,
     streamless: null,
+    starving: null,
     streamedRun: null,
     followed: null,
     request: null,
@@ -305,6 +307,7 @@ export function rememberLead(before: View, view: View): View {
     downSinceMs: downSinceAfter(before, view),
     interruption: interruptionAfter(before, view),
     streamless: streamlessAfter(view),
+    starving: starvingAfter(view),
     request: requestAfter(view),
     unfinishedHandover: unfinishedHandoverAfter(view),
     syncAttempted: syncAttemptedAfter(view),
@@ -414,8 +417,11 @@ function rememberStream(before: View, view: View): View {
   const { lead } = view.memory;
   const term = currentStatus(view.consul.keys)?.extras?.term;
   const isSameTerm = term !== undefined && term === currentStatus(before.consul.keys)?.extras?.term;
-  const streamless = isSameTerm && isStreamDue(view) ? streamlessAfter(view) : null;
-  return streamless === lead.streamless ? view : { ...view, memory: { ...view.memory, lead: { ...lead, streamless } } };
+  const isCounted = isSameTerm && isStreamDue(view);
+  const streamless = isCounted ? streamlessAfter(view) : null;
+  const starving = isCounted ? starvingAfter(view) : null;
+  if (streamless === lead.streamless && starving === lead.starving) return view;
+  return { ...view, memory: { ...view.memory, lead: { ...lead, streamless, starving } } };
 }
 
 function isStreamDue({ self, local }: View): boolean {
@@ -424,14 +430,6 @@ function isStreamDue({ self, local }: View): boolean {
   if (look === null || majorOf(look.versionNum) < 12) return false;
   const isVisible = look.privileges.monitor;
   return isVisible && !self.tags.nostream && !look.settings.restoresFromArchive && look.replaysOwnWal !== true;
-}
-
-function streamlessAfter(view: View): LeadMemory['streamless'] {
-  const look = freshLook(view.local);
-  // A standby whose upstream refuses it again and again reports `streaming` for a moment each time.
-  const isStreaming = look?.receiver?.status === 'streaming' && look.receiver.sinceWallMs !== 0;
-  if (look?.role !== 'standby' || isStreaming) return null;
-  return view.memory.lead.streamless ?? { sinceMs: view.nowMs, from: view.memory.lastStatus?.optime ?? null };
 }
 
 /** From now on Consul may contain this value, even if the answer is lost: an abandoned write can still arrive. */

@@ -1,10 +1,32 @@
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { freshLook } from '../select.ts';
-import type { View } from '../view.ts';
+import type { LeadMemory, View } from '../view.ts';
 
 /** A standby that switches to another leader has no stream for a moment. */
 const starvedAfterMs = 5_000;
+
+export function streamlessAfter(view: View): LeadMemory['streamless'] {
+  const look = freshLook(view.local);
+  // A standby whose upstream refuses it again and again reports `streaming` for a moment each time.
+  const isStreaming = look?.receiver?.status === 'streaming' && look.receiver.sinceWallMs !== 0;
+  if (look?.role !== 'standby' || isStreaming) return null;
+  return view.memory.lead.streamless ?? { sinceMs: view.nowMs };
+}
+
+/** A standby that cannot store WAL, as with a full disk, gets a new stream every five seconds, and loses it again. */
+export function starvingAfter(view: View): LeadMemory['starving'] {
+  const look = freshLook(view.local);
+  if (look?.role !== 'standby') return null;
+  const { starving } = view.memory.lead;
+  const at = furthestOf(look);
+  const from = view.memory.lastStatus?.optime ?? null;
+  if (streamlessAfter(view) !== null) {
+    if (starving === null) return { sinceMs: view.nowMs, at, from };
+    return starving.at === at ? starving : { ...starving, at };
+  }
+  return at !== null && at === starving?.at && at < (from ?? at) ? starving : null;
+}
 
 /**
  * Why a running standby can't be relied on: it received nothing while the leader went on writing; null = it is fine. Without a
@@ -12,11 +34,11 @@ const starvedAfterMs = 5_000;
  */
 export function receivesNoWalBecause(view: View): Reason | null {
   const look = freshLook(view.local);
-  const { streamless } = view.memory.lead;
+  const { starving } = view.memory.lead;
   const optime = view.memory.lastStatus?.optime ?? 0n;
   // A standby that restores from an archive gets its WAL file by file.
-  if (look?.role !== 'standby' || look.settings.restoresFromArchive || streamless === null) return null;
-  if (view.nowMs - streamless.sinceMs < starvedAfterMs || optime <= (streamless.from ?? optime)) return null;
+  if (look?.role !== 'standby' || look.settings.restoresFromArchive || starving === null) return null;
+  if (view.nowMs - starving.sinceMs < starvedAfterMs || optime <= (starving.from ?? optime)) return null;
   const hasAll = (hasProvenWal(view) || isOwnStatus(view)) && (furthestOf(look) ?? 0n) >= optime;
   return hasAll ? null : { code: 'starved' };
 }

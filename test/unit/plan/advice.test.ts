@@ -186,7 +186,7 @@ test.each<[ServerTrouble, boolean]>([
 
 test('a standby without a stream is advised a reinit, unless it is delayed on purpose', () => {
   const hint = (settings: ServerSettings): string | null | undefined => {
-    const lead = { streamless: { sinceMs: nowMs - 60_000, from: 0x1000n } };
+    const lead = { starving: { sinceMs: nowMs - 60_000, at: 0x1000n, from: 0x1000n } };
     const view = managed('beta', {
       look: { receiver: null, receivedLsn: 0x1000n, replayedLsn: 0x900n, settings },
       lead,

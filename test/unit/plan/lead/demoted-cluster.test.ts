@@ -156,7 +156,7 @@ describe('a member of such a cluster that runs and gets no stream', () => {
     const { lead, ...pieces } = over;
     const leader = aKey('alpha', { createIndex: 20, modifyIndex: term, session: sessionOf('alpha') });
     const keys = managedKeys({ leader, members: membersKey('alpha', 'beta') });
-    const since = { streamless: { sinceMs: nowMs - agoMs, from: null }, mayWriteSinceMs: null, ...lead };
+    const since = { streamless: { sinceMs: nowMs - agoMs }, mayWriteSinceMs: null, ...lead };
     const look = { receiver: null, role: 'standby' as const, replayedLsn: 0x5000n };
     return managed(name, { config: demoted, keys, look, lead: since, ...pieces });
   };

@@ -365,7 +365,7 @@ describe('a standby that runs', () => {
       terms: aKey([aTerm(), aTerm({ term: 40, leader: 'gamma', timeline: 2, from: 0x4000n })]),
     });
     const stuck = (agoMs: number): View =>
-      managed('beta', { keys, look: { receiver: null }, lead: { streamless: { sinceMs: nowMs - agoMs, from: null } } });
+      managed('beta', { keys, look: { receiver: null }, lead: { streamless: { sinceMs: nowMs - agoMs } } });
     expect(serverOf(stuck(4_000))).toEqual([]);
     expect(serverOf(stuck(5_000))).toEqual(['stop_server']);
     const { local, ...rest } = stuck(5_000);

@@ -128,7 +128,8 @@ describe('a standby that runs', () => {
         look: { receiver: null },
         lead: {
           vacant: { sinceMs: nowMs, after: term },
-          streamless: { sinceMs: nowMs - agoMs, from: 0x4f00n },
+          streamless: { sinceMs: nowMs - agoMs },
+          starving: { sinceMs: nowMs - agoMs, at: 0x5000n, from: 0x4f00n },
           data: { compared: compared === null ? null : { found: compared, term, startedAtWallMs } },
         },
       });
