@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import type { Observable, Subscription } from 'rxjs';
+import { firstValueFrom, type Observable, Subject, type Subscription } from 'rxjs';
 import type { Clock } from '../base/clock.ts';
 import { equal } from '../base/equal.ts';
 import { describeError } from '../base/errors.ts';
@@ -70,10 +70,12 @@ export function createLifeline(
 ): LifelineProcess {
   const waiting = new Map<number, Waiting>();
   const jumpListeners = new Set<() => void>();
+  const restarted$ = new Subject<void>();
   const availability = lifelineAvailability(clock.scheduler);
   const agent = processWith(process.pid);
   let { consul } = order;
   let child: ChildProcess | null = null;
+  let killed: ChildProcess | null = null;
   let restartedAtMs = -Infinity;
   let newest: Guard = { kind: 'none' };
   let lastNumber = 0;
@@ -129,7 +131,7 @@ export function createLifeline(
     });
     child = started;
     const lose = (how: string): void => {
-      if (child === started) replace(how);
+      if (child === started) replace(killed === started ? 'did not answer and was killed' : how);
     };
     started.once('error', (error) => lose(`could not be started: ${error.message}`));
     started.once('exit', (code, signal) =>
@@ -156,6 +158,7 @@ export function createLifeline(
     start();
     // The agent was told that the guard is not in force, and will ask again. Until then it is safer to have it in force.
     if (newest.kind === 'leader') askAgain();
+    restarted$.next();
   };
   const askAgain = (): void => {
     ask(newest).catch((error: unknown) => report(`the lifeline did not confirm its guard: ${describeError(error)}`));
@@ -170,7 +173,9 @@ export function createLifeline(
       const asked = child;
       const timer = clock.scheduler.schedule(() => {
         // Its exit rejects all waiting requests.
-        if (waiting.has(number)) asked.kill('SIGKILL');
+        if (!waiting.has(number)) return;
+        killed = asked;
+        asked.kill('SIGKILL');
       }, answerMs);
       waiting.set(number, {
         resolve: () => {
@@ -185,6 +190,17 @@ export function createLifeline(
       send({ kind: 'guard', number, guard: onMachineClock(guard, clock) });
     });
   };
+  /** A standby's lifeline is idle, so a hang shows only at the promotion. That must not fail if the next lifeline works. */
+  const askAcrossRestart = async (guard: Guard): Promise<void> => {
+    try {
+      await ask(guard);
+    } catch (error) {
+      if (guard.kind === 'none' || child !== null) throw error;
+      await firstValueFrom(restarted$, { defaultValue: undefined });
+      if (newest.kind === 'none' || newest.term !== guard.term) throw error;
+      await ask(newest);
+    }
+  };
 
   start();
   return {
@@ -195,7 +211,7 @@ export function createLifeline(
     problems$: availability.problems$,
     guard: (guard) => {
       newest = guard;
-      return ask(guard);
+      return askAcrossRestart(guard);
     },
     onClockJump: (listener) => {
       jumpListeners.add(listener);
@@ -210,6 +226,7 @@ export function createLifeline(
       if (leaving === 'for_successor') send({ kind: 'await_successor' });
       isClosed = true;
       probe?.unsubscribe();
+      restarted$.complete();
       availability.close();
       const open = child;
       if (open === null) return;

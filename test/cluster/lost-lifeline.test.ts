@@ -24,7 +24,7 @@ async function withoutLifeline(member: SandboxMember, check: () => Promise<void>
   await untilNoProblem(member, 'lifeline_unavailable');
 }
 
-describe('a lifeline that cannot be restarted', { timeout: 4 * timeoutMs }, () => {
+describe('a lifeline that does not work', { timeout: 4 * timeoutMs }, () => {
   const cluster = useCluster({ members: oneStandby, ha: 'manage', major: postgres!.major });
 
   test('is reported, bars a standby from leading, and lets a primary run and switch over', async () => {
@@ -49,5 +49,16 @@ describe('a lifeline that cannot be restarted', { timeout: 4 * timeoutMs }, () =
       await untilLeads(cluster(), next.name);
     });
     await untilWhole(cluster());
+  });
+
+  test('is replaced during the promotion if it hangs on a standby', async () => {
+    const old = cluster().member(await untilWhole(cluster()));
+    const next = cluster().member(old.name === 'alpha' ? 'beta' : 'alpha');
+    const frozen = await lifelinesOf(next.agent.process().pid);
+    expect(frozen).toHaveLength(1);
+    process.kill(frozen[0]!, 'SIGSTOP');
+    await slotkeeper(old, 'switchover', '--force', '--candidate', next.name);
+    expect(await untilWhole(cluster())).toBe(next.name);
+    expect(await next.agent.log()).toMatch(/the lifeline did not answer and was killed/i);
   });
 });
