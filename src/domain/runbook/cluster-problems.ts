@@ -68,7 +68,7 @@ export const clusterProblems = {
   },
   no_stream: {
     means:
-      'This standby is running, but receives no WAL from the leader. It falls behind, and a failover to it would lose commits.',
+      'This standby is running, but receives no WAL from the leader. It falls behind, and a failover to it would lose commits. A standby with a `restore_command` does not report this; `slotkeeper status` warns that it does not stream.',
     byItself: 'PostgreSQL keeps retrying.',
     toDo: 'Check the PostgreSQL log on this host. A standby with `recovery_min_apply_delay` reconnects only after that delay, so wait for it. Any other needs a new copy if the leader has removed the required WAL. With `ha: manage`, run `slotkeeper reinit <member>`. Beside Patroni, run `patronictl reinit <scope> <member>`. With `ha: observe`, rebuild it from a new base backup.',
     over: '`slotkeeper list` shows the member as streaming.',
