@@ -58,9 +58,10 @@ describe.each(clusterMajors())('what is done with slots and what is not, Postgre
     gammaStarted = await startedAt(serverOf('gamma'));
     await serverOf('alpha').query(`select pg_create_logical_replication_slot('foreign', 'test_decoding')`);
     await serverOf('alpha').ensurePhysicalSlot('other');
+    // From 16 on, an agent without this configuration would protect `foreign`.
+    await configure({ orders: logical }, { restart: 'never' });
     await cluster().startAgents();
     await untilLeads(cluster(), 'alpha');
-    await configure({ orders: logical }, { restart: 'never' });
     await untilVerdict(cluster(), 'beta', 'orders', 'not_ready', /not on this standby yet/);
     const { slotkeeper } = await untilProblem(member('beta'), 'restart_never');
     expect(slotkeeper.holds).toContainEqual({

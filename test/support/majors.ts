@@ -41,13 +41,13 @@ export function managedMajors(): readonly number[] {
 }
 
 /**
- * The complete installations of `managedMajors`. The build from npm is not complete. Such a major is reported and left out;
+ * The complete installations of these majors. The build from npm is not complete. Such a major is reported and left out;
  * in a strict run, or if none remains, that is an error.
  */
-export async function completePostgres(): Promise<readonly PostgresBinaries[]> {
+export async function completePostgres(majors = managedMajors()): Promise<readonly PostgresBinaries[]> {
   const complete: PostgresBinaries[] = [];
   const lacking: string[] = [];
-  for (const major of managedMajors()) {
+  for (const major of majors) {
     const found = await findPostgres(major);
     const missing = missingToManage(found.binDir);
     if (missing.length === 0) complete.push(found);

@@ -16,10 +16,13 @@ import { startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { archiveAll, copyOwned, restoreSlots, unpackBackup } from '../../support/backups/restored-server.ts';
 import { eventually } from '../../support/eventually.ts';
-import { eachPostgresSince, localServer, never } from './servers.ts';
+import { completePostgres, postgresMajorsSince } from '../../support/majors.ts';
+import { localServer, never } from './servers.ts';
+
+const newest = (await completePostgres(postgresMajorsSince(13))).slice(-1);
 
 /** The rest, with tables that change and consumers that go on, is in long/restore-slots.test.ts. */
-describe.each((await eachPostgresSince(13)).slice(-1))('a restored server, PostgreSQL $version', (postgres) => {
+describe.each(newest)('a restored server, PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   beforeAll(async () => {
     sandbox = await Sandbox.open();
