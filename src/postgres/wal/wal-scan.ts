@@ -15,9 +15,12 @@ export class UnreadableWal extends Error {
 export type RecordKind = (resource: number, info: number) => boolean;
 
 const segmentSwitch: RecordKind = (resource, info) => resource === 0 && info === 0x40;
+/**
+ * `XLOG_OVERWRITE_CONTRECORD` takes the place of the rest of a record that was lost in a crash. Its page has a flag too, but
+ * PostgreSQL 19 renumbered that.
+ */
+const overwritesRest: RecordKind = (resource, info) => resource === 0 && info === 0xd0;
 const continuesRecord = 0x0001;
-/** `XLP_FIRST_IS_OVERWRITE_CONTRECORD`: the rest of the previous record was lost in a crash. */
-const abandonsRecord = 0x0008;
 /** A multiple of every page size, and small enough not to stall the event loop. */
 const pieceBytes = 256 * 1024;
 
@@ -76,9 +79,9 @@ export async function* recordsBetween(
       const parts = [bytes.subarray(offset)];
       while (left > 0) {
         page = await pageAt(at);
-        const flags = page.readUInt16LE(2);
-        if ((flags & abandonsRecord) !== 0) continue records;
-        if ((flags & continuesRecord) === 0 || page.readUInt32LE(16) !== left) throw unreadable();
+        const isContinued = (page.readUInt16LE(2) & continuesRecord) !== 0;
+        if (!isContinued && isKind(page, headerAt(at), overwritesRest)) continue records;
+        if (!isContinued || page.readUInt32LE(16) !== left) throw unreadable();
         const part = page.subarray(headerAt(at), headerAt(at) + left);
         // Of other records, which may be huge, only the header is kept.
         if (parts.length === 1) bytes = Buffer.concat([...parts, part], recordHeaderBytes);
