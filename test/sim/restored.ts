@@ -39,7 +39,9 @@ export function someBackup({ notes, moments }: SlotNotes, original: World, rando
   const at = random.int(0, moments.length - 1);
   const moment = moments[at]!;
   const { ledger, lsn } = moments[random.int(0, at)]!;
-  const isBefore = ({ branch, lsn }: SlotNote): boolean => lsn <= moment.lsn && moment.branch.contains(branch, lsn);
+  // A simulated note takes no room in the WAL, so a later one can have the same position.
+  const isBefore = ({ atMs, branch, lsn }: SlotNote): boolean =>
+    atMs <= moment.atMs && lsn <= moment.lsn && moment.branch.contains(branch, lsn);
   const ends = [...original.cluster.servers.values()].map(({ branch }) => branch.end);
   const archivedFrom = random.chance(cutShare) ? lsn : 0n;
   return { moment, note: notes.findLast(isBefore) ?? null, ledger, archivedFrom, consumersAt: ends.reduce(maxLsn) };

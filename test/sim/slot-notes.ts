@@ -28,6 +28,7 @@ export interface NotedSlot {
 }
 
 export interface SlotNote {
+  readonly atMs: number;
   readonly branch: Branch;
   readonly lsn: Lsn;
   readonly slots: readonly NotedSlot[];
@@ -97,6 +98,7 @@ export class SlotNotes {
     const known = rows.flatMap((row) => server.logical(row.name) ?? []);
     const isLost = ({ name }: LogicalPgSlot): boolean => rows.some((row) => row.name === name && isInvalid(row));
     this.notes.push({
+      atMs: world.time.nowMs(),
       branch: server.branch,
       lsn,
       slots: known.filter((slot) => !isLost(slot)).map((slot) => this.#broken(noted(server, slot))),
