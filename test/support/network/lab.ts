@@ -269,9 +269,10 @@ export class Lab {
     await network.write(host, 'ca.pem', this.#authority.cert);
     const names = [host, fullNameOf('consul'), ...(isMember(host) ? [fullNameOf(host)] : [])];
     const alternatives = ['IP:127.0.0.1', ...names.map((name) => `DNS:${name}`)].join(',');
+    const ofServer = { alternatives: `${alternatives},DNS:server.dc1.consul` };
     const pairs = {
       host: this.#authority.issue(host, { alternatives }),
-      ...(consul.servers.includes(host) ? { server: this.#authority.issue('server.dc1.consul') } : {}),
+      ...(consul.servers.includes(host) ? { server: this.#authority.issue('server.dc1.consul', ofServer) } : {}),
     };
     for (const [name, { cert, key }] of Object.entries(pairs)) {
       await network.write(host, `${name}.pem`, cert);
