@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import { signalProcess } from '../../sandbox/system.ts';
 import { useCluster } from '../../support/cluster.ts';
-import { timeoutMs } from '../../support/cluster-state.ts';
+import { timeoutMs, untilReady } from '../../support/cluster-state.ts';
 import { eventually } from '../../support/eventually.ts';
 import { untilWhole } from '../../support/managed-cluster.ts';
 import { logicalSlot, two } from './installation.ts';
@@ -51,13 +51,13 @@ describe.each([
     if ('layout' in options) await cluster().configure({ ...quick, postgresql });
     await configure(first, { slots: { orders: logicalSlot } });
     await serverOf(first).query('create table orders (id int)');
-    await eventually(() => hasSlot(first), { what: 'the slot', timeoutMs });
+    const second = first === 'alpha' ? 'beta' : 'alpha';
+    await untilReady(cluster(), ['orders'], [second], first);
     const { agent, server } = cluster().member(first);
     await eventually(() => existsSync(join(server.dataDir, 'standby.signal')), {
       what: 'its data to be marked',
       timeoutMs,
     });
-    const second = first === 'alpha' ? 'beta' : 'alpha';
     await Promise.all([agent.kill(), server.kill()]);
     await untilWritable(second);
     // Its number may still be taken, by what nobody has waited for.
