@@ -78,6 +78,8 @@ describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (_,
     await eventually(
       async () => {
         await alpha().server.query('checkpoint');
+        // Without a row the consumer confirms only every 30 s, and the restart position may need two confirmations.
+        await alpha().server.query('insert into orders values ($1)', [(rows += 1)]);
         return !(await tool.expire()).includes('nothing is removed');
       },
       { what: 'the slot to need nothing from before the newest backup', timeoutMs, intervalMs: 500 },
