@@ -12,6 +12,7 @@ import { editFile } from '../../support/member-file.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { untilWhole } from '../../support/managed-cluster.ts';
 import { commandsIn, typeOn } from '../../support/typed-fix.ts';
+import { refereeOf } from '../../support/verdict/referee.ts';
 
 const never = new AbortController().signal;
 
@@ -256,6 +257,7 @@ describe('the commands of doctor, where slotkeeper leads', { timeout: 3 * timeou
   };
   /** Somebody starts the server by hand, as a primary, and it writes what the others never get. */
   const runApart = async ({ server }: SandboxMember): Promise<void> => {
+    refereeOf(cluster()).expect({ exempt: { oneWritable: 'the test starts a second primary by hand' } });
     await rm(join(server.dataDir, 'standby.signal'), { force: true });
     const write = async (): Promise<true> => {
       await server.start();
