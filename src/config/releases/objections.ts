@@ -1,4 +1,4 @@
-import { isAbsent, isMap, ownValue, type Finding } from '../field.ts';
+import { isAbsent, isMap, ownValue, valueAt, type Finding } from '../field.ts';
 import { ignoredPart, treatmentOf, type Path, type Release, type ReleaseMode, type SettingsPlace } from './release.ts';
 import { formOf } from './value-form.ts';
 
@@ -50,13 +50,19 @@ export function objectionsOf(
   const objections = visit(document, [], place, []);
   const named = new Set(objections.filter(({ kind }) => kind !== 'ignored').map(({ path }) => JSON.stringify(path)));
   const isNamed = (path: Path): boolean => path.some((_, at) => named.has(JSON.stringify(path.slice(0, at + 1))));
+  // The section of a replica method is checked only if the list of methods names it.
+  const listOfMethods = ['postgresql', 'create_replica_methods'];
+  const methods: readonly unknown[] = [valueAt(document, listOfMethods)].flat();
+  const isChecked = (path: Path): boolean =>
+    ignoredPart(release, place, mode, path[0] === 'postgresql' && methods.includes(path[1]) ? listOfMethods : path) ===
+    null;
   // A value can be of the right form and still invalid, and older forms of a file have their settings in other places.
   const tolerated = findings.filter(
     ({ kind, path }) =>
       kind !== 'unused' &&
       kind !== 'adjusted' &&
       !isNamed(path) &&
-      ((place === 'file' && kind === 'unknown_key') || ignoredPart(release, place, mode, path) === null),
+      ((place === 'file' && kind === 'unknown_key') || isChecked(path)),
   );
   return [...objections, ...tolerated.map(({ path }): Objection => ({ path, kind: 'invalid' }))];
 }

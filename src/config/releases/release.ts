@@ -31,7 +31,8 @@ export interface Release {
   readonly can: readonly Ability[];
 }
 
-export type Ability = 'read_directory' | 'run_without_file' | 'read_loose_yaml' | 'spell_names_as_patroni';
+export type Ability =
+  'read_directory' | 'run_without_file' | 'read_loose_yaml' | 'spell_names_as_patroni' | 'skip_byte_order_mark';
 
 /** What a release does with one key. */
 export interface Treatment {

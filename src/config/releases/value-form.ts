@@ -5,6 +5,7 @@ const textForms: readonly (readonly [string, RegExp])[] = [
   ['word', /^[a-z][\w.-]*$/i],
   ['pattern', /%/],
   ['socket', /^unix:/],
+  ['url_path', /^\w+:\/\/[^/]*\/./],
   ['url', /^\w+:\/\//],
   ['hosts', /\[.*,|,.*\[/],
   ['brackets', /\[/],

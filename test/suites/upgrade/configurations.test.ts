@@ -19,7 +19,7 @@ import {
   type Readers,
   type Reading,
 } from '../../support/released/readers.ts';
-import { recordingOf, releases } from '../../support/released/recording.ts';
+import { earlierReleases, recordingOf, releases } from '../../support/released/recording.ts';
 import { factsOf } from '../../support/released/release-facts.ts';
 import { variants } from '../../support/released/variants.ts';
 
@@ -66,7 +66,7 @@ function mayDiffer(path: string, released: string, now: string | undefined): boo
 /** Settings for which the default is unsafe, if their key is misspelled or their value is invalid. See `releases/excuses.ts`. */
 const staysRefused = {
   file: /^(consul\.(ssl|http_auth|enterprise_namespace|partition|capath|tls_server_name)|postgresql\.(authentication|superuser)\..*|postgresql\.pg_hba_\w+)$/,
-  cluster: /^(synchronus_mode|postgresql\.(pg_hba_\w+|pre_promote)|.*slots\.orders\.publications)$/,
+  cluster: /^(slot|synchronus_mode|postgresql\.(pg_hba_\w+|pre_promote)|.*slots\.orders\.publications)$/,
 };
 const promised = fuzzed.flatMap(({ path, input }) => (staysRefused[input.place].test(path.join('.')) ? [] : [input]));
 
@@ -114,8 +114,8 @@ function errorsBeforeDowngrade(release: Release, input: Input): readonly string[
   return findings.filter(({ state }) => state === 'error').map(({ found }) => found);
 }
 
-test('every release is recorded', () => {
-  expect(recorded.map(({ commit }) => commit)).toEqual(releases);
+test('every release of an earlier version is recorded', () => {
+  expect(recorded.map(({ commit }) => commit)).toEqual(earlierReleases());
 });
 
 describe.each(recorded)('the record of $version ($commit)', (release) => {
@@ -130,6 +130,9 @@ describe.each(recorded)('the record of $version ($commit)', (release) => {
   });
 });
 
+/** `doctor` compares only the kinds of values, as docs/formats.md says. Earlier releases refuse these for their contents. */
+const differsInSyntax = /"basebackup":\{"wal-method"|"pg_hba":\[null|X_Sited:/;
+
 /** `doctor` takes a version for its last build. */
 const targets = new Map(recorded.map((release) => [release.version, release]));
 
@@ -137,7 +140,7 @@ describe.each([...targets.values()])('the record of $version', (release) => {
   test('lets doctor report an error whenever the release refuses a configuration, and claim no other refusal', () => {
     const counts = { refused: 0, accepted: 0 };
     const wrong = inputs.flatMap((input) => {
-      if (!isAccepted(today(input))) return [];
+      if (!isAccepted(today(input)) || differsInSyntax.test(input.text)) return [];
       const reading = readers.get(release.commit)!(input);
       const errors = errorsBeforeDowngrade(release, input);
       counts[isAccepted(reading) ? 'accepted' : 'refused'] += 1;

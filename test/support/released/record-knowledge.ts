@@ -1,4 +1,4 @@
-// Writes src/config/releases/recorded.ts by running the code of every release: npx tsx test/support/released/record-knowledge.ts
+// Writes src/config/releases/recorded.ts by running the code of every earlier release: npx tsx test/support/released/record-knowledge.ts
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { nearest } from '../../../src/base/nearest.ts';
 import type { Release, SettingsRecord } from '../../../src/config/releases/release.ts';
 import { formOf } from '../../../src/config/releases/value-form.ts';
 import { exportsOf, readerModules, readWith, root, withCheckout, type Readers } from './readers.ts';
-import { releases } from './recording.ts';
+import { earlierReleases } from './recording.ts';
 import { factsOf } from './release-facts.ts';
 import { anyKey, oddValues, settingsAt, variant, type Mode, type Path, type Place } from './variants.ts';
 
@@ -83,7 +83,7 @@ function recordOf(readers: Readers, place: Place, ha: Mode): SettingsRecord {
 }
 
 const recorded: Release[] = [];
-for (const commit of releases)
+for (const commit of earlierReleases())
   await withCheckout(commit, async (folder) => {
     const readers = await exportsOf<Readers>(folder, readerModules);
     const inModes = (place: Place) => ({

@@ -1,8 +1,11 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
 /** What a release stored, as `record.ts` found it. */
 export interface Recording {
   readonly keys: Readonly<Record<string, string>>;
+  /** The key `status` as the release writes it for many slots, if it has that format. */
+  readonly compactStatus?: string;
   /** By path, relative to the parent of the data directory `data`. */
   readonly files: Readonly<Record<string, string>>;
   /** The names of its restore points, in WAL order. */
@@ -10,6 +13,16 @@ export interface Recording {
 }
 
 export const releases: readonly string[] = ['498a554', '8279f3e', 'a3254266'];
+
+/** The releases that the program itself must know: all but that of its own version. */
+export function earlierReleases(): readonly string[] {
+  const versionIn = (text: string): string => (JSON.parse(text) as { version: string }).version;
+  const own = versionIn(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'));
+  const options = { cwd: import.meta.dirname, encoding: 'utf8' } as const;
+  return releases.filter(
+    (commit) => versionIn(execFileSync('git', ['show', `${commit}:package.json`], options)) !== own,
+  );
+}
 
 export function recordingOf(commit: string): Recording {
   return JSON.parse(readFileSync(new URL(`${commit}.json`, import.meta.url), 'utf8')) as Recording;

@@ -86,6 +86,7 @@ async function abilitiesOf(code: Code, folder: string): Promise<readonly Ability
     ),
     read_loose_yaml: isAccepted(code.decodeAgentConfig(`${text}name: beta\n`, {})),
     spell_names_as_patroni: code.slotNameFromMemberName('db:1') === slotNameFromMemberName('db:1'),
+    skip_byte_order_mark: isAccepted(code.decodeDynamicConfig('\uFEFF{}', 'observe')),
   };
   return (Object.keys(abilities) as Ability[]).filter((name) => abilities[name]);
 }

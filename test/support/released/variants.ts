@@ -33,6 +33,7 @@ export const oddValues: readonly unknown[] = [
     '%(x)s %V',
   ],
   ...['db:5432', 'http://db:8500', 'unix:///a/b', '10.0.0.1', ':5432', '[::1]:5432', '[::1],db:5432'],
+  'http://db:8500/v1',
   ...[[], ['xyzzy'], [1], [{ a: 'b' }], {}, { a: 'b' }, { a: { b: [] } }],
 ];
 

@@ -44,6 +44,11 @@ export function clusterSettingFindings(release: Release, mode: ReleaseMode, text
   const document = parseConfigDocument(text);
   if (document === null)
     return [{ ...about, state: 'error', found: 'it is not a JSON object', fix: '`slotkeeper edit-config`' }];
+  if (text.startsWith('\uFEFF') && !release.can.includes('skip_byte_order_mark')) {
+    const found = `${release.version} refuses the whole configuration, because it begins with a byte order mark`;
+    const marked: Finding = { ...about, state: 'error', found, fix: 'store it without the mark' };
+    return [marked, ...clusterSettingFindings(release, mode, text.slice(1))];
+  }
   const isUsed = usedAmong(declared.cluster, mode);
   const judged = { place: 'cluster', mode, document, findings: findingsIn(document, mode), isUsed } as const;
   return objectionsOf(release, judged).map((objection): Finding => {
