@@ -127,13 +127,27 @@ describe.each(releases)('what release %s stored', (commit) => {
     async (name, text) => {
       const identifier = values[names.initialize]!;
       const [work, path] = await holding(name, text, identifier);
-      // The version describes the file, and is not part of what a reader returns.
-      const contents = Object.entries(json(await readFile(path, 'utf8'))).filter(([key]) => key !== 'format_version');
+      // A reader does not return the version, nor the identities that it only compares with the present ones.
+      const omitted = ['format_version', ...(name.endsWith('.term') ? ['dataId', 'postmaster'] : [])];
+      const contents = Object.entries(json(await readFile(path, 'utf8'))).filter(([key]) => !omitted.includes(key));
       expect(await readers[name]?.(work, identifier)).toMatchObject(Object.fromEntries(contents));
       expect(await newerFilesOf(work.place.directory)).toEqual([]);
     },
   );
 });
+
+test.each(releases.filter((commit) => recordingOf(commit).compactStatus !== undefined))(
+  'the compact status of release %s means the same as its first format',
+  (commit) => {
+    const { keys: values, compactStatus } = recordingOf(commit);
+    const first = decoded(values).keys.status!.value!;
+    expect(first.extras!.logical.size).toBeGreaterThan(0);
+    expect(decoded({ [names.status]: compactStatus! }).keys.status).toMatchObject({
+      problem: null,
+      value: { ...first, extras: { ...first.extras, isCompact: true } },
+    });
+  },
+);
 
 const { keys: released, files, restorePoints } = recordingOf('8279f3e');
 

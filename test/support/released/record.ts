@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, readdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import process from 'node:process';
+import type * as StatusCodec from '../../../src/consul/codec/status.ts';
 import { restorePointsIn } from '../../../src/postgres/backup/wal-restore-points.ts';
 import { dataDirectory, ownershipOf, walFilesIn, walFileStart } from '../../../src/postgres/files/data-directory.ts';
 import { bootId } from '../../../src/process/process-table.ts';
@@ -53,11 +54,21 @@ async function recordCluster(sandbox: Sandbox): Promise<Recording> {
     signal: AbortSignal.timeout(5_000),
   });
   await beta.server.query('select pg_switch_wal()');
+  const keys = Object.fromEntries(entries.map(({ key, value }) => [key, value ?? '']));
   return {
-    keys: Object.fromEntries(entries.map(({ key, value }) => [key, value ?? ''])),
+    keys,
+    ...(await compactStatusOf(keys[cluster.keys.status] ?? '')),
     files: await filesOf(beta.server.dataDir),
     restorePoints: await restorePointsOf(beta.server.dataDir),
   };
+}
+
+async function compactStatusOf(text: string): Promise<Pick<Recording, 'compactStatus'>> {
+  const codec = (await import(join(dirname(program), 'consul/codec/status.js'))) as typeof StatusCodec;
+  const status = codec.decodeStatus(text, () => undefined);
+  if (status?.extras == null) throw new Error(`the release cannot read its own status: ${text}`);
+  const compactStatus = codec.encodeStatus({ ...status, extras: { ...status.extras, isCompact: true } });
+  return compactStatus.includes('"format_version":2') ? { compactStatus } : {};
 }
 
 async function restorePointsOf(root: string): Promise<readonly string[]> {
