@@ -62,6 +62,7 @@ const notRun: readonly (readonly [command: RegExp, why: string])[] = [
   [/^slotkeeper remove /, 'agents run here: flush-remove.test.ts'],
   [/^slotkeeper promote(?: |$)/, 'the primary stays up: promote.test.ts'],
   [/^slotkeeper agent <file>/, 'the unit runs it; managed.test.ts leads a cluster by that option'],
+  [/^slotkeeper agent --replace$/, 'it needs ha: manage, as in managed.test.ts'],
   [/^slotkeeper (?:failover|switchover|reinit|restart|resume)\b/, 'nothing leads here: operator.test.ts'],
   [/^(?:slotkeeper connect|consul kv (?:get|put|delete))$/, 'only named, without what it needs'],
   [/^slotkeeper subscriptions /, 'there is no subscriber: subscriptions.test.ts'],

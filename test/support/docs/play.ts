@@ -10,7 +10,7 @@ const everywhere = /^apt install|^slotkeeper init$|^systemctl .*\bslotkeeper$/;
 /** Their answers change while the cluster does what was asked for. */
 const isLook = /^slotkeeper (?:list|slots|status|topology|doctor)\b/;
 /** They go on until somebody has seen enough. */
-const isEndless = /^slotkeeper (?:list .*-[wW]|connect|agent)\b/;
+const isEndless = /^slotkeeper (?:list .*-[wW]|connect|agent(?!.*--validate-config))\b/;
 
 /** Types every command of a page in its order. Fails where one fails, or where its answer is not what the page shows. */
 export async function play(page: string, hosts: readonly Host[]): Promise<void> {
