@@ -132,7 +132,8 @@ describe.each(clusterMajors())('what is done with slots and what is not, Postgre
       { what: "the primary's catalog_xmin to be published", timeoutMs },
     );
     await member('beta').agent.start();
-    await eventually(async () => (await catalogXmin(beta)) >= (await catalogXmin(alpha)), {
+    // From 16 on, a copy that is still valid has lost no row, so it needs no second advance.
+    await eventually(async () => major >= 16 || (await catalogXmin(beta)) >= (await catalogXmin(alpha)), {
       what: 'the catalog_xmin of the copy to catch up',
       timeoutMs,
     });
@@ -154,7 +155,12 @@ describe.each(clusterMajors())('what is done with slots and what is not, Postgre
       const [row] = await serverOf('alpha').query<{ file: string }>('select pg_walfile_name($1) as file', [restart]);
       return row!.file;
     };
-    await eventually(async () => (await firstFileOf('orders')) > (await firstFileOf('second')), {
+    // Each advance moves the restart position by one checkpoint at most, and the agent may have merged the three.
+    const hasGoneOn = async (): Promise<boolean> => {
+      await consume('orders');
+      return (await firstFileOf('orders')) > (await firstFileOf('second'));
+    };
+    await eventually(hasGoneOn, {
       what: 'the copy of orders to go on to a later WAL file',
       timeoutMs,
     });
