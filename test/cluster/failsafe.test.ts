@@ -18,7 +18,6 @@ describe('failsafe_mode, with Consul frozen', { timeout: 4 * timeoutMs }, () => 
   const memberOf = (name: string) => cluster().member(name);
   const names = (): readonly string[] => [...cluster().members.keys()];
   let leader = '';
-  let sessionBefore: string | null = null;
   const findPrimary = async (): Promise<string | null> => {
     for (const name of names())
       if (await isPrimary(name)) return `postgres://postgres@127.0.0.1:${memberOf(name).server.port}/postgres`;
@@ -37,8 +36,6 @@ describe('failsafe_mode, with Consul frozen', { timeout: 4 * timeoutMs }, () => 
         (isStandby) => !isStandby,
         () => false,
       );
-
-  const leaderSession = async (): Promise<string | null> => (await cluster().read()).leader?.session ?? null;
 
   async function primaries(): Promise<readonly string[]> {
     const found = await Promise.all(names().map(async (name) => ((await isPrimary(name)) ? [name] : [])));
@@ -76,7 +73,6 @@ describe('failsafe_mode, with Consul frozen', { timeout: 4 * timeoutMs }, () => 
     await memberOf(leader).server.query('create table kept (id bigint primary key, at timestamptz)');
     writer.start();
     await untilMoreRows(20);
-    sessionBefore = await leaderSession();
     cluster().consul.freeze();
     const untilMs = performance.now() + 3 * leaseMs;
     await watchUntil(() => performance.now() > untilMs, 'three leases to pass');
@@ -87,11 +83,16 @@ describe('failsafe_mode, with Consul frozen', { timeout: 4 * timeoutMs }, () => 
 
   test('it leads on when Consul is back, and nobody else has led', async () => {
     cluster().consul.thaw();
-    // Consul ends the session that it has not seen renewed for so long, a moment after it answers again.
-    await eventually(async () => ![null, sessionBefore].includes(await leaderSession()), {
-      what: 'a new lease',
-      timeoutMs,
-    });
+    // Consul ends the overdue session at once, unless a waiting renewal is served first. Both happen, so the test waits for
+    // any session that has held the key over several heartbeats.
+    const beats = new Map<string, Set<number>>();
+    await watchUntil(async () => {
+      const { leader: key, beat } = await cluster().read();
+      if (key?.session == null || beat === null) return false;
+      const seen = (beats.get(key.session) ?? new Set()).add(beat.modifyIndex);
+      beats.set(key.session, seen);
+      return seen.size > 3 && (await statusOf(leader))['failsafe_mode_is_active'] !== true;
+    }, 'a lease that is renewed in Consul');
     expect(await untilWhole()).toBe(leader);
     await untilMoreRows(20);
   });
