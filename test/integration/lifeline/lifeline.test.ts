@@ -116,14 +116,12 @@ describe.each(await postgresUnderTest())('the lifeline of PostgreSQL $version', 
     const agent = await begin(6_000);
     await Promise.all([agent.kill(), server.kill()]);
     await takeOver(client, lead);
+    // The log also has the stops of earlier tests.
+    const stops = async () => (await readFile(server.logFile, 'utf8')).split('received immediate shutdown').length;
+    const before = await stops();
     await server.launch();
     // It is stopped in the middle of its recovery, before anybody could write, or a moment later.
-    await eventually(
-      async () => (await readFile(server.logFile, 'utf8')).includes('received immediate shutdown request'),
-      {
-        what: 'the server to be stopped',
-      },
-    );
+    await eventually(async () => (await stops()) > before, { what: 'the server to be stopped' });
     await untilStopped(server);
   });
 
