@@ -1,4 +1,4 @@
-import { constants } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import { type FileHandle, open, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stamped, type StoredFormat } from '../domain/stored-format.ts';
@@ -96,6 +96,8 @@ export function guardFile(onTrouble: (why: Error | null) => void): GuardFile {
       onTrouble(null);
     } catch (error) {
       await close();
+      // Before a bootstrap, the directory may not exist yet. No server runs then, and the next record is written again.
+      if (isMissing(error) && !existsSync(record.root)) return;
       onTrouble(error instanceof Error ? error : new Error('unknown error'));
     }
   };

@@ -43,3 +43,15 @@ test('a link in its place is replaced, and what it leads to left alone', async (
   expect(await readGuard(root)).toMatchObject({ term: 1 });
   await file.release();
 });
+
+test('a missing parent directory is no trouble before a bootstrap, and the file is written once it exists', async () => {
+  const heard: (Error | null)[] = [];
+  const file = guardFile((why) => heard.push(why));
+  const record = { ...recordOf(1), root: join(root, 'later', 'data') };
+  await file.write(record);
+  expect(heard).toEqual([]);
+  await mkdir(record.root, { recursive: true });
+  await file.write(record);
+  expect(await readGuard(record.root)).toMatchObject({ term: 1 });
+  await file.release();
+});
