@@ -13,7 +13,7 @@ import { objectionsOf, type Objection } from '../../../config/releases/objection
 import type { Path, Release, ReleaseMode } from '../../../config/releases/release.ts';
 import { settingsOfCluster, settingsOfFile, type Setting } from '../../../config/settings.ts';
 import type { Source } from '../../../config/source.ts';
-import { parseConfigDocument } from '../../../domain/config-document.ts';
+import { parseConfigDocument, withoutByteOrderMark } from '../../../domain/config-document.ts';
 import type { Finding } from '../checkup.ts';
 
 const declared = { file: settingsOfFile(), cluster: settingsOfCluster() };
@@ -47,7 +47,7 @@ export function clusterSettingFindings(release: Release, mode: ReleaseMode, text
   if (text.startsWith('\uFEFF') && !release.can.includes('skip_byte_order_mark')) {
     const found = `${release.version} refuses the whole configuration, because it begins with a byte order mark`;
     const marked: Finding = { ...about, state: 'error', found, fix: 'store it without the mark' };
-    return [marked, ...clusterSettingFindings(release, mode, text.slice(1))];
+    return [marked, ...clusterSettingFindings(release, mode, withoutByteOrderMark(text))];
   }
   const isUsed = usedAmong(declared.cluster, mode);
   const judged = { place: 'cluster', mode, document, findings: findingsIn(document, mode), isUsed } as const;
