@@ -82,6 +82,8 @@ export interface LedgerSlot {
   readonly decodable: boolean;
   /** The restart position at which the slot's rewrite mappings were proved complete; absent = they were not. */
   readonly mappingsFrom?: Lsn;
+  /** The consumer has every change below this position. Recorded only when the slot is ahead of the published position. */
+  readonly consumedTo?: Lsn;
   /** The restart position when the slot was first seen here: a later one proves that it has moved. */
   readonly firstRestartLsn: Lsn | null;
   /** The incarnation that the slot is known to belong to; null = none. */

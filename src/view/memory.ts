@@ -22,6 +22,7 @@ import { standingUnderNobody, withMissedPromotion } from './slots/missed-promoti
 import { noNativeMemory } from './slots/native-memory.ts';
 import { olderCopyAfterLook } from './slots/older-copy.ts';
 import { noPositions, positionsAfterLook, positionsAfterOutcome } from './slots/positions.ts';
+import { ledgerWithConsumed } from './slots/consumed.ts';
 import { slotMemoriesAfter } from './slots/slot-memory.ts';
 import { gateAfterChange, gateAfterLook } from './slots/standby-gate.ts';
 import { followedTableSyncs, readyTableSyncs } from './slots/table-syncs.ts';
@@ -305,6 +306,7 @@ export function remember(view: View): View {
   const names = missing.map((slot) => slot.name).join(',');
   return {
     ...view,
+    ledger: ledgerWithConsumed(view.ledger, slots),
     memory: {
       ...view.memory,
       slots,

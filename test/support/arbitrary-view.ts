@@ -304,6 +304,7 @@ export function views(over: Partial<typeof viewChoices> = {}): fc.Arbitrary<View
               protectedFrom: pick.mark,
               protectedSinceLsn: pick.mark === null ? null : 0x4000n,
               aheadSinceMs: pick.aheadSinceMs,
+              consumedTo: null,
               reader: null,
               lastAdvance: null,
             },

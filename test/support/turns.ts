@@ -328,7 +328,14 @@ export function aView(name: string, over: Partial<View> = {}): View {
       slots: new Map([
         [
           'orders',
-          { protectedFrom: 700, protectedSinceLsn: 0x3000n, aheadSinceMs: null, reader: null, lastAdvance: null },
+          {
+            protectedFrom: 700,
+            protectedSinceLsn: 0x3000n,
+            aheadSinceMs: null,
+            consumedTo: null,
+            reader: null,
+            lastAdvance: null,
+          },
         ],
       ]),
     },

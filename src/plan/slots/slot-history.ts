@@ -69,12 +69,12 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
  * The gaps of a promotion: each slot that was not proved usable loses everything after its last known position. A consumer that
  * only waits for the standby list loses nothing.
  */
-function gapsOfPromotion({ memory, local: server }: View, look: ServerLook, promotion: Promotion): Gap[] {
+function gapsOfPromotion({ ledger, local: server }: View, look: ServerLook, promotion: Promotion): Gap[] {
   const gaps: Gap[] = [];
-  const verdicts = new Map(promotion.before.verdicts.map(({ slot, verdict }) => [slot, verdict]));
+  const verdicts = new Map(promotion.before.verdicts.map((judged) => [judged.slot, judged]));
   for (const [slot, position] of promotion.before.published) {
     const from = lostFrom(position, beginningOf(server, look));
-    const judged = verdicts.get(slot);
+    const { verdict: judged, position: here = null } = verdicts.get(slot) ?? {};
     const local = findSlot(look, slot);
     const invalidation = local?.type === 'logical' ? invalidationOf(local) : null;
     if (local === undefined) {
@@ -82,8 +82,8 @@ function gapsOfPromotion({ memory, local: server }: View, look: ServerLook, prom
     } else if (invalidation !== null) {
       // Replay may have invalidated it after the verdict.
       gaps.push({ slot, from, to: null, why: `PostgreSQL invalidated it: ${invalidation}` });
-    } else if (judged?.kind === 'ahead' && isReadHere(memory, slot)) {
-      // The consumer read the slot here, so it has the changes in between.
+    } else if (judged?.kind === 'ahead' && here !== null && here <= (ledger?.slots.get(slot)?.consumedTo ?? 0n)) {
+      // The consumer has the changes in between.
       continue;
     } else if (judged?.kind === 'ahead') {
       const to = local.type === 'logical' ? local.confirmedFlushLsn : null;
@@ -98,10 +98,6 @@ function gapsOfPromotion({ memory, local: server }: View, look: ServerLook, prom
     }
   }
   return gaps;
-}
-
-function isReadHere(memory: Memory, slot: string): boolean {
-  return (memory.slots.get(slot)?.reader ?? null) !== null;
 }
 
 /**

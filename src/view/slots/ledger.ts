@@ -252,6 +252,7 @@ function sameSlots(a: ReadonlyMap<string, LedgerSlot>, b: ReadonlyMap<string, Le
       other?.made !== slot.made ||
       other.decodable !== slot.decodable ||
       other.mappingsFrom !== slot.mappingsFrom ||
+      other.consumedTo !== slot.consumedTo ||
       other.firstRestartLsn !== slot.firstRestartLsn ||
       other.incarnation !== slot.incarnation ||
       other.identity !== slot.identity

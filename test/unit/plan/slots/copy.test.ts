@@ -198,7 +198,14 @@ describe('slots that are replaced', () => {
         slots: new Map([
           [
             'orders',
-            { protectedFrom: 700, protectedSinceLsn: 0x3000n, aheadSinceMs: sinceMs, reader: null, lastAdvance: null },
+            {
+              protectedFrom: 700,
+              protectedSinceLsn: 0x3000n,
+              aheadSinceMs: sinceMs,
+              consumedTo: null,
+              reader: null,
+              lastAdvance: null,
+            },
           ],
         ]),
       };

@@ -95,7 +95,17 @@ describe('advancing a slot', () => {
       const memory = {
         ...aView('beta').memory,
         slots: new Map([
-          ['orders', { protectedFrom: 700, protectedSinceLsn: 0x3000n, aheadSinceMs: null, reader: null, lastAdvance }],
+          [
+            'orders',
+            {
+              protectedFrom: 700,
+              protectedSinceLsn: 0x3000n,
+              aheadSinceMs: null,
+              consumedTo: null,
+              reader: null,
+              lastAdvance,
+            },
+          ],
         ]),
       };
       return withLook('beta', behind, { memory });

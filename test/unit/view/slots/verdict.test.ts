@@ -43,7 +43,17 @@ const remembering = (protectedFrom: number | null) => ({
   memory: {
     ...aView('beta').memory,
     slots: new Map([
-      ['orders', { protectedFrom, protectedSinceLsn: null, aheadSinceMs: null, reader: null, lastAdvance: null }],
+      [
+        'orders',
+        {
+          protectedFrom,
+          protectedSinceLsn: null,
+          aheadSinceMs: null,
+          consumedTo: null,
+          reader: null,
+          lastAdvance: null,
+        },
+      ],
     ]),
   },
 });

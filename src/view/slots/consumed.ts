@@ -1,0 +1,41 @@
+import { currentStatus } from '../../cluster/members.ts';
+import type { Ledger, LedgerSlot } from '../../domain/local.ts';
+import type { Lsn } from '../../domain/lsn.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import type { LogicalSlot } from '../../domain/slot.ts';
+import { findSlot } from '../select.ts';
+import type { SlotMemory, View } from '../view.ts';
+
+// The published position of a slot goes back when a standby with an older copy is promoted, or when the primary crashes. Other
+// copies are then ahead of it, although they skip nothing that the consumer lacks (S3.21).
+
+/** Whether this poll proves that the consumer has every change below the slot's position on this standby. */
+export function isConsumed(view: View, look: ServerLook, slot: LogicalSlot, published: Lsn): boolean {
+  const position = slot.confirmedFlushLsn;
+  if (position === null) return false;
+  if (position > published) return wasReadOnPrimary(view, slot, position);
+  // WAL that is not replayed yet may turn out to be of another timeline than the one that the consumer read.
+  return position <= (look.replayedLsn ?? 0n) && look.timeline === currentStatus(view.consul.keys)?.extras?.timeline;
+}
+
+/** Whether the consumer read this very slot that far while this server was the primary, in WAL that the cluster has kept. */
+function wasReadOnPrimary({ memory: { asPrimary }, consul }: View, slot: LogicalSlot, position: Lsn): boolean {
+  if (asPrimary?.polled == null || slot.identity === null) return false;
+  const before = findSlot(asPrimary.polled.look, slot.name);
+  if (before?.type !== 'logical' || before.identity !== slot.identity) return false;
+  const branch = consul.keys?.history?.value?.find(({ timeline }) => timeline === asPrimary.timeline)?.lsn ?? 0n;
+  return position <= branch && position <= (asPrimary.read.get(slot.name) ?? 0n);
+}
+
+/** Records `consumedTo` of the slots that are ahead. For the others it would change with every advance, and is not needed. */
+export function ledgerWithConsumed(ledger: Ledger | null, memories: ReadonlyMap<string, SlotMemory>): Ledger | null {
+  if (ledger === null) return null;
+  let changed: Map<string, LedgerSlot> | null = null;
+  for (const [name, { aheadSinceMs, consumedTo }] of memories) {
+    if (aheadSinceMs === null || consumedTo === null) continue;
+    const known = ledger.slots.get(name);
+    if (known !== undefined && consumedTo > (known.consumedTo ?? 0n))
+      (changed ??= new Map(ledger.slots)).set(name, { ...known, consumedTo });
+  }
+  return changed === null ? ledger : { ...ledger, slots: changed };
+}
