@@ -1,4 +1,5 @@
 import { isAbsent, isMap, ownValue, valueAt, type Finding } from '../field.ts';
+import { refusesContents } from './contents.ts';
 import { ignoredPart, treatmentOf, type Path, type Release, type ReleaseMode, type SettingsPlace } from './release.ts';
 import { formOf } from './value-form.ts';
 
@@ -39,6 +40,7 @@ export function objectionsOf(
         return within === place && !isAbsent(value) && isUsed([...sectionName, key]) ? [{ path, kind: 'ignored' }] : [];
       if (accepts.size === 0 || accepts.has('')) return [{ path, kind: within === place ? 'unknown' : 'invalid' }];
       if (isAbsent(value)) return [];
+      if (refusesContents(release, within, key, value)) return [{ path, kind: 'value' }];
       if (isSection && isMap(value)) return visit(value, path, within, name);
       const forms = ['any', formOf(value)];
       if (typeof value === 'string') forms.push(`=${accepts.has('case') ? value.toLowerCase() : value}`);

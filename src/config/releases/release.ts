@@ -32,7 +32,14 @@ export interface Release {
 }
 
 export type Ability =
-  'read_directory' | 'run_without_file' | 'read_loose_yaml' | 'spell_names_as_patroni' | 'skip_byte_order_mark';
+  | 'read_directory'
+  | 'run_without_file'
+  | 'read_loose_yaml'
+  | 'spell_names_as_patroni'
+  | 'skip_byte_order_mark'
+  | 'read_line_blocks'
+  | 'read_underscore_in_header'
+  | 'skip_reserved_options';
 
 /** What a release does with one key. */
 export interface Treatment {

@@ -21,7 +21,7 @@ import {
 } from '../../support/released/readers.ts';
 import { earlierReleases, recordingOf, releases } from '../../support/released/recording.ts';
 import { factsOf } from '../../support/released/release-facts.ts';
-import { variants } from '../../support/released/variants.ts';
+import { variant, variants } from '../../support/released/variants.ts';
 
 /** Reads each input once. */
 function remembering(readers: Readers): (input: Input) => Reading {
@@ -130,9 +130,6 @@ describe.each(recorded)('the record of $version ($commit)', (release) => {
   });
 });
 
-/** `doctor` compares only the kinds of values, as docs/formats.md says. Earlier releases refuse these for their contents. */
-const differsInSyntax = /"basebackup":\{"wal-method"|"pg_hba":\[null|X_Sited:/;
-
 /** `doctor` takes a version for its last build. */
 const targets = new Map(recorded.map((release) => [release.version, release]));
 
@@ -140,7 +137,7 @@ describe.each([...targets.values()])('the record of $version', (release) => {
   test('lets doctor report an error whenever the release refuses a configuration, and claim no other refusal', () => {
     const counts = { refused: 0, accepted: 0 };
     const wrong = inputs.flatMap((input) => {
-      if (!isAccepted(today(input)) || differsInSyntax.test(input.text)) return [];
+      if (!isAccepted(today(input))) return [];
       const reading = readers.get(release.commit)!(input);
       const errors = errorsBeforeDowngrade(release, input);
       counts[isAccepted(reading) ? 'accepted' : 'refused'] += 1;
@@ -150,5 +147,18 @@ describe.each([...targets.values()])('the record of $version', (release) => {
     });
     expect(wrong).toEqual([]);
     expect(Math.min(counts.refused, counts.accepted)).toBeGreaterThan(50);
+  });
+
+  test.each([
+    ['cluster', 'postgresql.pg_hba', ['local all all trust\nhost all all all reject']],
+    ['cluster', 'postgresql.pg_ident', [null]],
+    ['file', 'bootstrap.pg_hba', [null]],
+    ['file', 'bootstrap.dcs.postgresql.pg_hba', [null]],
+    ['file', 'restapi.https_extra_headers', { X_Site: 'a' }],
+    ['file', 'postgresql.basebackup', ['verbose', { 'wal-method': 'stream' }]],
+  ] as const)('lets doctor find the contents that the release refuses in the %s setting %s', (place, path, value) => {
+    const input = variant(place, 'manage', path.split('.'), value);
+    expect([isAccepted(today(input)), isAccepted(readers.get(release.commit)!(input))]).toEqual([true, false]);
+    expect(errorsBeforeDowngrade(release, input)).toEqual([expect.stringContaining(path)]);
   });
 });

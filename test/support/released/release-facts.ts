@@ -79,6 +79,8 @@ async function abilitiesOf(code: Code, folder: string): Promise<readonly Ability
   const directory = join(folder, 'settings.d');
   await mkdir(directory);
   await writeFile(join(directory, 'a.yml'), text);
+  const takes = (path: string, value: unknown): boolean =>
+    isAccepted(code.decodeAgentConfig(variant('file', 'manage', path.split('.'), value).text, {}));
   const abilities: Readonly<Record<Ability, boolean>> = {
     read_directory: isAccepted(await code.loadAgentConfig(directory, {})),
     run_without_file: isAccepted(
@@ -87,6 +89,9 @@ async function abilitiesOf(code: Code, folder: string): Promise<readonly Ability
     read_loose_yaml: isAccepted(code.decodeAgentConfig(`${text}name: beta\n`, {})),
     spell_names_as_patroni: code.slotNameFromMemberName('db:1') === slotNameFromMemberName('db:1'),
     skip_byte_order_mark: isAccepted(code.decodeDynamicConfig('\uFEFF{}', 'observe')),
+    read_line_blocks: takes('postgresql.pg_hba', [null, 'a\nb']),
+    read_underscore_in_header: takes('restapi.http_extra_headers', { X_Site: 'a' }),
+    skip_reserved_options: takes('postgresql.basebackup', { 'wal-method': 'stream' }),
   };
   return (Object.keys(abilities) as Ability[]).filter((name) => abilities[name]);
 }
