@@ -130,7 +130,7 @@ export interface SlotMemory {
   /** The primary's WAL position when that protection began; null with `protectedFrom`. */
   readonly protectedSinceLsn: Lsn | null;
   readonly aheadSinceMs: number | null;
-  /** The last position of this slot below which the consumer was proved to have every change; null = none. */
+  /** The slot's position, if its consumer is proved to have every change below it; otherwise null. */
   readonly consumedTo: Lsn | null;
   /** The consumer that reads the slot on this standby. After it has left, it is remembered while the slot is ahead. */
   readonly reader: { readonly sinceMs: number; readonly isThere: boolean } | null;

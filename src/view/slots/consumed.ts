@@ -9,10 +9,24 @@ import type { SlotMemory, View } from '../view.ts';
 // The published position of a slot goes back when a standby with an older copy is promoted, or when the primary crashes. Other
 // copies are then ahead of it, although they skip nothing that the consumer lacks (S3.21).
 
-/** Whether this poll proves that the consumer has every change below the slot's position on this standby. */
-export function isConsumed(view: View, look: ServerLook, slot: LogicalSlot, published: Lsn): boolean {
+/** `SlotMemory.consumedTo` after this poll. */
+export function consumedTo(
+  view: View,
+  look: ServerLook,
+  slot: LogicalSlot,
+  published: Lsn,
+  before: SlotMemory,
+  reader: SlotMemory['reader'],
+): Lsn | null {
   const position = slot.confirmedFlushLsn;
-  if (position === null) return false;
+  if (position === null) return null;
+  // A reader accounts only for a move that it was seen to make, from a position that was proved.
+  const wasRead = reader?.isThere === true || before.reader?.isThere === true;
+  const isKept = before.consumedTo !== null && (position <= before.consumedTo || wasRead);
+  return isKept || isProved(view, look, slot, position, published) ? position : null;
+}
+
+function isProved(view: View, look: ServerLook, slot: LogicalSlot, position: Lsn, published: Lsn): boolean {
   if (position > published) return wasReadOnPrimary(view, slot, position);
   // WAL that is not replayed yet may turn out to be of another timeline than the one that the consumer read.
   return position <= (look.replayedLsn ?? 0n) && look.timeline === currentStatus(view.consul.keys)?.extras?.timeline;

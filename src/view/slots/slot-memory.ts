@@ -8,7 +8,7 @@ import type { FollowedSlot } from '../select.ts';
 import { findSlot } from '../select.ts';
 import type { SlotMemory, View } from '../view.ts';
 import { protectionOf } from './chain.ts';
-import { isConsumed } from './consumed.ts';
+import { consumedTo } from './consumed.ts';
 
 export const unknownSlot: SlotMemory = {
   protectedFrom: null,
@@ -71,13 +71,12 @@ function memoryOf(
   const isKept = !isOtherPrimary && before.protectedFrom !== null;
   const sinceLsn = isKept ? before.protectedSinceLsn : (currentStatus(view.consul.keys)?.optime ?? null);
   const reader = readerOf(view, look, followed.name, ahead);
-  const isProved = reader !== null || isConsumed(view, look, local, followed.position);
   // No spread here: this runs for every slot in every turn, and a literal is several times cheaper.
   return {
     lastAdvance: before.lastAdvance,
     // Without Consul the published position stands still, and PostgreSQL's own synchronization passes it.
     aheadSinceMs: ahead && view.consul.contact.kind === 'good' ? (before.aheadSinceMs ?? view.nowMs) : null,
-    consumedTo: isProved ? local.confirmedFlushLsn : before.consumedTo,
+    consumedTo: consumedTo(view, look, local, followed.position, before, reader),
     reader,
     protectedFrom,
     protectedSinceLsn: protectedFrom === null ? null : sinceLsn,

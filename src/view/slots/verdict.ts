@@ -215,13 +215,6 @@ function verdictOnStandby(
   if (local.temporary) return notReady({ code: 'temporary' });
   if (isStillItsConsumers(view, look)) return ready;
   const position = local.confirmedFlushLsn;
-  if (position !== null && position > followed.position) {
-    const isRead = (view.memory.slots.get(followed.name)?.reader ?? null) !== null;
-    return {
-      kind: 'ahead',
-      reason: { code: 'ahead', isRead, position, confirmed: followed.position },
-    };
-  }
   if (position === null || local.restartLsn === null || local.catalogXmin === null)
     return notReady({ code: 'no_position' });
   const replayed = look.replayedLsn ?? 0n;
@@ -237,7 +230,11 @@ function verdictOnStandby(
     predatesBecause(view.ledger, followed, local) ??
     twoPhaseBecause(local, followed.report.twoPhaseAt) ??
     overLimitBecause(look, followed, local);
-  return flaw === null ? ready : notReady(flaw);
+  if (flaw !== null) return notReady(flaw);
+  if (position <= followed.position) return ready;
+  // This comes last, because a copy that is `ahead` is taken to lose at most the changes up to its position.
+  const isRead = (view.memory.slots.get(followed.name)?.reader ?? null) !== null;
+  return { kind: 'ahead', reason: { code: 'ahead', isRead, position, confirmed: followed.position } };
 }
 
 /**

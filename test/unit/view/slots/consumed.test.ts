@@ -3,7 +3,16 @@ import { wantedSlotHistory } from '../../../../src/plan/slots/slot-history.ts';
 import { decodeLedger, encodeLedger } from '../../../../src/postgres/files/ledger.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { after, statusKey, type Undated } from '../../../support/situations.ts';
-import { aKey, aLogicalSlot, aPrimaryLook, aStandbyLook, aView, nowMs, someKeys } from '../../../support/turns.ts';
+import {
+  aKey,
+  aLedger,
+  aLogicalSlot,
+  aPrimaryLook,
+  aStandbyLook,
+  aView,
+  nowMs,
+  someKeys,
+} from '../../../support/turns.ts';
 
 const slotAt = (position: bigint, identity = '1-1') => [aLogicalSlot({ confirmedFlushLsn: position, identity })];
 const seen = (look: ReturnType<typeof aStandbyLook>): Undated => ({ kind: 'look', startedAtMs: nowMs + 10, look });
@@ -51,6 +60,51 @@ describe('a copy that is ahead because the published position went back', () => 
     const copied = [published(0x3800n), onStandby(0x3800n, { replayedLsn: 0x3400n })];
     const view = after(aView('beta'), [...copied, published(0x3000n, 2, 0x3400n), onStandby(0x3800n, { timeline: 2 })]);
     expect(gapsOfPromotion(view)).toMatchObject(gap);
+  });
+});
+
+describe('a copy that a consumer reads on the standby', () => {
+  const replication = [{ ...aPrimaryLook().replication[0]!, slotName: 'orders' }];
+  const read = (position: bigint) => onStandby(position, { replication });
+
+  test('leaves no gap as far as that consumer moved it', () => {
+    const polls = [onStandby(0x3000n), read(0x3200n), read(0x3400n), onStandby(0x3800n), onStandby(0x3800n)];
+    expect(gapsOfPromotion(after(aView('beta'), polls))).toEqual([]);
+  });
+
+  test.each([
+    ['before', [onStandby(0x3000n), onStandby(0x3400n), read(0x3800n)]],
+    ['afterwards', [onStandby(0x3000n), read(0x3400n), onStandby(0x3400n), onStandby(0x3800n)]],
+  ])('leaves a gap if somebody advanced it %s', (_, polls) => {
+    expect(gapsOfPromotion(after(aView('beta'), polls))).toMatchObject(gap);
+  });
+});
+
+describe('a copy that is not proved to be decodable', () => {
+  const ledgerWith = (known: object) => {
+    const ledger = aLedger('beta');
+    return { ...ledger, slots: new Map([['orders', { ...ledger.slots.get('orders')!, ...known }]]) };
+  };
+  const unproved = (position: bigint) =>
+    onStandby(position, {
+      slots: [{ ...slotAt(position)[0], snapshotOnDisk: false, startsWithoutSnapshot: false }],
+    });
+  const verdictOf = (view: View) => view.verdicts.find(({ slot }) => slot === 'orders')?.verdict;
+
+  test('is not ready, and leaves a gap, although it is also ahead', () => {
+    const ledger = ledgerWith({ decodable: false, firstRestartLsn: null });
+    const view = after(aView('beta', { ledger }), [published(0x3800n), unproved(0x3800n), published(0x3000n)]);
+    expect(verdictOf(view)).toMatchObject({ kind: 'not_ready', reason: { code: 'snapshot_missing' } });
+    const promoted = after(view, [seen(aPrimaryLook({ slots: slotAt(0x3800n), timeline: 2 }))]);
+    expect(wantedSlotHistory(promoted)?.at(-1)?.gaps).toMatchObject([{ slot: 'orders', from: 0x3000n, to: null }]);
+  });
+
+  test.each([
+    ['1-1', 'ready'],
+    ['2-2', 'not_ready'],
+  ])('with the identity 1-1, and a ledger about %s that is read after the first poll, is %s', (identity, kind) => {
+    const read: Undated = { kind: 'ledger', ledger: ledgerWith({ identity }) };
+    expect(verdictOf(after(aView('beta', { ledger: null }), [unproved(0x3000n), read]))?.kind).toBe(kind);
   });
 });
 
