@@ -40,10 +40,18 @@ dpkg --install "$2"
 test "$configuration" = "$(cat /etc/slotkeeper/slotkeeper.yml)"
 # As the package does it where systemd runs.
 agent=$(pgrep --full 'dist/bin.js agent')
+consul=$3
+session_of() { "$consul" kv get -detailed "service/shop/$1" | awk '$1 == "Session" && $2 != "-" { print $2 }'; }
+former=$(session_of leader)
 kill -USR2 "$agent"
 until_true test ! -e "/proc/$agent"
 runuser --user postgres -- slotkeeper agent &
-until_true sh -c 'slotkeeper list | grep Leader'
+# The keys of the former agent stay until the new one takes them over.
+has_taken_over() {
+  session=$(session_of leader)
+  test -n "$session" && test "$session" != "$former" && test "$session" = "$(session_of "members/$(uname -n)")"
+}
+until_true has_taken_over
 test "$postmaster" = "$(head -1 "/var/lib/postgresql/$major/main/postmaster.pid")"
 slotkeeper doctor
 
