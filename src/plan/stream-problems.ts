@@ -7,7 +7,7 @@ import type { Problem } from '../domain/problem.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../domain/server.ts';
 import { receivesNoWalBecause } from '../view/lead/receives-no-wal.ts';
-import { freshLook, ownUpstream, timesOf } from '../view/select.ts';
+import { branchPoint, freshLook, ownUpstream, timesOf } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import { modeOf } from './advice.ts';
 
@@ -51,8 +51,8 @@ function lacksWalOfIdleLeader(view: View, look: ServerLook, fromMs: number): boo
 /** The standby has replayed beyond the position at which the cluster left its timeline. A managing agent repairs this itself. */
 function divergence(view: View, look: ServerLook): readonly Problem[] {
   if (view.self.ha === 'manage' || look.role !== 'standby' || look.timelineMayBeStale === true) return [];
-  const branch = view.consul.keys?.history?.value?.find(({ timeline }) => timeline === look.timeline)?.lsn;
-  if (branch === undefined || (look.replayedLsn ?? 0n) <= branch) return [];
+  const branch = branchPoint(view, look.timeline);
+  if (branch === null || (look.replayedLsn ?? 0n) <= branch) return [];
   const what = `the data has diverged from the leader's, which left timeline ${look.timeline} at ${formatLsn(branch)}`;
   return [{ code: 'diverged', severity: 'error', what, fix: `use pg_rewind, or ${remedies(view).copy}` }];
 }

@@ -244,3 +244,8 @@ export function hasBidSinceVacant(view: View, member: string): boolean {
   const after = view.consul.keys?.members.get(member)?.value?.extras?.bid?.after ?? -1;
   return after >= (view.memory.lead.vacant?.after ?? 0);
 }
+
+/** Where the cluster's history leaves this timeline; null = the key `history` does not say. */
+export function branchPoint({ consul }: View, timeline: number): Lsn | null {
+  return consul.keys?.history?.value?.find((line) => line.timeline === timeline)?.lsn ?? null;
+}

@@ -5,7 +5,7 @@ import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Undone } from '../../domain/slot.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { beginningOf } from '../../view/select.ts';
+import { beginningOf, branchPoint } from '../../view/select.ts';
 import { furthestRead } from '../../view/slots/positions.ts';
 import { ownSuccession } from '../../view/slots/successors.ts';
 import type { Promotion, View } from '../../view/view.ts';
@@ -115,11 +115,6 @@ function withReport(
   if (end === null || entry.timeline > timeline + 1) return withUndone(entry, undone);
   const slots = end <= from ? [] : unverified.slots.filter((slot) => !hasRead(slot) && !isIdle.has(slot));
   return withUndone(slots.length === 0 ? rest : { ...rest, unverified: { timeline, slots, end } }, undone);
-}
-
-/** Where the cluster's history leaves this timeline; null = the key `history` does not say. */
-function branchPoint({ consul }: View, timeline: number): Lsn | null {
-  return consul.keys?.history?.value?.find((line) => line.timeline === timeline)?.lsn ?? null;
 }
 
 /** The entry with these ranges added or widened; the same object if it covers them. */

@@ -2,7 +2,7 @@ import type { AsPrimary } from '../../domain/consumer-memory.ts';
 import type { DiskState, TermOnDisk } from '../../domain/disk.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { logicalSlots } from '../select.ts';
+import { branchPoint, logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
 import { confirmedPositions } from './arrivals.ts';
 
@@ -22,8 +22,8 @@ export function asPrimaryAfterLook(view: View, look: ServerLook): AsPrimary | nu
     return afterStop(view, timeline, look.replayedLsn, confirmedPositions(look));
   // It follows a later timeline without a rewind, so it wrote nothing beyond the branch point.
   const follows = isSameData && look.timeline > known.timeline && look.receiver?.status === 'streaming';
-  const branch = view.consul.keys?.history?.value?.find((line) => line.timeline === timeline);
-  return follows && branch !== undefined ? { ...known, end: branch.lsn, isFinal: true } : known;
+  const branch = timeline === null ? null : branchPoint(view, timeline);
+  return follows && branch !== null ? { ...known, end: branch, isFinal: true } : known;
 }
 
 /** The memory after an inspection of the stopped server's data. */

@@ -3,7 +3,7 @@ import type { Ledger, LedgerSlot } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
-import { findSlot } from '../select.ts';
+import { branchPoint, findSlot } from '../select.ts';
 import type { SlotMemory, View } from '../view.ts';
 
 // The published position of a slot goes back when a standby with an older copy is promoted, or when the primary crashes. Other
@@ -33,11 +33,12 @@ function isProved(view: View, look: ServerLook, slot: LogicalSlot, position: Lsn
 }
 
 /** Whether the consumer read this very slot that far while this server was the primary, in WAL that the cluster has kept. */
-function wasReadOnPrimary({ memory: { asPrimary }, consul }: View, slot: LogicalSlot, position: Lsn): boolean {
+function wasReadOnPrimary(view: View, slot: LogicalSlot, position: Lsn): boolean {
+  const { asPrimary } = view.memory;
   if (asPrimary?.polled == null || slot.identity === null) return false;
   const before = findSlot(asPrimary.polled.look, slot.name);
   if (before?.type !== 'logical' || before.identity !== slot.identity) return false;
-  const branch = consul.keys?.history?.value?.find(({ timeline }) => timeline === asPrimary.timeline)?.lsn ?? 0n;
+  const branch = branchPoint(view, asPrimary.timeline) ?? 0n;
   return position <= branch && position <= (asPrimary.read.get(slot.name) ?? 0n);
 }
 
