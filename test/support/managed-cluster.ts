@@ -26,6 +26,21 @@ export function untilWhole(cluster: SandboxCluster, among: readonly string[] = [
   );
 }
 
+/** Writes WAL on the leader until the standby's agent has published three positions while its server streams. */
+export async function untilSeenReplaying(cluster: SandboxCluster, leader: string, standby: string): Promise<void> {
+  const positions = new Set<bigint>();
+  await eventually(
+    async () => {
+      await cluster.member(leader).server.query(`select pg_logical_emit_message(true, 'test', '')`);
+      const member = (await cluster.read()).members.get(standby)?.value;
+      if (member?.replicationState === 'streaming' && member.replayLsn !== null) positions.add(member.replayLsn);
+      // The first may be from an earlier agent.
+      return positions.size >= 3;
+    },
+    { what: `${standby} to replay the WAL of ${leader}`, timeoutMs, intervalMs: 250 },
+  );
+}
+
 /** Resolves to the names of those who have all that the leader has acknowledged; only they are handed over to. */
 export function untilStandbysAreSynchronous(cluster: SandboxCluster): Promise<readonly string[]> {
   return eventually(

@@ -11,6 +11,7 @@ import { startCluster } from '../sandbox/cluster.ts';
 import { Sandbox } from '../sandbox/processes.ts';
 import { timeoutMs } from './cluster-state.ts';
 import { eventually } from './eventually.ts';
+import { untilSeenReplaying } from './managed-cluster.ts';
 import { editFile } from './member-file.ts';
 
 const [hostsFile = '', major = ''] = process.argv.slice(2);
@@ -60,6 +61,7 @@ async function failOver(): Promise<void> {
     await member.agent.start();
     await eventually(() => member.server.query('select'), { what: `the server of ${member.name}`, timeoutMs });
   }
+  await untilSeenReplaying(cluster, 'alpha', 'beta');
   await eventually(
     async () => {
       const { members, lease } = await cluster.read();

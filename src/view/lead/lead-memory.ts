@@ -232,7 +232,8 @@ export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number)
   };
   // A server that streams has the same cluster as its upstream, so its data is not a new cluster of its own.
   const data = { ...before.data, rewound: null, isUnled: false };
-  const lead = isStreaming ? { ...known, data, streamedRun: look.startedAtWallMs } : known;
+  const streamedFrom = (before.streamedRun === look.startedAtWallMs ? before.streamedFrom : null) ?? look.replayedLsn;
+  const lead = isStreaming ? { ...known, data, streamedRun: look.startedAtWallMs, streamedFrom } : known;
   if (look.role === 'primary')
     return { ...lead, mayWriteSinceMs: lead.mayWriteSinceMs ?? view.nowMs, isPromoting: false };
   const isNews = !lead.isPromoting && lead.mayWriteSinceMs !== null && startedAtMs >= lead.mayWriteSinceMs;

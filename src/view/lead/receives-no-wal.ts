@@ -29,8 +29,8 @@ export function starvingAfter(view: View): LeadMemory['starving'] {
 }
 
 /**
- * Why a running standby can't be relied on: it received nothing while the leader went on writing; null = it is fine. Without a
- * comparison with the leader's WAL, its position proves nothing: its last WAL may exist only here.
+ * Why a running standby can't be relied on: it received nothing while the leader went on writing; null = it is fine. Unless its
+ * WAL is known to be the leader's, its position proves nothing: its last WAL may exist only here.
  */
 export function receivesNoWalBecause(view: View): Reason | null {
   const look = freshLook(view.local);
@@ -56,8 +56,14 @@ export function unprovenWalBecause(view: View): Reason | null {
   return hasProvenWal(view) ? null : receivesNoWalBecause(view);
 }
 
-/** Whether the WAL of this run of the server was compared, and is the same as a leader's. */
+/**
+ * Whether this run of the server is known to have a leader's WAL. A comparison shows that, but a busy leader has often removed the
+ * checkpoint that it needs. Replay of streamed WAL shows it too, because each record names the position of the one before.
+ */
 function hasProvenWal(view: View): boolean {
-  const { compared } = view.memory.lead.data;
-  return compared?.found === 'held' && compared.startedAtWallMs === freshLook(view.local)?.startedAtWallMs;
+  const look = freshLook(view.local);
+  const { data, streamedRun, streamedFrom = null } = view.memory.lead;
+  if (look === null || data.compared?.found === 'missing') return false;
+  if (data.compared?.found === 'held' && data.compared.startedAtWallMs === look.startedAtWallMs) return true;
+  return streamedRun === look.startedAtWallMs && streamedFrom !== null && (look.replayedLsn ?? 0n) > streamedFrom;
 }

@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import type { CheckpointFound } from '../../../../src/domain/lead.ts';
+import type { ServerLook } from '../../../../src/domain/server.ts';
 import { ownBid } from '../../../../src/plan/lead/race.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
-import { receivesNoWalBecause } from '../../../../src/view/lead/receives-no-wal.ts';
+import { receivesNoWalBecause, unprovenWalBecause } from '../../../../src/view/lead/receives-no-wal.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
   aDisk,
@@ -119,6 +120,50 @@ describe('a standby that runs', () => {
       lead: { data: { compared }, vacant },
     });
     expect(ownBid(view)?.unfit).toBe('it holds WAL that the last leader never wrote');
+  });
+
+  describe('whose WAL could not be compared, when a position is published after the end of its stream', () => {
+    const polled = (view: View, look: Partial<ServerLook>, afterMs = 100): View =>
+      after(
+        view,
+        [{ kind: 'look', startedAtMs: view.nowMs + afterMs, look: { ...running().local.look!, ...look } }],
+        afterMs,
+      );
+    const published = (view: View, optime: bigint): View => ({
+      ...view,
+      memory: { ...view.memory, lastStatus: aStatus({ optime }) },
+    });
+    const at = (replayedLsn: bigint, receivedLsn = replayedLsn) => ({ replayedLsn, receivedLsn });
+    const verdictAfter = (...looks: Partial<ServerLook>[]) => {
+      const compared = { found: 'gone', term, startedAtWallMs } as const;
+      const start = published(running({ lead: { data: { compared }, streamedRun: null } }), 0x4000n);
+      const ended = { ...looks.at(-1), receiver: null };
+      const cut = published(
+        polled(
+          looks.reduce((view, look) => polled(view, look), start),
+          ended,
+        ),
+        0x5100n,
+      );
+      const view = polled(cut, ended, 5_000);
+      return [unprovenWalBecause(view)?.code ?? null, receivesNoWalBecause(view)?.code ?? null];
+    };
+
+    test('may lead if it has replayed streamed WAL, and is healthy if it lacks nothing', () => {
+      expect(verdictAfter(at(0x5000n), at(0x5100n))).toEqual([null, null]);
+      expect(verdictAfter(at(0x5000n), at(0x5080n))).toEqual([null, 'starved']);
+    });
+
+    test.each<[string, Partial<ServerLook>[]]>([
+      ['has received WAL that it could not replay', [at(0x5000n), at(0x5000n, 0x5100n)]],
+      ['has replayed only its own files', [{ ...at(0x4800n), receiver: null }, at(0x5100n)]],
+      [
+        'was restarted since it replayed',
+        [at(0x4800n), at(0x5000n), { ...at(0x5100n), startedAtWallMs: startedAtWallMs + 1 }],
+      ],
+    ])('may not lead if it %s', (_title, looks) => {
+      expect(verdictAfter(...looks)).toEqual(['starved', 'starved']);
+    });
   });
 
   test('that received nothing while the leader went on neither leads nor is healthy', () => {
