@@ -91,7 +91,11 @@ async function startMonitor(sandbox: Sandbox, { binDir }: PostgresServer): Promi
   const [dataDir, port] = [join(home, 'data'), await freePort()];
   const place = [`--pgdata=${dataDir}`, `--pgctl=${join(binDir, 'pg_ctl')}`, `--pgport=${port}`];
   await runAsServer(autoctl ?? '', ['create', 'monitor', ...place, ...common], home);
-  await run(sandbox, { name: 'monitor', home, dataDir });
+  const monitor = await run(sandbox, { name: 'monitor', home, dataDir });
+  // Its health check worker can outlive a postmaster that is killed.
+  sandbox.atClose(async () => {
+    await monitor.stop();
+  });
   return `postgres://autoctl_node@127.0.0.1:${port}/pg_auto_failover?sslmode=disable`;
 }
 
