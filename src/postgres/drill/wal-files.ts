@@ -4,6 +4,7 @@ import type { WalRange } from '../../domain/drill.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { dataDirectory, namesIn, walFileName, walFilesIn, walFileStart } from '../files/data-directory.ts';
 import { exists } from '../files/exists.ts';
+import { ownWalFiles } from '../wal/own-wal-files.ts';
 import { recordHeaderBytes } from '../wal/wal-record.ts';
 import { type RecordKind, recordsBetween, UnreadableWal } from '../wal/wal-scan.ts';
 import { walSource } from '../wal/wal-source.ts';
@@ -30,7 +31,7 @@ export function walCopier(copier: FileCopier, segmentBytes: number): WalCopier {
   const complete = new Set<string>();
   const startOf = (name: string): Lsn => walFileStart(name, segmentBytes);
   const filesOf = async (ranges: readonly WalRange[]): Promise<readonly string[]> =>
-    (await walFilesIn(source)).filter((name) =>
+    (await ownWalFiles(source)).filter((name) =>
       ranges.some(({ from, to }) => startOf(name) + size > from && startOf(name) < to),
     );
   const timelineOf = (name: string | undefined): number => Number.parseInt(name?.slice(0, 8) ?? '1', 16);
@@ -51,7 +52,7 @@ export function walCopier(copier: FileCopier, segmentBytes: number): WalCopier {
       for (const name of await namesIn(source)) if (name.endsWith('.history')) await copier.copy(join('pg_wal', name));
     },
     firstMissing: async ({ from, to }) => {
-      const names = [...(await walFilesIn(source)), ...(await walFilesIn(target))].sort();
+      const names = [...(await ownWalFiles(source)), ...(await walFilesIn(target))].sort();
       const starts = new Set(names.map(startOf));
       for (let start = from - (from % size); start < to; start += size) {
         if (starts.has(start)) continue;

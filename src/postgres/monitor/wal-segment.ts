@@ -1,7 +1,8 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { WalSegment } from '../../domain/health.ts';
-import { dataDirectory, walFilesIn, walFileStart } from '../files/data-directory.ts';
+import { dataDirectory, walFileStart } from '../files/data-directory.ts';
+import { ownWalFiles } from '../wal/own-wal-files.ts';
 import { startIn } from '../wal/wal-pages.ts';
 
 /**
@@ -11,7 +12,7 @@ import { startIn } from '../wal/wal-pages.ts';
 export async function currentWalSegment(root: string): Promise<WalSegment | null> {
   const { wal } = dataDirectory(root);
   let size: number | undefined;
-  for (const name of (await walFilesIn(wal)).toReversed()) {
+  for (const name of (await ownWalFiles(wal)).toReversed()) {
     size ??= (await stat(join(wal, name))).size;
     const start = walFileStart(name, size);
     if ((await startIn(join(wal, name))) === start) return { start, end: start + BigInt(size) };

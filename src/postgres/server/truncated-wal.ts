@@ -6,12 +6,13 @@ import { pinSettings, unpinSettings } from '../conf/pinned-settings.ts';
 import { configOptions } from '../conf/server-conf.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
-import { walFileSuffix, walFilesIn } from '../files/data-directory.ts';
+import { walFileSuffix } from '../files/data-directory.ts';
 import { giveTimelinesBack } from '../files/taken-timelines.ts';
 import { readLastTerm } from '../files/term-file.ts';
 import { recoveryProgress } from '../sql/promotion.ts';
 import { recoveryTarget } from '../sql/recovery-target.ts';
 import { fetchFromArchive } from '../wal/archive.ts';
+import { ownWalFiles } from '../wal/own-wal-files.ts';
 import { reloadServer, signalReload } from './configure.ts';
 import { launch } from './postmaster.ts';
 import { stopFast } from './stop-server.ts';
@@ -68,7 +69,7 @@ async function sparingCommand(work: ManagedContext, signal: AbortSignal): Promis
   });
   const { restoreCommand, received, replayed } = await ask().finally(() => connection.close());
   if (restoreCommand === '') return null;
-  const names = await walFilesIn(directory.wal);
+  const names = await ownWalFiles(directory.wal);
   const { size: segmentBytes } = await stat(join(directory.wal, names.at(-1) ?? ''));
   const end = (received > replayed ? received : replayed) - 1n;
   // The last record may begin in the previous file. That one is usually in the archive and takes time to fetch, so it is checked

@@ -7,12 +7,13 @@ import { connectLocally, majorOf } from '../conf/own-server.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { pause } from '../control/pause.ts';
 import { systemIdentifierIn } from '../files/control-data.ts';
-import { historyFileName, ownershipOf, postmasterPid, walFilesIn } from '../files/data-directory.ts';
+import { historyFileName, ownershipOf, postmasterPid } from '../files/data-directory.ts';
 import { nullWhenMissing, replaceFile } from '../files/durable-file.ts';
 import { hasBeenStandby } from '../files/recovery-signal.ts';
 import { reloadConfiguration } from '../sql/alter-system.ts';
 import { type ArchiveCommands, archiveCommands } from './archive-commands.ts';
 import { archivedForeignTimeline } from './archive-holes.ts';
+import { ownWalFiles } from './own-wal-files.ts';
 import { isFileOf } from './wal-record.ts';
 import { type ArchiveAccess, withArchive } from './archive-access.ts';
 import { filesBefore, isWaiting, ownTimeline, type OwnTimeline, type WalFile } from './own-timeline.ts';
@@ -110,7 +111,7 @@ export function archiveCompleter(): (work: ManagedContext, waits: boolean, signa
 
   return async (work, waits, signal) => {
     const { directory } = work.place;
-    const newest = (await walFilesIn(directory.wal)).at(-1) ?? '1';
+    const newest = (await ownWalFiles(directory.wal)).at(-1) ?? '1';
     const timeline = Number.parseInt(newest.slice(0, 8), 16);
     if (await hasBeenStandby(directory.root)) return;
     const configured = await archiveCommands(work, signal).catch((error: unknown) => {

@@ -1,8 +1,9 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { type FetchedWal, timelineOfFile } from './copy-wal.ts';
-import { type DataDirectory, walFileSuffix, walFilesIn } from '../files/data-directory.ts';
+import { type DataDirectory, walFileSuffix } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
+import { ownWalFiles } from './own-wal-files.ts';
 import { readWal } from './wal-pages.ts';
 import { historyOf } from './timeline-history.ts';
 
@@ -19,7 +20,7 @@ export async function walSource(
   segmentBytes: number,
   fetched: readonly FetchedWal[] = [],
 ): Promise<WalSource> {
-  const names = await walFilesIn(directory.wal);
+  const names = await ownWalFiles(directory.wal);
   const timeline = Number.parseInt(names.at(-1)?.slice(0, 8) ?? '1', 16);
   const line = { timeline, switches: await historyOf(directory, timeline) };
   const newest = new Map(names.map((name) => [name.slice(8), Number.parseInt(name.slice(0, 8), 16)]));
