@@ -148,8 +148,9 @@ describe.each(clusterMajors())('what others put under the prefix, PostgreSQL %i'
       }),
     });
     await untilProblem(alpha(), 'slot_database_missing', /nowhere/);
-    // From 19 on the server has a list of allowed plugins, which is looked at before a slot is tried.
-    await untilProblem(alpha(), major >= 19 ? 'output_plugin_refused' : 'slot_creation_failed', /no_such_plugin/);
+    // A server with a list of allowed plugins is not asked to create the slot.
+    const lists = await alpha().server.query(`select from pg_settings where name = 'output_plugin_libraries'`);
+    await untilProblem(alpha(), lists.length > 0 ? 'output_plugin_refused' : 'slot_creation_failed', /no_such_plugin/);
     await untilSlots(alpha().server, { has: ['orders'], lacks: ['lost_db', 'lost_plugin'] });
   });
 
