@@ -332,8 +332,8 @@ export interface LeadMemory {
    * leader was gone.
    */
   readonly streamedRun: number | null;
-  /** How far that run had replayed when it was first seen streaming. It had no WAL of its own left to replay then. */
-  readonly streamedFrom?: Lsn | null;
+  /** The start time of the server when its replay was last seen to advance on a stream from the leader. */
+  readonly followingRun?: number | null;
   readonly backlog?: ReplayBacklog | null;
   readonly leaderAddress?: MemberAddress | null;
   /** The upstream that was last set here: the agent does not repeat a change that has no effect. */

@@ -254,7 +254,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   },
   starved: {
     means: 'This standby receives no WAL, although the leader is writing.',
-    toDo: 'Check the PostgreSQL log on this host. A standby with `recovery_min_apply_delay` reconnects only after that delay, so wait for it. For any other, if the leader has removed the required WAL, run `slotkeeper reinit <member>`. If the leader is lost, bring it back, or accept the loss of what this standby lacks with `slotkeeper failover --candidate <member>`.',
+    toDo: 'Check the PostgreSQL log on this host. A standby with `recovery_min_apply_delay` reconnects only after that delay, so wait for it. For any other, if the leader has removed the required WAL, run `slotkeeper reinit <member>`. If the leader is lost, bring it back, or run `slotkeeper failover --candidate <member>`: this standby may then lack commits, or have some that the leader never made.',
   },
   stray_wal_of_last: {
     means: 'This member has WAL that the last leader never wrote, so it cannot become the leader.',

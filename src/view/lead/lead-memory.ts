@@ -31,7 +31,7 @@ import { memberStreamsAfter } from './member-streams.ts';
 import { quorumAfter } from './quorum-proof.ts';
 import { interruptionAfter } from './interruption.ts';
 import { ownAfterPublish } from './own-lease.ts';
-import { starvingAfter, streamlessAfter } from './receives-no-wal.ts';
+import { followingRunAfter, starvingAfter, streamlessAfter } from './receives-no-wal.ts';
 import { remoteAfter } from './remote-slots.ts';
 import { backlogAfter } from './replay.ts';
 import { repliesAfter } from './replies.ts';
@@ -232,8 +232,7 @@ export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number)
   };
   // A server that streams has the same cluster as its upstream, so its data is not a new cluster of its own.
   const data = { ...before.data, rewound: null, isUnled: false };
-  const streamedFrom = (before.streamedRun === look.startedAtWallMs ? before.streamedFrom : null) ?? look.replayedLsn;
-  const lead = isStreaming ? { ...known, data, streamedRun: look.startedAtWallMs, streamedFrom } : known;
+  const lead = isStreaming ? { ...known, data, streamedRun: look.startedAtWallMs } : known;
   if (look.role === 'primary')
     return { ...lead, mayWriteSinceMs: lead.mayWriteSinceMs ?? view.nowMs, isPromoting: false };
   const isNews = !lead.isPromoting && lead.mayWriteSinceMs !== null && startedAtMs >= lead.mayWriteSinceMs;
@@ -309,6 +308,7 @@ export function rememberLead(before: View, view: View): View {
     interruption: interruptionAfter(before, view),
     streamless: streamlessAfter(view),
     starving: starvingAfter(view),
+    followingRun: followingRunAfter(before, view),
     request: requestAfter(view),
     unfinishedHandover: unfinishedHandoverAfter(view),
     syncAttempted: syncAttemptedAfter(view),

@@ -1,6 +1,7 @@
+import { leaderName } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf } from '../../domain/server.ts';
-import { freshLook } from '../select.ts';
+import { freshLook, ownUpstream } from '../select.ts';
 import type { LeadMemory, View } from '../view.ts';
 
 /** A standby that switches to another leader has no stream for a moment. */
@@ -26,6 +27,23 @@ export function starvingAfter(view: View): LeadMemory['starving'] {
     return starving.at === at ? starving : { ...starving, at };
   }
   return at !== null && at === starving?.at && at < (from ?? at) ? starving : null;
+}
+
+export function followingRunAfter(before: View, view: View): number | null {
+  const { followingRun = null } = view.memory.lead;
+  const [earlier, look] = [before.local.look, view.local.look];
+  if (look === null || earlier?.startedAtWallMs !== look.startedAtWallMs || followingRun === look.startedAtWallMs)
+    return followingRun;
+  const hasAdvanced = earlier.replayedLsn !== null && earlier.replayedLsn < (look.replayedLsn ?? 0n);
+  return hasAdvanced && streamsFromLeader(before) && streamsFromLeader(view) ? look.startedAtWallMs : followingRun;
+}
+
+/** Another member may have been started as a primary by hand, so its stream proves nothing. */
+function streamsFromLeader(view: View): boolean {
+  const { look } = view.local;
+  const leader = view.consul.keys === null ? null : leaderName(view.consul.keys);
+  const isStreaming = look?.receiver?.status === 'streaming' && look.replaysOwnWal !== true;
+  return isStreaming && leader !== null && ownUpstream(view) === leader;
 }
 
 /**
@@ -57,13 +75,13 @@ export function unprovenWalBecause(view: View): Reason | null {
 }
 
 /**
- * Whether this run of the server is known to have a leader's WAL. A comparison shows that, but a busy leader has often removed the
- * checkpoint that it needs. Replay of streamed WAL shows it too, because each record names the position of the one before.
+ * Whether this run of the server has been seen to follow a leader. A comparison shows that, but a busy leader has often removed the
+ * checkpoint that it needs. Replay of the leader's stream is weaker evidence: it stops after stray WAL unless the last records
+ * of both happen to have the same positions.
  */
 function hasProvenWal(view: View): boolean {
-  const look = freshLook(view.local);
-  const { data, streamedRun, streamedFrom = null } = view.memory.lead;
-  if (look === null || data.compared?.found === 'missing') return false;
-  if (data.compared?.found === 'held' && data.compared.startedAtWallMs === look.startedAtWallMs) return true;
-  return streamedRun === look.startedAtWallMs && streamedFrom !== null && (look.replayedLsn ?? 0n) > streamedFrom;
+  const run = freshLook(view.local)?.startedAtWallMs;
+  const { data, followingRun } = view.memory.lead;
+  if (run === undefined || data.compared?.found === 'missing') return false;
+  return followingRun === run || (data.compared?.found === 'held' && data.compared.startedAtWallMs === run);
 }

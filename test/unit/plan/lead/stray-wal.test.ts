@@ -134,9 +134,10 @@ describe('a standby that runs', () => {
       memory: { ...view.memory, lastStatus: aStatus({ optime }) },
     });
     const at = (replayedLsn: bigint, receivedLsn = replayedLsn) => ({ replayedLsn, receivedLsn });
+    const fromGamma = { ...running().local.look!.receiver!, senderHost: 'gamma.test' };
     const verdictAfter = (...looks: Partial<ServerLook>[]) => {
       const compared = { found: 'gone', term, startedAtWallMs } as const;
-      const start = published(running({ lead: { data: { compared }, streamedRun: null } }), 0x4000n);
+      const start = published(running({ look: at(0x5000n), lead: { data: { compared } } }), 0x4000n);
       const ended = { ...looks.at(-1), receiver: null };
       const cut = published(
         polled(
@@ -156,10 +157,15 @@ describe('a standby that runs', () => {
 
     test.each<[string, Partial<ServerLook>[]]>([
       ['has received WAL that it could not replay', [at(0x5000n), at(0x5000n, 0x5100n)]],
-      ['has replayed only its own files', [{ ...at(0x4800n), receiver: null }, at(0x5100n)]],
+      [
+        'has replayed the stream of another member',
+        [0x5000n, 0x5100n].map((lsn) => ({ ...at(lsn), receiver: fromGamma })),
+      ],
+      ['was still replaying its own files at the first look', [{ ...at(0x5000n), replaysOwnWal: true }, at(0x5100n)]],
+      ['has replayed only its own files', [{ ...at(0x5000n), receiver: null }, at(0x5100n)]],
       [
         'was restarted since it replayed',
-        [at(0x4800n), at(0x5000n), { ...at(0x5100n), startedAtWallMs: startedAtWallMs + 1 }],
+        [at(0x5000n), at(0x5080n), { ...at(0x5100n), startedAtWallMs: startedAtWallMs + 1 }],
       ],
     ])('may not lead if it %s', (_title, looks) => {
       expect(verdictAfter(...looks)).toEqual(['starved', 'starved']);
