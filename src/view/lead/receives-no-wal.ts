@@ -24,7 +24,9 @@ export function starvingAfter(view: View): LeadMemory['starving'] {
   const from = view.memory.lastStatus?.optime ?? null;
   if (streamlessAfter(view) !== null) {
     if (starving === null) return { sinceMs: view.nowMs, at, from };
-    return starving.at === at ? starving : { ...starving, at };
+    // The first look may precede the first read of `status`.
+    const first = starving.from ?? from;
+    return starving.at === at && starving.from === first ? starving : { ...starving, at, from: first };
   }
   return at !== null && at === starving?.at && at < (from ?? at) ? starving : null;
 }

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import { plan } from '../../../src/plan/plan.ts';
+import { receivesNoWalBecause } from '../../../src/view/lead/receives-no-wal.ts';
 import type { View } from '../../../src/view/view.ts';
 import { managed } from '../../support/lead.ts';
 import { after, statusKey } from '../../support/situations.ts';
@@ -28,6 +29,12 @@ describe.each([
   test('keeps the problem while new streams deliver nothing', () => {
     const connected = polled(starved, {});
     expect([starved, connected, polled(connected, { receiver: null })].map(isReported)).toEqual([true, true, true]);
+  });
+
+  test('is starved also if its first poll came before the first status', () => {
+    const early = polled({ ...start, memory: { ...start.memory, lastStatus: null } }, { receiver: null });
+    const behind = written(written(early, 0x5000n, 300), 0x9000n, 301);
+    expect(receivesNoWalBecause(polled(behind, { receiver: null }, 5_000))).toEqual({ code: 'starved' });
   });
 
   test('drops the problem when a stream delivers WAL', () => {
