@@ -94,7 +94,14 @@ describe.each(await completePostgres())('the outlook, PostgreSQL $version', { ti
     await delay(Math.random() * longestMs);
     since.set(late, rows.lastIssued());
     const said = await refereeOf(cluster()).killPrimary(old, others[0]);
+    const killedAt = new Date();
     const leader = await untilWhole(cluster(), others);
+    const justStarted = `select where pg_postmaster_start_time() > $1::timestamptz - interval '3 s'`;
+    if (
+      ![said.successor, ...said.or_else].includes(leader) &&
+      (await serverOf(leader).query(justStarted, [killedAt])).length > 0
+    )
+      refereeOf(cluster()).expect({ exempt: { predictions: `${leader} was catching up after a restart` } });
     await untilRecorded(leader);
 
     const there = await serverOf(leader).query<{ id: string }>('select id from orders');
