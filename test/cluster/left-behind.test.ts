@@ -9,10 +9,10 @@ import {
 } from '../support/cluster-state.ts';
 import { twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
-import { managedMajors } from '../support/majors.ts';
+import { newestManagedMajor } from '../support/majors.ts';
 import { commandsIn, typeOn } from '../support/typed-fix.ts';
 
-const major = managedMajors().at(-1)!;
+const major = await newestManagedMajor();
 
 describe(`slots of a hand-made cluster, PostgreSQL ${major}`, { timeout: 3 * timeoutMs }, () => {
   const cluster = useCluster({ members: twoStandbys, major });

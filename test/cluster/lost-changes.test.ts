@@ -7,13 +7,15 @@ import { signalProcess } from '../sandbox/system.ts';
 import { timeoutMs, untilReady } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
-import { managedMajors } from '../support/majors.ts';
+import { newestManagedMajor } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
+
+const major = await newestManagedMajor();
 
 describe('changes that a consumer or the cluster has lost', { timeout: 4 * timeoutMs }, () => {
   const cluster = useCluster({
     ha: 'manage',
-    major: Math.max(...managedMajors()),
+    major,
     members: oneStandby,
   });
   const until = <T>(what: string, check: () => Promise<T | undefined | false>) =>

@@ -11,7 +11,8 @@ import { eventually } from '../support/eventually.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
 
-const [postgres] = await completePostgres();
+// Debian's build, because conda-forge's have no LDAP.
+const [postgres] = await completePostgres([15]);
 
 /** A section `postgresql` with a marked secret wherever one can be. The commands fail, so that they are reported. */
 const planted = (mark: string) => ({

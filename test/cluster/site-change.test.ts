@@ -5,9 +5,10 @@ import type { PostgresServer } from '../sandbox/postgres-server.ts';
 import { timeoutMs, untilReady, untilSlots } from '../support/cluster-state.ts';
 import { slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
-import { managedMajors } from '../support/majors.ts';
+import { newestManagedMajor } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
 
+const major = await newestManagedMajor();
 const mebibyte = 1024n * 1024n;
 
 async function endOf(server: PostgresServer): Promise<Lsn> {
@@ -25,7 +26,6 @@ async function resume(server: PostgresServer, slot: string, start: Lsn): Promise
 }
 
 describe('two sites', { timeout: 4 * timeoutMs }, () => {
-  const major = Math.max(...managedMajors());
   const names = ['ahead', 'covered', 'late'];
   const slots = Object.fromEntries(
     names.map((name) => [name, { type: 'logical', database: 'postgres', plugin: 'test_decoding' }]),

@@ -8,10 +8,13 @@ import { signalProcess } from '../sandbox/system.ts';
 import { startedAt, timeoutMs, untilLeads, untilReady, untilSlots } from '../support/cluster-state.ts';
 import { memberSlots, oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
-import { completePostgres } from '../support/majors.ts';
+import { completePostgres, managedMajors } from '../support/majors.ts';
 import { commandsIn, typeOn } from '../support/typed-fix.ts';
 
-describe.each(await completePostgres())(
+// Before 14 a table's slot is temporary.
+const majors = managedMajors().filter((major) => major >= 14);
+
+describe.each(await completePostgres(majors.length > 0 ? majors : [14]))(
   'a subscription that is synchronizing a table, PostgreSQL $version',
   { timeout: 4 * timeoutMs },
   (postgres) => {

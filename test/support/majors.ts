@@ -59,6 +59,11 @@ export async function completePostgres(majors = managedMajors()): Promise<readon
   return complete;
 }
 
+/** The newest of `managedMajors` whose installation is complete. */
+export async function newestManagedMajor(): Promise<number> {
+  return Math.max(...(await completePostgres()).map(({ major }) => major));
+}
+
 /**
  * A major of PostgreSQL, one of the ways in which slots get onto its standbys, and what `failover_slots` has to say for it.
  */

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
-import { managedMajors } from '../../support/majors.ts';
+import { newestManagedMajor } from '../../support/majors.ts';
 import { allowed, managedMember, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
 
@@ -11,7 +11,7 @@ const parameters = { max_prepared_transactions: '4', wal_log_hints: 'on', wal_ke
 test('a rewound server keeps the transactions that were prepared before and after it diverged', async () => {
   const sandbox = await Sandbox.open();
   onTestFinished(() => sandbox.close());
-  const postgres = await findPostgres(Math.max(...managedMajors()));
+  const postgres = await findPostgres(await newestManagedMajor());
   const old = await managedMember(sandbox, postgres, 'old');
   const next = await managedMember(sandbox, postgres, 'next');
   await old.server.bootstrap(old.plan(undefined, parameters), allowed, never);
