@@ -12,7 +12,8 @@ import { startPrimary, type PostgresServer } from '../../sandbox/postgres-server
 import { Sandbox } from '../../sandbox/processes.ts';
 import { archiveAll, copyOwned, restoreSlots, unpackBackup } from '../../support/backups/restored-server.ts';
 import { eventually } from '../../support/eventually.ts';
-import { eachPostgres, localServer, never } from '../postgres/servers.ts';
+import { completePostgres, postgresMajors } from '../../support/majors.ts';
+import { localServer, never } from '../postgres/servers.ts';
 
 const withSlot = [expect.objectContaining({ slot: 'orders', why: null })];
 const newRow = 1_000_000;
@@ -21,7 +22,7 @@ const newRow = 1_000_000;
  * A consumer reads, tables change and catalog rows go, a backup is taken, and all of that goes on. Then the backup is restored to
  * some moment, with its slots, and the consumer goes on there: it has every row that is in the restored data.
  */
-describe.each(await eachPostgres())('a restore of PostgreSQL $version', (postgres) => {
+describe.each(await completePostgres(postgresMajors()))('a restore of PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let primary: PostgresServer;
   let agent: LocalServer;
