@@ -4,7 +4,7 @@ import type { WalLine } from '../../domain/lead.ts';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { timelineOfFile } from '../wal/copy-wal.ts';
-import { type DataDirectory, ownershipOf, walFileName, walFilesIn } from '../files/data-directory.ts';
+import { type DataDirectory, ownershipOf, walFileName, walFilesIn, walFileTimeline } from '../files/data-directory.ts';
 import { syncDirectory, writeSynced } from '../files/durable-file.ts';
 import { rebuildMappings } from '../mappings/write-mappings.ts';
 import { isFileOf } from '../wal/wal-record.ts';
@@ -33,7 +33,7 @@ export async function restoredWal(
 ): Promise<RestoredWal> {
   const names = await walFilesIn(directory.wal);
   const newest = names.at(-1) ?? '';
-  const newestTimeline = Number.parseInt(newest.slice(0, 8), 16);
+  const newestTimeline = walFileTimeline(newest);
   const line: WalLine = { timeline: newestTimeline, switches: await historyOf(directory, newestTimeline) };
   const end = line.switches.at(-1)?.lsn;
   if (end === undefined) throw new Error(`could not find the end of recovery in ${directory.wal}`);

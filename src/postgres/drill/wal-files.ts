@@ -2,7 +2,14 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { WalRange } from '../../domain/drill.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
-import { dataDirectory, namesIn, walFileName, walFilesIn, walFileStart } from '../files/data-directory.ts';
+import {
+  dataDirectory,
+  namesIn,
+  walFileName,
+  walFilesIn,
+  walFileStart,
+  walFileTimeline,
+} from '../files/data-directory.ts';
 import { exists } from '../files/exists.ts';
 import { ownWalFiles } from '../wal/own-wal-files.ts';
 import { recordHeaderBytes } from '../wal/wal-record.ts';
@@ -34,7 +41,7 @@ export function walCopier(copier: FileCopier, segmentBytes: number): WalCopier {
     (await ownWalFiles(source)).filter((name) =>
       ranges.some(({ from, to }) => startOf(name) + size > from && startOf(name) < to),
     );
-  const timelineOf = (name: string | undefined): number => Number.parseInt(name?.slice(0, 8) ?? '1', 16);
+  const timelineOf = (name: string | undefined): number => walFileTimeline(name ?? '1');
   return {
     bytesOf: async (ranges) => (await filesOf(ranges)).length * segmentBytes,
     copy: async (ranges, end, onCopied) => {

@@ -72,6 +72,10 @@ export async function walFilesIn(folder: string): Promise<readonly string[]> {
   return (await readdir(folder)).filter(isWalFile).sort();
 }
 
+export function walFileTimeline(name: string): number {
+  return Number.parseInt(name.slice(0, 8), 16);
+}
+
 /** The name of the file in `pg_wal` that records where a timeline branched off. */
 export function historyFileName(timeline: number): string {
   return `${hexDigits(timeline)}.history`;

@@ -7,7 +7,7 @@ import { connectLocally, majorOf } from '../conf/own-server.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { pause } from '../control/pause.ts';
 import { systemIdentifierIn } from '../files/control-data.ts';
-import { historyFileName, ownershipOf, postmasterPid } from '../files/data-directory.ts';
+import { historyFileName, ownershipOf, postmasterPid, walFileTimeline } from '../files/data-directory.ts';
 import { nullWhenMissing, replaceFile } from '../files/durable-file.ts';
 import { hasBeenStandby } from '../files/recovery-signal.ts';
 import { reloadConfiguration } from '../sql/alter-system.ts';
@@ -112,7 +112,7 @@ export function archiveCompleter(): (work: ManagedContext, waits: boolean, signa
   return async (work, waits, signal) => {
     const { directory } = work.place;
     const newest = (await ownWalFiles(directory.wal)).at(-1) ?? '1';
-    const timeline = Number.parseInt(newest.slice(0, 8), 16);
+    const timeline = walFileTimeline(newest);
     if (await hasBeenStandby(directory.root)) return;
     const configured = await archiveCommands(work, signal).catch((error: unknown) => {
       // An invalid configuration is a problem of its own, and timeline 1 has no holes.

@@ -1,5 +1,5 @@
 import { readdir } from 'node:fs/promises';
-import { historyFileName, isWalFile } from '../files/data-directory.ts';
+import { historyFileName, isWalFile, walFileTimeline } from '../files/data-directory.ts';
 
 /**
  * The WAL files of a server's own history, sorted. pg_rewind deletes the history file of the timeline that it undoes, but keeps
@@ -9,14 +9,10 @@ import { historyFileName, isWalFile } from '../files/data-directory.ts';
 export async function ownWalFiles(folder: string): Promise<readonly string[]> {
   const entries = await readdir(folder);
   const names = entries.filter(isWalFile).sort();
-  const lastSegments = [...new Map(names.map((name) => [timelineInName(name), name.slice(8)]))];
+  const lastSegments = [...new Map(names.map((name) => [walFileTimeline(name), name.slice(8)]))];
   const undone = lastSegments
     .filter(([timeline]) => !entries.includes(historyFileName(timeline)))
     .filter(([timeline, last]) => lastSegments.some(([other, its]) => other < timeline && its >= last))
     .map(([timeline]) => timeline);
-  return names.filter((name) => !undone.includes(timelineInName(name)));
-}
-
-function timelineInName(name: string): number {
-  return Number.parseInt(name.slice(0, 8), 16);
+  return names.filter((name) => !undone.includes(walFileTimeline(name)));
 }

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { type FetchedWal, timelineOfFile } from './copy-wal.ts';
-import { type DataDirectory, walFileSuffix } from '../files/data-directory.ts';
+import { type DataDirectory, walFileSuffix, walFileTimeline } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import { ownWalFiles } from './own-wal-files.ts';
 import { readWal } from './wal-pages.ts';
@@ -21,9 +21,9 @@ export async function walSource(
   fetched: readonly FetchedWal[] = [],
 ): Promise<WalSource> {
   const names = await ownWalFiles(directory.wal);
-  const timeline = Number.parseInt(names.at(-1)?.slice(0, 8) ?? '1', 16);
+  const timeline = walFileTimeline(names.at(-1) ?? '1');
   const line = { timeline, switches: await historyOf(directory, timeline) };
-  const newest = new Map(names.map((name) => [name.slice(8), Number.parseInt(name.slice(0, 8), 16)]));
+  const newest = new Map(names.map((name) => [name.slice(8), walFileTimeline(name)]));
   return {
     segmentBytes,
     read: async (lsn, length) => {

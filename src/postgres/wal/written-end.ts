@@ -1,7 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
-import { walFilesIn, walFileStart } from '../files/data-directory.ts';
+import { walFilesIn, walFileStart, walFileTimeline } from '../files/data-directory.ts';
 
 /** `XLogLongPageHeaderData`: its size, and where it has the page's address and the page size. */
 const header = { bytes: 40, addressAt: 8, pageBytesAt: 36 } as const;
@@ -9,7 +9,7 @@ const recordAlignment = 8;
 
 /** Where the WAL of a stopped server ends, to within its last record; null = the timeline has no file with contents. */
 export async function writtenEnd(folder: string, timeline: number): Promise<Lsn | null> {
-  const names = (await walFilesIn(folder)).filter((name) => Number.parseInt(name.slice(0, 8), 16) === timeline);
+  const names = (await walFilesIn(folder)).filter((name) => walFileTimeline(name) === timeline);
   for (const name of names.toReversed()) {
     const file = await open(join(folder, name));
     const end = await endIn(file, name).finally(() => file.close());

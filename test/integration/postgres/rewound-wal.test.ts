@@ -6,7 +6,6 @@ import { walSource } from '../../../src/postgres/wal/wal-source.ts';
 import { startCluster } from '../../sandbox/cluster.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { oneStandby } from '../../support/cluster.ts';
-import { eventually } from '../../support/eventually.ts';
 
 const logicalMessage = 21;
 
@@ -20,17 +19,12 @@ test("a promoted standby that was rewound is read on the primary's timeline", as
     const [row] = await alpha.query<{ lsn: string }>('select pg_current_wal_flush_lsn() as lsn');
     return row!.lsn;
   };
-  const untilReplayed = (lsn: string) =>
-    eventually(async () => (await beta.query('select where pg_last_wal_replay_lsn() >= $1', [lsn])).length > 0, {
-      what: `beta to replay ${lsn}`,
-      timeoutMs: 60_000,
-    });
   const from = await write('before the promotion');
-  await untilReplayed(from);
+  await beta.untilReplayed(alpha);
   await beta.promote();
   await beta.rejoin(alpha, 'rewind');
   const until = await write('after the rewind');
-  await untilReplayed(until);
+  await beta.untilReplayed(alpha);
 
   const directory = dataDirectory(beta.dataDir);
   expect((await walFilesIn(directory.wal)).at(-1)).toMatch(/^00000002/);
