@@ -2,6 +2,7 @@
 // npx tsx test/support/released/record-configurations.ts <commit>
 
 import { readFile, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { parse } from 'yaml';
@@ -42,7 +43,10 @@ async function inputsOfTests(folder: string, files: readonly string[]): Promise<
   const vitest = [join('node_modules', 'vitest', 'vitest.mjs'), 'run', '--project', 'unit', ...tests];
   // Only their inputs matter. A test may fail here because its property did not run, or by its time limit.
   await run(process.execPath, vitest, { cwd: folder, timeoutMs: 300_000 }).catch(() => undefined);
+  // Temporary folders have another name in every run.
+  const temporary = new RegExp(`${tmpdir()}/slotkeeper-[a-z]+-\\w+`, 'g');
   return (await readFile(log, 'utf8'))
+    .replaceAll(temporary, '/srv/folder')
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line) as Input);
