@@ -4,11 +4,12 @@ import type { WalLine } from '../../domain/lead.ts';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { timelineOfFile } from '../wal/copy-wal.ts';
-import { type DataDirectory, ownershipOf, walFileName, walFilesIn, walFileTimeline } from '../files/data-directory.ts';
+import { type DataDirectory, ownershipOf, walFileName, walFileTimeline } from '../files/data-directory.ts';
 import { syncDirectory, writeSynced } from '../files/durable-file.ts';
 import { rebuildMappings } from '../mappings/write-mappings.ts';
 import { isFileOf } from '../wal/wal-record.ts';
 import type { Archive } from '../wal/archive.ts';
+import { ownWalFiles } from '../wal/own-wal-files.ts';
 import { historyOf } from '../wal/timeline-history.ts';
 
 /** The WAL of a server that has recovered and is stopped: the files on its disk, and those in the archive. */
@@ -31,7 +32,7 @@ export async function restoredWal(
   of: { readonly systemIdentifier: string; readonly major: number },
   signal: AbortSignal,
 ): Promise<RestoredWal> {
-  const names = await walFilesIn(directory.wal);
+  const names = await ownWalFiles(directory);
   const newest = names.at(-1) ?? '';
   const newestTimeline = walFileTimeline(newest);
   const line: WalLine = { timeline: newestTimeline, switches: await historyOf(directory, newestTimeline) };

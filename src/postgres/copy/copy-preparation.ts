@@ -17,7 +17,8 @@ import {
   verifyPrimary,
 } from './copy-source.ts';
 import { type FetchedWal, fetchWal, hasWal, missingWal } from '../wal/copy-wal.ts';
-import { type DataDirectory, walFileSuffix, walFileSuffixes } from '../files/data-directory.ts';
+import { type DataDirectory, walFileSuffix } from '../files/data-directory.ts';
+import { walFileSuffixes } from '../wal/own-wal-files.ts';
 import { readMappings } from '../mappings/read-mappings.ts';
 import { ServerError } from '../port.ts';
 import { checkUnattendedRestart } from '../conf/unattended-restart.ts';

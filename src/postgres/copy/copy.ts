@@ -19,13 +19,8 @@ import {
   writeIntent,
   writeStartEnvironment,
 } from './copy-staging.ts';
-import {
-  type DataDirectory,
-  ownershipOf,
-  postmasterPid,
-  walFileSuffixes,
-  reloadPostmaster,
-} from '../files/data-directory.ts';
+import { type DataDirectory, ownershipOf, postmasterPid, reloadPostmaster } from '../files/data-directory.ts';
+import { walFileSuffixes } from '../wal/own-wal-files.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../files/recovery-signal.ts';
 import type { MappingPart } from '../mappings/read-mappings.ts';
 import { pinSettings, unpinSettings } from '../conf/pinned-settings.ts';

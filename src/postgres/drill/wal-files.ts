@@ -33,12 +33,13 @@ export interface WalCopier {
 }
 
 export function walCopier(copier: FileCopier, segmentBytes: number): WalCopier {
-  const [source, target] = [dataDirectory(copier.source).wal, dataDirectory(copier.target).wal];
+  const standby = dataDirectory(copier.source);
+  const [source, target] = [standby.wal, dataDirectory(copier.target).wal];
   const size = BigInt(segmentBytes);
   const complete = new Set<string>();
   const startOf = (name: string): Lsn => walFileStart(name, segmentBytes);
   const filesOf = async (ranges: readonly WalRange[]): Promise<readonly string[]> =>
-    (await ownWalFiles(source)).filter((name) =>
+    (await ownWalFiles(standby)).filter((name) =>
       ranges.some(({ from, to }) => startOf(name) + size > from && startOf(name) < to),
     );
   const timelineOf = (name: string | undefined): number => walFileTimeline(name ?? '1');
@@ -59,7 +60,7 @@ export function walCopier(copier: FileCopier, segmentBytes: number): WalCopier {
       for (const name of await namesIn(source)) if (name.endsWith('.history')) await copier.copy(join('pg_wal', name));
     },
     firstMissing: async ({ from, to }) => {
-      const names = [...(await ownWalFiles(source)), ...(await walFilesIn(target))].sort();
+      const names = [...(await ownWalFiles(standby)), ...(await walFilesIn(target))].sort();
       const starts = new Set(names.map(startOf));
       for (let start = from - (from % size); start < to; start += size) {
         if (starts.has(start)) continue;

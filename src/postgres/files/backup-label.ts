@@ -2,6 +2,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Lsn, maxLsn, parseLsn } from '../../domain/lsn.ts';
 import type { DataDirectory } from './data-directory.ts';
+import { nullWhenMissing } from './durable-file.ts';
 
 /** The start of a backup: an archive from which it can be restored contains the first WAL file. */
 export interface BackupStart {
@@ -35,4 +36,10 @@ export async function stopInManifest({ root }: DataDirectory): Promise<Lsn | nul
 /** Whether no server has been started on this copy yet. PostgreSQL renames the label only after it has read the label and the slots. */
 export async function isUnstartedCopy({ root }: DataDirectory): Promise<boolean> {
   return (await stat(join(root, 'backup_label')).catch(() => null)) !== null;
+}
+
+/** Like `isUnstartedCopy`, but false for the label that pg_rewind writes. */
+export async function isUnstartedBackup({ root }: DataDirectory): Promise<boolean> {
+  const label = await readFile(join(root, 'backup_label'), 'utf8').catch(nullWhenMissing);
+  return label !== null && !/^BACKUP METHOD: pg_rewind$/m.test(label);
 }

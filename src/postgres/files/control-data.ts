@@ -68,6 +68,12 @@ export async function redoPositionIn(directory: DataDirectory): Promise<Lsn> {
   return endianness() === 'LE' ? control.readBigUInt64LE(redoOffset) : control.readBigUInt64BE(redoOffset);
 }
 
+/** The timeline of the latest checkpoint, which follows its redo position. */
+export async function checkpointTimelineIn(directory: DataDirectory): Promise<number> {
+  const control = await readFile(join(directory.root, 'global', 'pg_control'));
+  return endianness() === 'LE' ? control.readUInt32LE(redoOffset + 8) : control.readUInt32BE(redoOffset + 8);
+}
+
 /** The state follows the system identifier and two version numbers in every version of `pg_control`. */
 const stateOffset = 16;
 

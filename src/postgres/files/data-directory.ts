@@ -85,14 +85,6 @@ function hexDigits(value: bigint | number): string {
   return value.toString(16).toUpperCase().padStart(8, '0');
 }
 
-/**
- * The WAL files there, as `walFileSuffix` names them: without the timeline, because a position is the same in every
- * timeline that contains it.
- */
-export async function walFileSuffixes(directory: DataDirectory): Promise<ReadonlySet<string>> {
-  return new Set((await walFilesIn(directory.wal)).map((name) => name.slice(8)));
-}
-
 /** The postmaster that runs on the directory; null = none does. Throws if that cannot be determined, or if it is not visible. */
 export async function runningPostmaster({ root }: DataDirectory): Promise<ProcessIdentity | null> {
   const found = await findServer(root, slowDiskMs);

@@ -1,7 +1,8 @@
 import { readdir, stat } from 'node:fs/promises';
 import { onceForEveryKey } from '../../base/once.ts';
 import { type Lsn, minLsn, snapshotFileName } from '../../domain/lsn.ts';
-import { type DataDirectory, isWalFile, walFileSuffix } from '../files/data-directory.ts';
+import { type DataDirectory, walFileSuffix } from '../files/data-directory.ts';
+import { ownWalFiles } from '../wal/own-wal-files.ts';
 import { type WalFiles, type WalFormat, watchDecodingStarts } from './decoding-starts.ts';
 
 /** Whether the files that decoding from a position needs are on this server's disk; null = that could not be determined. */
@@ -25,8 +26,8 @@ export type FilesAt = (restartLsn: Lsn | null) => FilesOnDisk;
 export function watchFilesOnDisk(
   directory: DataDirectory,
 ): (format: WalFormat, positions: readonly Lsn[], replayedLsn?: Lsn | null) => Promise<FilesAt> {
-  const snapshots = listing(directory.snapshots, (names): ReadonlySet<string> => new Set(names));
-  const wal = listing(directory.wal, walFiles);
+  const snapshots = listing(directory.snapshots, async () => new Set(await readdir(directory.snapshots)));
+  const wal = listing(directory.wal, () => walFiles(directory));
   const decodingStarts = watchDecodingStarts(directory);
   const lastHole = watchHoles(directory);
   return async (format, positions, replayedLsn = null) => {
@@ -72,7 +73,7 @@ function watchHoles(
       return null;
     };
     // A copy is replaced for this, and the listing may have missed a file of the same clock tick.
-    const listed = holeIn(files) === null ? files : await readdir(directory.wal).then(walFiles, () => null);
+    const listed = holeIn(files) === null ? files : await walFiles(directory).catch(() => null);
     if (listed === null) return 'unknown';
     const hole = holeIn(listed);
     kept = { files, range, hole };
@@ -80,10 +81,10 @@ function watchHoles(
   };
 }
 
-/** Of the names in `pg_wal`. */
-export function walFiles(names: readonly string[]): WalFiles {
+/** The server's own files in `pg_wal`. */
+export async function walFiles(directory: DataDirectory): Promise<WalFiles> {
   const files = new Map<string, string[]>();
-  for (const name of names.filter(isWalFile).sort()) {
+  for (const name of await ownWalFiles(directory)) {
     const [timeline, suffix] = [name.slice(0, 8), name.slice(8)];
     files.set(suffix, [...(files.get(suffix) ?? []), timeline]);
   }
@@ -91,13 +92,13 @@ export function walFiles(names: readonly string[]): WalFiles {
 }
 
 /** What is in a directory, kept while the directory's time of change stays; null = it cannot be read. */
-function listing<Listing>(path: string, of: (names: readonly string[]) => Listing): () => Promise<Listing | null> {
+function listing<Listing>(path: string, read: () => Promise<Listing>): () => Promise<Listing | null> {
   let kept: { readonly changedNs: bigint; readonly listing: Listing } | null = null;
   return async () => {
     try {
       // Read before the directory itself: a file that appears meanwhile changes the time, and the next look reads again.
       const { mtimeNs } = await stat(path, { bigint: true });
-      if (kept?.changedNs !== mtimeNs) kept = { changedNs: mtimeNs, listing: of(await readdir(path)) };
+      if (kept?.changedNs !== mtimeNs) kept = { changedNs: mtimeNs, listing: await read() };
       return kept.listing;
     } catch {
       return null;

@@ -10,9 +10,10 @@ import { startIn } from '../wal/wal-pages.ts';
  * their headers do not match their names. Throws on I/O errors.
  */
 export async function currentWalSegment(root: string): Promise<WalSegment | null> {
-  const { wal } = dataDirectory(root);
+  const directory = dataDirectory(root);
+  const { wal } = directory;
   let size: number | undefined;
-  for (const name of (await ownWalFiles(wal)).toReversed()) {
+  for (const name of (await ownWalFiles(directory)).toReversed()) {
     size ??= (await stat(join(wal, name))).size;
     const start = walFileStart(name, size);
     if ((await startIn(join(wal, name))) === start) return { start, end: start + BigInt(size) };

@@ -10,13 +10,8 @@ import { whyNotThisSlot } from '../copy/copy-check.ts';
 import { type FetchedSlot, connectToPrimary, fetchSlots, lineOf, verifyPrimary } from '../copy/copy-source.ts';
 import { clearStaging, placeSlot, placeSnapshots, placeWal, removeSlot, stage } from '../copy/copy-staging.ts';
 import { type FetchedWal, fetchWal, missingWal, mostBytes } from '../wal/copy-wal.ts';
-import {
-  type DataDirectory,
-  ownershipOf,
-  postmasterPid,
-  walFileSuffix,
-  walFileSuffixes,
-} from '../files/data-directory.ts';
+import { type DataDirectory, ownershipOf, postmasterPid, walFileSuffix } from '../files/data-directory.ts';
+import { walFileSuffixes } from '../wal/own-wal-files.ts';
 import { watchDecodingStarts } from '../look/decoding-starts.ts';
 import { readLedgerFile, withPlacedSlots, writeLedgerFile } from '../files/ledger.ts';
 import { rebuildMappings } from '../mappings/write-mappings.ts';
@@ -71,7 +66,7 @@ export async function bringSlots(work: ManagedContext, request: FirstSlots, sign
     // The standby streams the rest of this file. So it must not be marked as archived yet.
     if (found.unfinished !== null) await rm(join(directory.wal, 'archive_status', `${found.unfinished}.done`));
     const positions = found.slots.map(({ state }) => state.restartLsn);
-    const files = walFiles(await readdir(directory.wal));
+    const files = await walFiles(directory);
     const format = { major: here.major, segmentBytes: found.segmentBytes };
     const written = await watchDecodingStarts(directory)(positions, files, format);
     // A standby or an old backup as the source of the copy may not have kept them.

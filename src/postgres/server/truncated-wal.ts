@@ -69,7 +69,7 @@ async function sparingCommand(work: ManagedContext, signal: AbortSignal): Promis
   });
   const { restoreCommand, received, replayed } = await ask().finally(() => connection.close());
   if (restoreCommand === '') return null;
-  const names = await ownWalFiles(directory.wal);
+  const names = await ownWalFiles(directory);
   const { size: segmentBytes } = await stat(join(directory.wal, names.at(-1) ?? ''));
   const end = (received > replayed ? received : replayed) - 1n;
   // The last record may begin in the previous file. That one is usually in the archive and takes time to fetch, so it is checked

@@ -111,7 +111,7 @@ export function archiveCompleter(): (work: ManagedContext, waits: boolean, signa
 
   return async (work, waits, signal) => {
     const { directory } = work.place;
-    const newest = (await ownWalFiles(directory.wal)).at(-1) ?? '1';
+    const newest = (await ownWalFiles(directory)).at(-1) ?? '1';
     const timeline = walFileTimeline(newest);
     if (await hasBeenStandby(directory.root)) return;
     const configured = await archiveCommands(work, signal).catch((error: unknown) => {

@@ -1,18 +1,29 @@
-import { readdir } from 'node:fs/promises';
-import { historyFileName, isWalFile, walFileTimeline } from '../files/data-directory.ts';
+import { isUnstartedBackup } from '../files/backup-label.ts';
+import { checkpointTimelineIn } from '../files/control-data.ts';
+import { type DataDirectory, walFilesIn, walFileTimeline } from '../files/data-directory.ts';
+import { historyOf } from './timeline-history.ts';
 
 /**
- * The WAL files of a server's own history, sorted. pg_rewind deletes the history file of the timeline that it undoes, but keeps
- * the segment in which that timeline began, whose name may sort last. A backup may lack a history file too, but there no
- * earlier timeline reaches as far.
+ * The WAL files of a server's own history, sorted. pg_rewind leaves segments of the timeline that it undoes, whose names may
+ * sort last, but deletes that timeline's history file.
  */
-export async function ownWalFiles(folder: string): Promise<readonly string[]> {
-  const entries = await readdir(folder);
-  const names = entries.filter(isWalFile).sort();
-  const lastSegments = [...new Map(names.map((name) => [walFileTimeline(name), name.slice(8)]))];
-  const undone = lastSegments
-    .filter(([timeline]) => !entries.includes(historyFileName(timeline)))
-    .filter(([timeline, last]) => lastSegments.some(([other, its]) => other < timeline && its >= last))
-    .map(([timeline]) => timeline);
-  return names.filter((name) => !undone.includes(walFileTimeline(name)));
+export async function ownWalFiles(directory: DataDirectory): Promise<readonly string[]> {
+  const names = await walFilesIn(directory.wal);
+  const timelines = [...new Set(names.map(walFileTimeline))].toReversed();
+  if (timelines.every((timeline) => timeline === 1)) return names;
+  const ofCheckpoint = await checkpointTimelineIn(directory);
+  for (const newest of timelines) {
+    const ancestors = (await historyOf(directory, newest)).map(({ timeline }) => timeline);
+    // A server enters a timeline only with its history file. A backup without WAL gets that file at its first start.
+    const isOwn = newest <= ofCheckpoint || ancestors.includes(ofCheckpoint) || (await isUnstartedBackup(directory));
+    if (!isOwn) continue;
+    const line = ancestors.length > 0 ? [...ancestors, newest] : timelines.filter((timeline) => timeline <= newest);
+    return names.filter((name) => line.includes(walFileTimeline(name)));
+  }
+  return [];
+}
+
+/** The same files as `walFileSuffix` names them: without the timeline, because a position is the same in every timeline that contains it. */
+export async function walFileSuffixes(directory: DataDirectory): Promise<ReadonlySet<string>> {
+  return new Set((await ownWalFiles(directory)).map((name) => name.slice(8)));
 }

@@ -20,7 +20,7 @@ export async function walSource(
   segmentBytes: number,
   fetched: readonly FetchedWal[] = [],
 ): Promise<WalSource> {
-  const names = await ownWalFiles(directory.wal);
+  const names = await ownWalFiles(directory);
   const timeline = walFileTimeline(names.at(-1) ?? '1');
   const line = { timeline, switches: await historyOf(directory, timeline) };
   const newest = new Map(names.map((name) => [name.slice(8), walFileTimeline(name)]));

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type DataDirectory, dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { type FilesOnDisk, watchFilesOnDisk } from '../../../src/postgres/look/slot-files-on-disk.ts';
 import type { WalPage } from '../../../src/postgres/wal/wal-record.ts';
+import { writeControlFile } from './control-file.ts';
 import { aPage, aRecord, major, pageBytes, segmentBytes } from './wal-bytes.ts';
 
 const format = { major, segmentBytes };
@@ -20,6 +21,7 @@ describe('whether decoding can start without a snapshot', () => {
   beforeEach(async () => {
     directory = dataDirectory(await mkdtemp(join(tmpdir(), 'slotkeeper-')));
     await mkdir(directory.wal);
+    await writeControlFile(directory.root, 2);
     await mkdir(directory.snapshots, { recursive: true });
     const watch = watchFilesOnDisk(directory);
     look = async (at = position, ...others) => (await watch(format, [at, ...others]))(at);

@@ -1,9 +1,11 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { historyFileName, walFileName } from '../../../src/postgres/files/data-directory.ts';
+import { dataDirectory, historyFileName, walFileName } from '../../../src/postgres/files/data-directory.ts';
+import { placeholder } from '../../../src/postgres/files/taken-timelines.ts';
 import { ownWalFiles } from '../../../src/postgres/wal/own-wal-files.ts';
+import { writeControlFile } from './control-file.ts';
 
 /** `2/5` is segment 5 on timeline 2. */
 const named = (files: string) =>
@@ -12,15 +14,39 @@ const named = (files: string) =>
     return walFileName(timeline!, BigInt(segment!) << 24n, 2 ** 24);
   });
 
-test.each<[string, string, number[], string]>([
-  ['after a promotion', '1/2 1/3 2/3', [2], '1/2 1/3 2/3'],
-  ['after a rewind to timeline 1', '1/2 1/3 2/3', [], '1/2 1/3'],
-  ['after a rewind to timeline 2, and further WAL', '1/3 2/3 2/4 2/5 3/4', [2], '1/3 2/3 2/4 2/5'],
-  ['in a backup without history files', '1/2 2/3 3/4', [], '1/2 2/3 3/4'],
-  ['on a timeline whose history file was deleted', '1/3 2/3 2/4', [], '1/3 2/3 2/4'],
-])("a server's own WAL files %s", async (_title, files, histories, own) => {
-  const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-unit-'));
-  onTestFinished(() => rm(folder, { recursive: true }));
-  for (const name of [...named(files), ...histories.map(historyFileName)]) await writeFile(join(folder, name), '');
-  expect(await ownWalFiles(folder)).toEqual(named(own));
+interface Disk {
+  readonly histories?: Record<number, string>;
+  readonly checkpointTimeline?: number;
+  readonly backupMethod?: string;
+}
+
+const fromFirst = '1\t0/3000100\tno recovery target specified\n';
+
+test.each<[string, string, Disk, string]>([
+  ['after a promotion', '1/2 1/3 2/3', { histories: { 2: fromFirst } }, '1/2 1/3 2/3'],
+  ['after a rewind to timeline 1', '1/2 1/3 2/3', {}, '1/2 1/3'],
+  ['after a rewind that fetched WAL from the archive', '1/3 2/3 2/4 2/5', {}, '1/3'],
+  ['between such a rewind and the start', '1/3 2/3 2/4', { backupMethod: 'pg_rewind' }, '1/3'],
+  ['after a rewind to timeline 2', '1/3 2/3 2/4 3/4 3/5', { histories: { 2: fromFirst } }, '1/3 2/3 2/4'],
+  ['after a rewind to a higher timeline', '1/3 2/3 2/4 3/3', { histories: { 3: fromFirst } }, '1/3 3/3'],
+  [
+    "when the undone timeline's history was fetched again",
+    '1/3 2/3 2/4 3/3',
+    { histories: { 2: fromFirst, 3: fromFirst }, checkpointTimeline: 2 },
+    '1/3 2/3 2/4',
+  ],
+  ['when the undone timeline has a placeholder', '1/3 2/3', { histories: { 2: placeholder } }, '1/3'],
+  ['in a backup without history files', '1/2 2/3 3/4', { backupMethod: 'streamed' }, '1/2 2/3 3/4'],
+  ['on a timeline whose history file was deleted', '1/3 2/3 2/4 3/4', { checkpointTimeline: 2 }, '1/3 2/3 2/4'],
+])("a server's own WAL files %s", async (_title, files, disk, own) => {
+  const root = await mkdtemp(join(tmpdir(), 'slotkeeper-unit-'));
+  onTestFinished(() => rm(root, { recursive: true }));
+  const directory = dataDirectory(root);
+  await mkdir(directory.wal);
+  for (const name of named(files)) await writeFile(join(directory.wal, name), '');
+  for (const [timeline, text] of Object.entries(disk.histories ?? {}))
+    await writeFile(join(directory.wal, historyFileName(Number(timeline))), text);
+  await writeControlFile(root, disk.checkpointTimeline ?? 1);
+  if (disk.backupMethod) await writeFile(join(root, 'backup_label'), `BACKUP METHOD: ${disk.backupMethod}\n`);
+  expect(await ownWalFiles(directory)).toEqual(named(own));
 });

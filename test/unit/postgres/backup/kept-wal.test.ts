@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { keepingWal } from '../../../../src/postgres/backup/kept-wal.ts';
 import { dataDirectory } from '../../../../src/postgres/files/data-directory.ts';
+import { writeControlFile } from '../control-file.ts';
 
 const file = (timeline: number, number: number): string => `0000000${timeline}00000000000000${number}`;
 
@@ -21,6 +22,7 @@ test('WAL that a recovery removes is there after it, up to the new timeline', as
   await keepingWal(dataDirectory(root), async () => {
     for (const number of [10, 11, 13]) await rm(join(wal, file(1, number)));
     await writeFile(join(wal, file(2, 12)), 'new');
+    await writeControlFile(root, 2);
   });
   const left = [file(1, 10), file(1, 11), file(1, 12), file(2, 12), 'archive_status'];
   expect((await readdir(wal)).sort()).toEqual(left);
