@@ -5,7 +5,7 @@ import { storedFiles } from '../../domain/stored-files.ts';
 import { putBack } from '../copy/copy-kept-wal.ts';
 import { type DataDirectory, ownershipOf, walFilesIn } from '../files/data-directory.ts';
 import { makeDirectory, removeTree, syncDirectory } from '../files/durable-file.ts';
-import { ownWalFiles } from '../wal/own-wal-files.ts';
+import { ownWal } from '../wal/own-wal.ts';
 
 /**
  * A recovery from an archive removes old WAL from `pg_wal`, also WAL that no archive has. Slots may need it. So each file gets
@@ -33,7 +33,7 @@ export async function keepingWal(directory: DataDirectory, recover: () => Promis
 async function restoreRemoved(directory: DataDirectory, kept: string): Promise<void> {
   const { wal } = directory;
   const there = await walFilesIn(wal);
-  const newest = (await ownWalFiles(directory)).at(-1)?.slice(0, timelineDigits) ?? '';
+  const newest = (await ownWal(directory)).names.at(-1)?.slice(0, timelineDigits) ?? '';
   const branch = there.find((name) => name.startsWith(newest)) ?? '';
   // What an older timeline has from the branch on is no part of the data.
   const isPart = (name: string): boolean =>

@@ -1,16 +1,14 @@
 import { readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { WalLine } from '../../domain/lead.ts';
 import { type Lsn, formatLsn } from '../../domain/lsn.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { timelineOfFile } from '../wal/copy-wal.ts';
-import { type DataDirectory, ownershipOf, walFileName, walFileTimeline } from '../files/data-directory.ts';
+import { type DataDirectory, ownershipOf, walFileName } from '../files/data-directory.ts';
 import { syncDirectory, writeSynced } from '../files/durable-file.ts';
 import { rebuildMappings } from '../mappings/write-mappings.ts';
 import { isFileOf } from '../wal/wal-record.ts';
 import type { Archive } from '../wal/archive.ts';
-import { ownWalFiles } from '../wal/own-wal-files.ts';
-import { historyOf } from '../wal/timeline-history.ts';
+import { ownWal } from '../wal/own-wal.ts';
 
 /** The WAL of a server that has recovered and is stopped: the files on its disk, and those in the archive. */
 export interface RestoredWal {
@@ -32,10 +30,8 @@ export async function restoredWal(
   of: { readonly systemIdentifier: string; readonly major: number },
   signal: AbortSignal,
 ): Promise<RestoredWal> {
-  const names = await ownWalFiles(directory);
+  const { names, ...line } = await ownWal(directory);
   const newest = names.at(-1) ?? '';
-  const newestTimeline = walFileTimeline(newest);
-  const line: WalLine = { timeline: newestTimeline, switches: await historyOf(directory, newestTimeline) };
   const end = line.switches.at(-1)?.lsn;
   if (end === undefined) throw new Error(`could not find the end of recovery in ${directory.wal}`);
   const { size: segmentBytes } = await stat(join(directory.wal, newest));

@@ -4,7 +4,7 @@ import type { Lsn } from '../../domain/lsn.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import type { Connection } from '../connection/client.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
-import { walFileSuffixes } from '../wal/own-wal-files.ts';
+import { walFileSuffixes } from '../wal/own-wal.ts';
 import { syncDirectory, writeSynced } from '../files/durable-file.ts';
 import { freeBytesAt, sparedBytes } from '../files/free-space.ts';
 import { putBack } from './copy-kept-wal.ts';
@@ -33,7 +33,11 @@ export async function fetchBacklog(
   origin: WalOrigin,
   signal: AbortSignal,
 ): Promise<string | null> {
-  const disk = { walFiles: await walFileSuffixes(directory), walSegmentBytes: segmentBytes, replayedLsn: end };
+  const disk = {
+    walFiles: await walFileSuffixes(directory, segmentBytes),
+    walSegmentBytes: segmentBytes,
+    replayedLsn: end,
+  };
   const lacking = [...new Set(starts)]
     .map((start) => missingWal(start, disk).filter((file) => file + BigInt(segmentBytes) <= end))
     .filter((files) => files.length * segmentBytes > mostBytes)

@@ -2,7 +2,7 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
 import { linkOwned, makeDirectory, renameOwned, syncDirectory } from '../files/durable-file.ts';
-import { redoPositionIn } from '../files/control-data.ts';
+import { redoPointIn } from '../files/control-data.ts';
 import type { MappingPart } from '../mappings/read-mappings.ts';
 import { rebuildMappings, writeMappings } from '../mappings/write-mappings.ts';
 import { stagingOf } from './copy-staging.ts';
@@ -68,7 +68,7 @@ export async function placeMappings(
     const shared = parts.filter(({ file }) => present.has(file));
     await writeMappings(directory.mappings, shared, await ownershipOf(directory), limit);
     const from = replayedLsn ?? 0n;
-    const rest = { starts: [from], until: await redoPositionIn(directory), segmentBytes: walSegmentBytes };
+    const rest = { starts: [from], until: (await redoPointIn(directory)).lsn, segmentBytes: walSegmentBytes };
     const why = (await rebuildMappings(directory, rest, limit))(from);
     return why === null ? { kind: 'complete' } : { kind: 'unreadable', why };
   } catch (error) {

@@ -18,7 +18,7 @@ import {
 } from './copy-source.ts';
 import { type FetchedWal, fetchWal, hasWal, missingWal } from '../wal/copy-wal.ts';
 import { type DataDirectory, walFileSuffix } from '../files/data-directory.ts';
-import { walFileSuffixes } from '../wal/own-wal-files.ts';
+import { walFileSuffixes } from '../wal/own-wal.ts';
 import { readMappings } from '../mappings/read-mappings.ts';
 import { ServerError } from '../port.ts';
 import { checkUnattendedRestart } from '../conf/unattended-restart.ts';
@@ -152,7 +152,7 @@ async function fetchAll(
       hasTime,
     };
     const unfinished = await fetchBacklog(primary, backlog, origin, signal);
-    const onDisk = await walFileSuffixes(directory);
+    const onDisk = await walFileSuffixes(directory, target.walSegmentBytes);
     const { files, why } = await fetchWal(primary, lacking, { ...target, walFiles: onDisk }, origin, signal);
     const walFiles = new Set([...onDisk, ...files.map(({ name }) => name.slice(8))]);
     return { slots, skipped, wal: files, target: { ...target, walFiles, walTrouble: unfinished ?? why } };
@@ -189,7 +189,7 @@ async function targetOf({ directory, ask }: CopyPreparation, here: LookRow, sign
     maxReplicationSlots: here.settings.maxReplicationSlots,
     replayedLsn: here.replayedLsn === null ? null : (parseLsn(here.replayedLsn) ?? null),
     walSegmentBytes: here.walSegmentBytes,
-    walFiles: await walFileSuffixes(directory),
+    walFiles: await walFileSuffixes(directory, here.walSegmentBytes),
     walTrouble: null,
     databaseOids: new Map(target.databases.map(({ name, oid }) => [name, oid])),
     slots: new Map(

@@ -20,7 +20,7 @@ import {
   writeStartEnvironment,
 } from './copy-staging.ts';
 import { type DataDirectory, ownershipOf, postmasterPid, reloadPostmaster } from '../files/data-directory.ts';
-import { walFileSuffixes } from '../wal/own-wal-files.ts';
+import { walFileSuffixes } from '../wal/own-wal.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../files/recovery-signal.ts';
 import type { MappingPart } from '../mappings/read-mappings.ts';
 import { pinSettings, unpinSettings } from '../conf/pinned-settings.ts';
@@ -130,7 +130,7 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
       mayBeGivenUp: false,
       run: whileDown(directory, async () => {
         // A standby removes or recycles WAL once more when it stops, and may have written over the kept files.
-        const walFiles = await walFileSuffixes(directory);
+        const walFiles = await walFileSuffixes(directory, work.target.walSegmentBytes);
         const { mappings } = progress;
         const mappingsLacking = mappings.kind === 'unreadable' ? mappings.why : null;
         const why = hasWal(slot.state.restartLsn, { ...work.target, walFiles })

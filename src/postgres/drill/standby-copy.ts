@@ -5,7 +5,7 @@ import type { WalRange } from '../../domain/drill.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { Connection } from '../connection/client.ts';
 import { pause } from '../control/pause.ts';
-import { redoPositionIn } from '../files/control-data.ts';
+import { redoPointIn } from '../files/control-data.ts';
 import { dataDirectory } from '../files/data-directory.ts';
 import { freeBytesAt, sparedBytes } from '../files/free-space.ts';
 import type { ServerUser } from '../files/server-user.ts';
@@ -77,7 +77,7 @@ export async function copyStandby(order: CopyOrder, connection: Connection, sign
     watchSlots({ standby: connection, copier, major: standby.major, names, clock }, before, signal);
 
   await copyControlFile(copier);
-  const redo = await redoPositionIn(dataDirectory(copier.target));
+  const { lsn: redo } = await redoPointIn(dataDirectory(copier.target));
   const entries = await dataEntries(dataDir, standby.major);
   const catalogs = await catalogsOf(order, signal);
   const first = await watch(null);

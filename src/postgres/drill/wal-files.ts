@@ -11,7 +11,7 @@ import {
   walFileTimeline,
 } from '../files/data-directory.ts';
 import { exists } from '../files/exists.ts';
-import { ownWalFiles } from '../wal/own-wal-files.ts';
+import { ownWal } from '../wal/own-wal.ts';
 import { recordHeaderBytes } from '../wal/wal-record.ts';
 import { type RecordKind, recordsBetween, UnreadableWal } from '../wal/wal-scan.ts';
 import { walSource } from '../wal/wal-source.ts';
@@ -39,7 +39,7 @@ export function walCopier(copier: FileCopier, segmentBytes: number): WalCopier {
   const complete = new Set<string>();
   const startOf = (name: string): Lsn => walFileStart(name, segmentBytes);
   const filesOf = async (ranges: readonly WalRange[]): Promise<readonly string[]> =>
-    (await ownWalFiles(standby)).filter((name) =>
+    (await ownWal(standby)).names.filter((name) =>
       ranges.some(({ from, to }) => startOf(name) + size > from && startOf(name) < to),
     );
   const timelineOf = (name: string | undefined): number => walFileTimeline(name ?? '1');
@@ -60,7 +60,7 @@ export function walCopier(copier: FileCopier, segmentBytes: number): WalCopier {
       for (const name of await namesIn(source)) if (name.endsWith('.history')) await copier.copy(join('pg_wal', name));
     },
     firstMissing: async ({ from, to }) => {
-      const names = [...(await ownWalFiles(standby)), ...(await walFilesIn(target))].sort();
+      const names = [...(await ownWal(standby)).names, ...(await walFilesIn(target))].sort();
       const starts = new Set(names.map(startOf));
       for (let start = from - (from % size); start < to; start += size) {
         if (starts.has(start)) continue;

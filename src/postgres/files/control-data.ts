@@ -62,16 +62,12 @@ export async function systemIdentifierIn(directory: DataDirectory): Promise<stri
 /** The offset of `checkPointCopy.redo` from version 11 on. */
 const redoOffset = 40;
 
-/** Where a stopped server without a backup label resumes its replay. */
-export async function redoPositionIn(directory: DataDirectory): Promise<Lsn> {
+/** Where a stopped server without a backup label resumes its replay. The timeline follows the position. */
+export async function redoPointIn(directory: DataDirectory): Promise<{ readonly lsn: Lsn; readonly timeline: number }> {
   const control = await readFile(join(directory.root, 'global', 'pg_control'));
-  return endianness() === 'LE' ? control.readBigUInt64LE(redoOffset) : control.readBigUInt64BE(redoOffset);
-}
-
-/** The timeline of the latest checkpoint, which follows its redo position. */
-export async function checkpointTimelineIn(directory: DataDirectory): Promise<number> {
-  const control = await readFile(join(directory.root, 'global', 'pg_control'));
-  return endianness() === 'LE' ? control.readUInt32LE(redoOffset + 8) : control.readUInt32BE(redoOffset + 8);
+  return endianness() === 'LE'
+    ? { lsn: control.readBigUInt64LE(redoOffset), timeline: control.readUInt32LE(redoOffset + 8) }
+    : { lsn: control.readBigUInt64BE(redoOffset), timeline: control.readUInt32BE(redoOffset + 8) };
 }
 
 /** The state follows the system identifier and two version numbers in every version of `pg_control`. */

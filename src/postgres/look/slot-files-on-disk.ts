@@ -2,7 +2,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { onceForEveryKey } from '../../base/once.ts';
 import { type Lsn, minLsn, snapshotFileName } from '../../domain/lsn.ts';
 import { type DataDirectory, walFileSuffix } from '../files/data-directory.ts';
-import { ownWalFiles } from '../wal/own-wal-files.ts';
+import { decodedWalFiles } from '../wal/own-wal.ts';
 import { type WalFiles, type WalFormat, watchDecodingStarts } from './decoding-starts.ts';
 
 /** Whether the files that decoding from a position needs are on this server's disk; null = that could not be determined. */
@@ -26,12 +26,15 @@ export type FilesAt = (restartLsn: Lsn | null) => FilesOnDisk;
 export function watchFilesOnDisk(
   directory: DataDirectory,
 ): (format: WalFormat, positions: readonly Lsn[], replayedLsn?: Lsn | null) => Promise<FilesAt> {
-  const snapshots = listing(directory.snapshots, async () => new Set(await readdir(directory.snapshots)));
-  const wal = listing(directory.wal, () => walFiles(directory));
+  const snapshots = listing<ReadonlySet<string>>(directory.snapshots);
+  const wal = listing<WalFiles>(directory.wal);
   const decodingStarts = watchDecodingStarts(directory);
   const lastHole = watchHoles(directory);
   return async (format, positions, replayedLsn = null) => {
-    const [snapshotNames, files] = await Promise.all([snapshots(), wal()]);
+    const [snapshotNames, files] = await Promise.all([
+      snapshots(async () => new Set(await readdir(directory.snapshots))),
+      wal(() => walFiles(directory, format.segmentBytes)),
+    ]);
     const hasSnapshot = (lsn: Lsn): boolean | null => snapshotNames?.has(snapshotFileName(lsn)) ?? null;
     const bare = positions.filter((lsn) => hasSnapshot(lsn) !== true);
     const starts = await decodingStarts(bare, files ?? new Map(), format);
@@ -73,7 +76,7 @@ function watchHoles(
       return null;
     };
     // A copy is replaced for this, and the listing may have missed a file of the same clock tick.
-    const listed = holeIn(files) === null ? files : await walFiles(directory).catch(() => null);
+    const listed = holeIn(files) === null ? files : await walFiles(directory, segmentBytes).catch(() => null);
     if (listed === null) return 'unknown';
     const hole = holeIn(listed);
     kept = { files, range, hole };
@@ -81,10 +84,10 @@ function watchHoles(
   };
 }
 
-/** The server's own files in `pg_wal`. */
-export async function walFiles(directory: DataDirectory): Promise<WalFiles> {
+/** Of the files in `pg_wal` that decoding reads. */
+export async function walFiles(directory: DataDirectory, segmentBytes: number): Promise<WalFiles> {
   const files = new Map<string, string[]>();
-  for (const name of await ownWalFiles(directory)) {
+  for (const name of await decodedWalFiles(directory, segmentBytes)) {
     const [timeline, suffix] = [name.slice(0, 8), name.slice(8)];
     files.set(suffix, [...(files.get(suffix) ?? []), timeline]);
   }
@@ -92,9 +95,9 @@ export async function walFiles(directory: DataDirectory): Promise<WalFiles> {
 }
 
 /** What is in a directory, kept while the directory's time of change stays; null = it cannot be read. */
-function listing<Listing>(path: string, read: () => Promise<Listing>): () => Promise<Listing | null> {
+function listing<Listing>(path: string): (read: () => Promise<Listing>) => Promise<Listing | null> {
   let kept: { readonly changedNs: bigint; readonly listing: Listing } | null = null;
-  return async () => {
+  return async (read) => {
     try {
       // Read before the directory itself: a file that appears meanwhile changes the time, and the next look reads again.
       const { mtimeNs } = await stat(path, { bigint: true });

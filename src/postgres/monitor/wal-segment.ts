@@ -2,7 +2,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { WalSegment } from '../../domain/health.ts';
 import { dataDirectory, walFileStart } from '../files/data-directory.ts';
-import { ownWalFiles } from '../wal/own-wal-files.ts';
+import { ownWal } from '../wal/own-wal.ts';
 import { startIn } from '../wal/wal-pages.ts';
 
 /**
@@ -13,7 +13,7 @@ export async function currentWalSegment(root: string): Promise<WalSegment | null
   const directory = dataDirectory(root);
   const { wal } = directory;
   let size: number | undefined;
-  for (const name of (await ownWalFiles(directory)).toReversed()) {
+  for (const name of (await ownWal(directory)).names.toReversed()) {
     size ??= (await stat(join(wal, name))).size;
     const start = walFileStart(name, size);
     if ((await startIn(join(wal, name))) === start) return { start, end: start + BigInt(size) };

@@ -11,7 +11,7 @@ import { type FetchedSlot, connectToPrimary, fetchSlots, lineOf, verifyPrimary }
 import { clearStaging, placeSlot, placeSnapshots, placeWal, removeSlot, stage } from '../copy/copy-staging.ts';
 import { type FetchedWal, fetchWal, missingWal, mostBytes } from '../wal/copy-wal.ts';
 import { type DataDirectory, ownershipOf, postmasterPid, walFileSuffix } from '../files/data-directory.ts';
-import { walFileSuffixes } from '../wal/own-wal-files.ts';
+import { walFileSuffixes } from '../wal/own-wal.ts';
 import { watchDecodingStarts } from '../look/decoding-starts.ts';
 import { readLedgerFile, withPlacedSlots, writeLedgerFile } from '../files/ledger.ts';
 import { rebuildMappings } from '../mappings/write-mappings.ts';
@@ -66,7 +66,7 @@ export async function bringSlots(work: ManagedContext, request: FirstSlots, sign
     // The standby streams the rest of this file. So it must not be marked as archived yet.
     if (found.unfinished !== null) await rm(join(directory.wal, 'archive_status', `${found.unfinished}.done`));
     const positions = found.slots.map(({ state }) => state.restartLsn);
-    const files = await walFiles(directory);
+    const files = await walFiles(directory, found.segmentBytes);
     const format = { major: here.major, segmentBytes: found.segmentBytes };
     const written = await watchDecodingStarts(directory)(positions, files, format);
     // A standby or an old backup as the source of the copy may not have kept them.
@@ -143,7 +143,7 @@ async function find(
   const origin = { ...copy, ...(await lineOf(primary, signal)), written: { lsn, pageBytes } };
   const backlog = { ...copy, starts: slots.map(({ state }) => state.restartLsn), end: copy.from, segmentBytes };
   const stopped = await fetchBacklog(primary, backlog, origin, signal);
-  const walFilesHere = await walFileSuffixes(copy.directory);
+  const walFilesHere = await walFileSuffixes(copy.directory, segmentBytes);
   /** The WAL files that are missing for a slot: all between the start of the copy and the slot's restart position, in either order. */
   const lackingFor = ({ state: { restartLsn } }: FetchedSlot, files: ReadonlySet<string>): readonly Lsn[] =>
     missingWal(minLsn(restartLsn, copy.from), {

@@ -12,7 +12,7 @@ import { readLastTerm } from '../files/term-file.ts';
 import { recoveryProgress } from '../sql/promotion.ts';
 import { recoveryTarget } from '../sql/recovery-target.ts';
 import { fetchFromArchive } from '../wal/archive.ts';
-import { ownWalFiles } from '../wal/own-wal-files.ts';
+import { ownWal } from '../wal/own-wal.ts';
 import { reloadServer, signalReload } from './configure.ts';
 import { launch } from './postmaster.ts';
 import { stopFast } from './stop-server.ts';
@@ -69,7 +69,7 @@ async function sparingCommand(work: ManagedContext, signal: AbortSignal): Promis
   });
   const { restoreCommand, received, replayed } = await ask().finally(() => connection.close());
   if (restoreCommand === '') return null;
-  const names = await ownWalFiles(directory);
+  const { names } = await ownWal(directory);
   const { size: segmentBytes } = await stat(join(directory.wal, names.at(-1) ?? ''));
   const end = (received > replayed ? received : replayed) - 1n;
   // The last record may begin in the previous file. That one is usually in the archive and takes time to fetch, so it is checked

@@ -13,7 +13,7 @@ import { hasBeenStandby } from '../files/recovery-signal.ts';
 import { reloadConfiguration } from '../sql/alter-system.ts';
 import { type ArchiveCommands, archiveCommands } from './archive-commands.ts';
 import { archivedForeignTimeline } from './archive-holes.ts';
-import { ownWalFiles } from './own-wal-files.ts';
+import { ownWal } from './own-wal.ts';
 import { isFileOf } from './wal-record.ts';
 import { type ArchiveAccess, withArchive } from './archive-access.ts';
 import { filesBefore, isWaiting, ownTimeline, type OwnTimeline, type WalFile } from './own-timeline.ts';
@@ -111,7 +111,7 @@ export function archiveCompleter(): (work: ManagedContext, waits: boolean, signa
 
   return async (work, waits, signal) => {
     const { directory } = work.place;
-    const newest = (await ownWalFiles(directory)).at(-1) ?? '1';
+    const newest = (await ownWal(directory)).names.at(-1) ?? '1';
     const timeline = walFileTimeline(newest);
     if (await hasBeenStandby(directory.root)) return;
     const configured = await archiveCommands(work, signal).catch((error: unknown) => {

@@ -3,9 +3,8 @@ import type { Lsn } from '../../domain/lsn.ts';
 import { type FetchedWal, timelineOfFile } from './copy-wal.ts';
 import { type DataDirectory, walFileSuffix, walFileTimeline } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
-import { ownWalFiles } from './own-wal-files.ts';
+import { ownWal } from './own-wal.ts';
 import { readWal } from './wal-pages.ts';
-import { historyOf } from './timeline-history.ts';
 
 /** The WAL of one server, by position. */
 export interface WalSource {
@@ -20,9 +19,7 @@ export async function walSource(
   segmentBytes: number,
   fetched: readonly FetchedWal[] = [],
 ): Promise<WalSource> {
-  const names = await ownWalFiles(directory);
-  const timeline = walFileTimeline(names.at(-1) ?? '1');
-  const line = { timeline, switches: await historyOf(directory, timeline) };
+  const { names, ...line } = await ownWal(directory);
   const newest = new Map(names.map((name) => [name.slice(8), walFileTimeline(name)]));
   return {
     segmentBytes,
@@ -34,7 +31,7 @@ export async function walSource(
       // A backup without WAL has no history file until its first start.
       const ofFile =
         line.switches.length === 0 ? newest.get(suffix) : timelineOfFile(lsn - BigInt(offset), segmentBytes, line);
-      const files = { folder: directory.wal, timeline: ofFile ?? timeline, segmentBytes };
+      const files = { folder: directory.wal, timeline: ofFile ?? line.timeline, segmentBytes };
       return (await readWal(files, lsn, length).catch(nullWhenMissing)) ?? Buffer.alloc(0);
     },
   };
