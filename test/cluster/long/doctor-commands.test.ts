@@ -146,6 +146,8 @@ describe('the commands of doctor, up to PostgreSQL 15', { timeout: 3 * timeoutMs
 
   test('idle_slot_xmin: what a standby that is gone has left', async () => {
     await untilAllRun(cluster());
+    // A file copy that is under way would start the server again.
+    await untilReady(cluster(), ['orders', 'own', 'late'], ['beta', 'gamma'], 'alpha');
     await cluster().member('gamma').server.stop();
     // The slot is in use for a moment whenever the agent advances it.
     await eventually(() => expectMended(cluster(), 'idle_slot_xmin', 'beta').then(() => true), {
