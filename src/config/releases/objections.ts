@@ -8,7 +8,8 @@ export interface Objection {
   readonly path: Path;
   /**
    * `unknown`, `value`, `incomplete`: the release refuses the whole configuration, because of the key, its value, or a key that is
-   * missing beside it. `invalid`: it checks a setting whose error this release tolerates. `ignored`: the setting has no effect.
+   * missing beside it. `invalid`: it may refuse the configuration, because it checks a setting whose error this release tolerates, or
+   * one in `bootstrap.dcs`. `ignored`: the setting has no effect.
    */
   readonly kind: 'unknown' | 'value' | 'incomplete' | 'invalid' | 'ignored';
   /** Of `incomplete`: the missing key. */
@@ -34,14 +35,20 @@ export function objectionsOf(
     Object.entries(isMap(section) ? section : {}).flatMap(([key, value]): readonly Objection[] => {
       const path = [...at, key];
       if (within === 'file' && mode === 'manage' && path.join('.') === 'bootstrap.dcs' && isMap(value))
-        return visit(value, path, 'cluster', []);
-      const { name, accepts, isSection } = treatmentOf(release.settings[within][mode], sectionName, key);
+        // The record is that of the stored configuration, which a release checks more strictly than this section.
+        return visit(value, path, 'cluster', []).map((found) => ({ path: found.path, kind: 'invalid' }));
+      // PostgreSQL's parameters are case-insensitive.
+      const recordedKey = sectionName.join('.') === 'postgresql.parameters' ? key.toLowerCase() : key;
+      const { name, accepts, isSection } = treatmentOf(release.settings[within][mode], sectionName, recordedKey);
       if (accepts === null)
         return within === place && !isAbsent(value) && isUsed([...sectionName, key]) ? [{ path, kind: 'ignored' }] : [];
-      if (accepts.size === 0 || accepts.has('')) return [{ path, kind: within === place ? 'unknown' : 'invalid' }];
+      if (accepts.size === 0 || accepts.has('')) return [{ path, kind: 'unknown' }];
       if (isAbsent(value)) return [];
       if (refusesContents(release, within, key, value)) return [{ path, kind: 'value' }];
       if (isSection && isMap(value)) return visit(value, path, within, name);
+      // The file may have `on` or `off` here, which are ordinary words outside Patroni's dialect of YAML.
+      const mayBeWord = typeof value === 'boolean' && within !== place && !release.can.includes('read_loose_yaml');
+      if (mayBeWord && !['any', 'word', '=off'].some((form) => accepts.has(form))) return [{ path, kind: 'value' }];
       const forms = ['any', formOf(value)];
       if (typeof value === 'string') forms.push(`=${accepts.has('case') ? value.toLowerCase() : value}`);
       if (forms.some((form) => accepts.has(form))) return [];

@@ -33,7 +33,7 @@ const today = remembering({ decodeAgentConfig, decodeDynamicConfig });
 const readers = new Map<string, (input: Input) => Reading>();
 const samples = recordedConfigurations();
 /** All of them take minutes. The step is a prime, so that each setting gets other values. */
-const fuzzed = [...variants(extent === 'long' ? 1 : 29)];
+const fuzzed = [...variants(extent === 'long' || extent === 'release' ? 1 : 29)];
 const inputs = [...samples, ...fuzzed.map(({ input }) => input)];
 
 beforeAll(async () => {
@@ -160,5 +160,26 @@ describe.each([...targets.values()])('the record of $version', (release) => {
     const input = variant(place, 'manage', path.split('.'), value);
     expect([isAccepted(today(input)), isAccepted(readers.get(release.commit)!(input))]).toEqual([true, false]);
     expect(errorsBeforeDowngrade(release, input)).toEqual([expect.stringContaining(path)]);
+  });
+
+  test.each([
+    ['cluster', 'postgresql.parameters.Max_Connections', 1.5],
+    ['file', 'bootstrap.users.admin.options', {}],
+  ] as const)(
+    'lets doctor find a refused value under a key that users choose, in the %s setting %s',
+    (place, path, value) => {
+      const input = variant(place, 'manage', path.split('.'), value);
+      expect([isAccepted(today(input)), isAccepted(readers.get(release.commit)!(input))]).toEqual([true, false]);
+      expect(errorsBeforeDowngrade(release, input)).toEqual([expect.stringContaining(path)]);
+    },
+  );
+
+  test.each([
+    ['slots.orders', 'off'],
+    ['standby_cluster.host', 'a,b'],
+  ])('lets doctor warn of %s: %s in bootstrap.dcs without claiming a refusal', (path, value) => {
+    const input = variant('file', 'manage', ['bootstrap', 'dcs', ...path.split('.')], value);
+    const warned = [`0.1.0 may refuse the whole configuration because of bootstrap.dcs.${path}`];
+    expect(errorsBeforeDowngrade(release, input)).toEqual(release.version === '0.1.0' ? warned : []);
   });
 });

@@ -55,11 +55,12 @@ export function declaredPaths(about: About | undefined, at: Path = []): readonly
 
 /** Stands for every name that users choose, such as that of a slot. */
 export const anyKey = 'orders';
-const named = /(^|\.)(slots|permanent_(replication_)?slots)$/;
+const slotLists = /(^|\.)(slots|permanent_(replication_)?slots)$/;
+const hasChosenKeys = (at: Path): boolean => slotLists.test(at.join('.')) || at.join('.') === 'bootstrap.users';
 
 function entriesOf(value: unknown, at: Path = []): readonly (readonly [Path, unknown])[] {
   return Object.entries(isMap(value) && at.length < 4 ? value : {}).flatMap(([key, inner]) => {
-    const path = [...at, named.test(at.join('.')) ? anyKey : key];
+    const path = [...at, hasChosenKeys(at) ? anyKey : key];
     return /^\w+$/.test(key) ? [[path, inner] as const, ...entriesOf(inner, path)] : [];
   });
 }
@@ -99,7 +100,7 @@ const slot = { database: 'shop', plugin: 'pgoutput' };
 export function variant(place: Place, ha: Mode, path: Path, value: unknown): Input {
   const file = { scope: 'shop', name: 'alpha', ha, consul: {}, postgresql: { data_dir: '/srv/data' } };
   const base = place === 'file' ? file : { ttl: 30 };
-  const inSlot = path.indexOf(anyKey);
+  const inSlot = path[1] === 'users' ? -1 : path.indexOf(anyKey);
   const document = withValue(inSlot < 0 ? base : withValue(base, path.slice(0, inSlot + 1), slot), path, value);
   return place === 'cluster'
     ? { place, ha, text: JSON.stringify(document) }

@@ -33,7 +33,7 @@ function describe({ version }: Release, { path, kind, needs = '' }: Objection): 
     unknown: `${version} does not know ${name}, and refuses the whole configuration`,
     value: `${version} does not allow this value of ${name}, and refuses the whole configuration`,
     incomplete: `${version} refuses the whole configuration if ${name} is set without ${needs}`,
-    invalid: `${name} is invalid, for which ${version} may refuse the whole configuration`,
+    invalid: `${version} may refuse the whole configuration because of ${name}`,
     ignored: `${version} ignores ${name}`,
   }[kind];
 }
