@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { readFile, stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { agentConfig } from '../../../src/cli/agent.ts';
@@ -8,7 +8,6 @@ import { exitCodes } from '../../../src/cli/exit-code.ts';
 import { init } from '../../../src/cli/init/init.ts';
 import type { InitOptions } from '../../../src/cli/init/answers.ts';
 import type { Terminal } from '../../../src/cli/terminal/terminal.ts';
-import { runAgent } from '../../../src/run.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
 import { startConsul, type Address } from '../../sandbox/consul-server.ts';
 import { findConsul, findPostgres } from '../../sandbox/locate.ts';
@@ -17,7 +16,6 @@ import { Sandbox } from '../../sandbox/processes.ts';
 import { serverUser } from '../../sandbox/server-user.ts';
 import { writeOwned } from '../../sandbox/base-backup.ts';
 import { eventually } from '../../support/eventually.ts';
-import { frontHere } from '../../support/rest.ts';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 
@@ -28,8 +26,6 @@ describe('init on real servers', () => {
   let primary: PostgresServer;
   let standby: PostgresServer;
   const never = new AbortController().signal;
-  const leaving = new AbortController();
-  const agents: Promise<unknown>[] = [];
   const file = (name: string): string => join(sandbox.folder, 'etc', `${name}.yml`);
 
   beforeAll(async () => {
@@ -43,11 +39,7 @@ describe('init on real servers', () => {
       what: 'a standby that streams',
     });
   });
-  afterAll(async () => {
-    leaving.abort();
-    await Promise.allSettled(agents);
-    await sandbox.close();
-  });
+  afterAll(() => sandbox.close());
 
   /** Over the socket only the server's own user, as packages have it; `others`: how over TCP. */
   async function letIn(server: PostgresServer, others: string): Promise<void> {
@@ -89,13 +81,14 @@ describe('init on real servers', () => {
     return Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]);
   };
 
-  /** Runs the agent of a file that init has written. */
+  /**
+   * Runs the agent of a file that init has written. It needs a process of its own: while a root agent opens a Unix socket, its whole
+   * process has the server's uid, and the tests could not write their files.
+   */
   async function startAgent(configFile: string): Promise<void> {
-    const config = await agentConfig({ configFile, ha: null }, { env: {}, stop: never });
-    const env = { SLOTKEEPER_LOG_LEVEL: 'silent' };
-    const again = { path: configFile, read: () => Promise.resolve({ config }) };
-    const around = { env, file: again, onHangup: () => undefined, stop: leaving.signal, startFront: frontHere };
-    agents.push(runAgent(config, { agentVersion: '0.0.0', ...around }));
+    const name = `agent-${basename(configFile, '.yml')}`;
+    const args = [slotkeeperScript(), 'agent', configFile];
+    await sandbox.spawn({ name, command: process.execPath, args, logFile: join(sandbox.folder, `${name}.log`) });
   }
 
   it.each<[string, Readonly<Record<string, string>>, number, RegExp]>([
