@@ -16,16 +16,11 @@ export function ownerForRoot({ host, port }: Address): number | null {
   }
 }
 
-/** How long a connection waits for file operations. A hung disk must not prevent it. */
-const fileWaitMs = 200;
-
-const isUsingFiles = (): boolean => process.getActiveResourcesInfo().some((type) => type.startsWith('FSReq'));
-
 /**
  * A Unix socket that root opens as another user. With `peer` authentication, the default of most packages, PostgreSQL
  * accepts its own user and not root. The kernel records the user during the call of `connect`, so the effective uid is
- * changed only for that call. The change applies to all threads, and a file operation in the thread pool would lose root's
- * rights, so the call waits until none is in progress.
+ * changed only for that call. Other threads of this process then also work on files as the server's user. An agent that
+ * runs as a service has that user anyway.
  */
 export class OwnersSocket extends Socket {
   readonly #uid: number;
@@ -36,23 +31,10 @@ export class OwnersSocket extends Socket {
   }
 
   override connect(...given: readonly unknown[]): this {
-    const deadline = performance.now() + fileWaitMs;
-    const attempt = (): void => {
-      if (this.destroyed) return;
-      if (isUsingFiles() && performance.now() < deadline) setTimeout(attempt, 1);
-      else this.#connectAsOwner(given);
-    };
-    attempt();
-    return this;
-  }
-
-  #connectAsOwner(given: readonly unknown[]): void {
+    process.seteuid?.(this.#uid);
     try {
-      process.seteuid?.(this.#uid);
       // Passes the arguments on unchanged, because `connect` has many overloads.
-      Reflect.apply(super.connect.bind(this), this, given);
-    } catch (error) {
-      this.destroy(error as Error);
+      return Reflect.apply(super.connect.bind(this), this, given) as this;
     } finally {
       process.seteuid?.(0);
     }
