@@ -9,6 +9,7 @@ import type { ServerLook } from '../domain/server.ts';
 import type { LogicalSlot, PhysicalSlot, Slot } from '../domain/slot.ts';
 import { tableSyncSlotPattern } from '../domain/slot.ts';
 import { isTemplateName } from '../domain/template.ts';
+import { endOfTimeline } from '../domain/timeline-end.ts';
 import { toldPosition } from './lead/acceptance.ts';
 import type { Failure, LocalView, SessionState, View } from './view.ts';
 import { isSameHost } from '../domain/url.ts';
@@ -247,5 +248,5 @@ export function hasBidSinceVacant(view: View, member: string): boolean {
 
 /** Where the cluster's history leaves this timeline; null = the key `history` does not say. */
 export function branchPoint({ consul }: View, timeline: number): Lsn | null {
-  return consul.keys?.history?.value?.find((line) => line.timeline === timeline)?.lsn ?? null;
+  return endOfTimeline(consul.keys?.history?.value ?? [], timeline);
 }

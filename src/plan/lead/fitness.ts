@@ -8,6 +8,7 @@ import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import { codeOf, type Reason, type ReasonCode } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, isUnready, type SlotVerdict } from '../../domain/slot.ts';
+import { endOfTimeline } from '../../domain/timeline-end.ts';
 import { isLockedOut, confirmedFault } from '../../view/health.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
 import { dueRequest, isManualFailover } from '../../view/lead/handover.ts';
@@ -202,13 +203,11 @@ export function lacksBecause(view: View, look: ServerLook): Reason | null {
 function superseded(consul: ConsulView, timeline: number, position: Lsn): Reason | null {
   const { keys } = consul;
   const ends = [
-    ...(keys?.history?.value ?? []).map((entry) => ({ after: entry.timeline, lsn: entry.lsn })),
-    ...(keys?.terms?.value ?? []).flatMap((term) =>
-      term.timeline === null || term.from === null || term.timeline <= timeline
-        ? []
-        : [{ after: timeline, lsn: term.from }],
+    endOfTimeline(keys?.history?.value ?? [], timeline),
+    ...(keys?.terms?.value ?? []).map((term) =>
+      term.timeline !== null && term.timeline > timeline ? term.from : null,
     ),
   ];
-  const end = ends.find((one) => one.after === timeline && position > one.lsn);
-  return end === undefined ? null : { code: 'superseded_wal', timeline, end: end.lsn };
+  const end = ends.find((lsn) => lsn !== null && position > lsn) ?? null;
+  return end === null ? null : { code: 'superseded_wal', timeline, end };
 }

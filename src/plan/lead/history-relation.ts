@@ -3,6 +3,7 @@ import type { DiskState, TermOnDisk } from '../../domain/disk.ts';
 import type { CheckpointFound, Term } from '../../domain/lead.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
+import { endOfTimeline } from '../../domain/timeline-end.ts';
 import { usualLeaseMs } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { freshLook } from '../../view/select.ts';
@@ -222,7 +223,8 @@ function endOfWal(local: LocalView, { control, isStandby, term }: Cluster): EndO
 }
 
 function endOn(line: LeaderTimelines, timeline: number): Lsn | 'open' | 'elsewhere' {
-  return timeline === line.timeline ? 'open' : (line.ends.get(timeline) ?? 'elsewhere');
+  const switches = [...line.ends].map(([ended, lsn]) => ({ timeline: ended, lsn }));
+  return timeline === line.timeline ? 'open' : (endOfTimeline(switches, timeline) ?? 'elsewhere');
 }
 
 function elsewhere(timeline: number, line: LeaderTimelines): Extract<HistoryRelation, { kind: 'diverged' }> {

@@ -4,6 +4,7 @@ import type { FormerPrimaryReport } from '../../domain/former-primary.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Undone } from '../../domain/slot.ts';
+import { endOfTimeline } from '../../domain/timeline-end.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { beginningOf, branchPoint } from '../../view/select.ts';
 import { furthestRead } from '../../view/slots/positions.ts';
@@ -57,8 +58,8 @@ export function formerPrimaryReport(view: View): FormerPrimaryReport | null {
   const { timeline, end, read, idle } = asPrimary;
   if (lastSlotHistory.some((entry) => withReport(view, entry, asPrimary) !== entry))
     return { timeline, end, read, idle };
-  const branch = view.memory.lead.data.remoteLine?.line.switches.find((line) => line.timeline === timeline)?.lsn;
-  if (branch === undefined || !asPrimary.isFinal) return null;
+  const branch = endOfTimeline(view.memory.lead.data.remoteLine?.line.switches ?? [], timeline);
+  if (branch === null || !asPrimary.isFinal) return null;
   const report = { timeline, end, read, idle, branch };
   return entryOfOtherSite(view, report) === null ? null : report;
 }

@@ -65,7 +65,8 @@ export function hasWal(from: Lsn, disk: WalOnDisk): boolean {
  */
 export function timelineOfFile(start: Lsn, segmentBytes: number, { timeline, switches }: WalLine): number {
   const end = start + BigInt(segmentBytes);
-  return switches.find(({ lsn }) => lsn >= end)?.timeline ?? timeline;
+  // Newest first, as in PostgreSQL, because the positions need not ascend.
+  return switches[switches.findLastIndex(({ lsn }) => lsn < end) + 1]?.timeline ?? timeline;
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { WalLine } from '../../domain/lead.ts';
-import type { TimelineSwitch } from '../../domain/local.ts';
+import { endOfTimeline } from '../../domain/timeline-end.ts';
 import { isUnstartedBackup } from '../files/backup-label.ts';
 import { redoPointIn } from '../files/control-data.ts';
 import { type DataDirectory, walFilesIn, walFileStart, walFileTimeline } from '../files/data-directory.ts';
@@ -17,11 +17,11 @@ export async function ownWal(directory: DataDirectory): Promise<OwnWal> {
   const timelines = [...new Set(files.map(walFileTimeline))].toReversed();
   if (timelines.every((timeline) => timeline === 1)) return { timeline: 1, switches: [], names: files };
   const redo = await redoPointIn(directory);
-  const leadsOn = (end: TimelineSwitch): boolean => end.timeline === redo.timeline && end.lsn >= redo.lsn;
   for (const timeline of timelines) {
     const switches = await knownHistoryOf(directory, timeline);
+    const hasCheckpoint = (endOfTimeline(switches, redo.timeline) ?? -1n) >= redo.lsn;
     // A server enters a timeline only if its history contains the last checkpoint. A backup without WAL has no history file yet.
-    if (timeline > redo.timeline && !switches.some(leadsOn) && !(await isUnstartedBackup(directory))) continue;
+    if (timeline > redo.timeline && !hasCheckpoint && !(await isUnstartedBackup(directory))) continue;
     const ancestors = switches.length > 0 ? switches.map((end) => end.timeline) : timelines;
     const isOwn = (other: number): boolean => other === timeline || (other < timeline && ancestors.includes(other));
     return { timeline, switches, names: files.filter((name) => isOwn(walFileTimeline(name))) };

@@ -34,6 +34,13 @@ test('a file is called by the last timeline that has begun before its end', () =
   expect([2, 3, 4, 5, 6, 7].map(of)).toEqual([1, 3, 3, 3, 4, 4]);
 });
 
+test('a timeline that ends before its beginning has no file', () => {
+  const ended = (timeline: number, lsn: bigint) => ({ timeline, lsn, reason: '' });
+  const line = { timeline: 3, switches: [ended(1, at(6, 100n)), ended(2, at(3, 200n))] };
+  const of = (index: number): number => timelineOfFile(at(index), segmentBytes, line);
+  expect([2, 3, 5, 6, 7].map(of)).toEqual([1, 3, 3, 3, 3]);
+});
+
 describe('a file of the WAL', () => {
   const origin = { systemIdentifier: '7', major, timeline: 2 };
   /** A file of small size, whose pages say that it is of another timeline or position where a test asks for it. */

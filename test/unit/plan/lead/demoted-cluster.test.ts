@@ -88,6 +88,13 @@ describe('the former primary of a cluster that was made a standby cluster', () =
     expect(kindsOf(view)).toContain('rewind');
   });
 
+  test('has diverged from the lowest position of a history whose positions do not ascend', () => {
+    const restored = { ...left, timeline: 3, switches: [ended(1, 0x9000n), ended(2, 0x4000n)] };
+    expect(kindsOf(stopped(ahead(), { lead: readAgo(100, restored) }))).not.toContain('start_server');
+    const within = aDisk({ checkpointLsn: 0x3fffn }, { term: wrote });
+    expect(kindsOf(stopped(within, { lead: readAgo(100, restored) }))).toContain('start_server');
+  });
+
   test('is not judged by an old answer', () => {
     const view = stopped(ahead(), { lead: readAgo(10_000) });
     expect(kindsOf(view)).not.toContain('rewind');
