@@ -61,6 +61,6 @@ export function controlText({ settings, place, user }: ManagedContext, signal: A
  * The timeline that the server was on. After a promotion, the latest checkpoint has the old timeline until the next
  * checkpoint. The minimum recovery point already has the new one.
  */
-function timelineOf(control: ControlData): number {
+export function timelineOf(control: ControlData): number {
   return Math.max(control.timeline, control.minRecoveryEndTimeline ?? 0);
 }

@@ -6,12 +6,12 @@ import type { RewindOptions } from '../../domain/disk.ts';
 import type { Upstream } from '../../domain/lead.ts';
 import type { DataSource } from '../../domain/source.ts';
 import { checkedSource } from '../remote/checked-source.ts';
-import { connect } from '../connection/client.ts';
+import { connect, type Connection } from '../connection/client.ts';
 import { postmasterPid, ownershipOf } from '../files/data-directory.ts';
 import { checkpoint, isTimelineInControlFile, isInRecovery } from '../sql/recovery-state.ts';
 import { removeOwnFiles } from './clone.ts';
 import { runWithProgress } from '../data/copy-progress.ts';
-import { controlData } from '../data/inspect.ts';
+import { controlData, timelineOf } from '../data/inspect.ts';
 import { keyPasswordEnvironment } from '../conf/key-password.ts';
 import { clearLeftLock } from '../server/left-lock.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
@@ -37,6 +37,10 @@ import { configuredValues } from '../conf/configured-values.ts';
 import { parseUrl } from '../../domain/url.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { ProgramError } from '../control/command.ts';
+import { sqlstate as sqlstates } from '../connection/sqlstate.ts';
+import { lineOf } from '../copy/copy-source.ts';
+import { historyOf } from '../wal/timeline-history.ts';
+import { misleadingHistory } from './misleading-history.ts';
 
 /**
  * pg_rewind prints this before it changes the first file, and while it does. If it fails earlier (WAL is gone, the
@@ -103,6 +107,7 @@ async function rewind(
   ];
   try {
     await recoverAlone(work, major, signal);
+    await expectRightFork(work, source, database, signal);
     await runRewind(work, args, major, signal);
   } catch (cause) {
     if (!(cause instanceof ProgramError || cause instanceof NothingChanged) || signal.aborted) throw cause;
@@ -180,21 +185,53 @@ async function restoreOptions(
   return (await configured()) === '' ? [] : ['--restore-target-wal'];
 }
 
-/** Throws unless the source is a primary that admits the role of pg_rewind. */
-async function expectPrimary(
+async function asRewindRole<T>(
   { settings }: ManagedContext,
-  { member, host, port }: Upstream,
+  { host, port }: Upstream,
   database: string,
   signal: AbortSignal,
-): Promise<void> {
+  use: (connection: Connection) => Promise<T>,
+): Promise<T> {
   const { rewind: role, credentials, timeouts } = settings;
   const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs };
   const connection = await connect({ host, port, database }, role ?? credentials, options, signal);
   try {
-    if (await connection.run(isInRecovery(), signal)) throw new Error(`${member} is not a primary`);
+    return await use(connection);
   } finally {
     await connection.close();
   }
+}
+
+/** Throws unless the source is a primary that admits the role of pg_rewind. */
+async function expectPrimary(
+  work: ManagedContext,
+  source: Upstream,
+  database: string,
+  signal: AbortSignal,
+): Promise<void> {
+  if (await asRewindRole(work, source, database, signal, (connection) => connection.run(isInRecovery(), signal)))
+    throw new Error(`${source.member} is not a primary`);
+}
+
+/** Throws if pg_rewind would succeed without undoing all changes. */
+async function expectRightFork(
+  work: ManagedContext,
+  source: Upstream,
+  database: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const theirs = await asRewindRole(work, source, database, signal, (connection) => lineOf(connection, signal)).catch(
+    (error: unknown) => {
+      // pg_rewind reads the same file in the same way, so it would fail too.
+      const unreadable: readonly unknown[] = [sqlstates.undefinedFile, sqlstates.insufficientPrivilege];
+      throw error instanceof ServerError && unreadable.includes(error.sqlstate)
+        ? new NothingChanged(error.message)
+        : error;
+    },
+  );
+  const timeline = timelineOf(await controlData(work, signal));
+  const why = misleadingHistory({ timeline, switches: await historyOf(work.place.directory, timeline) }, theirs);
+  if (why !== null) throw new NothingChanged(why);
 }
 
 /**

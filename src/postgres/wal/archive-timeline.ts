@@ -2,6 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import { describeForeignTimeline, type ForeignTimeline, foreignTimelineFix } from '../../domain/foreign-timeline.ts';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
+import { endOfTimeline } from '../../domain/timeline-end.ts';
 import { historyFileName } from '../files/data-directory.ts';
 import { inEnglish, runProgram } from '../control/program.ts';
 import type { ServerUser } from '../files/server-user.ts';
@@ -34,7 +35,7 @@ export async function foreignTimelineIn(
     const name = historyFileName(next);
     const history = (await get(name))?.toString() ?? '';
     if (history === '') break;
-    newest = { name, forkedAt: switchesIn(history).find((end) => end.timeline === timeline)?.lsn ?? null };
+    newest = { name, forkedAt: endOfTimeline(switchesIn(history), timeline) };
   }
   return replayed !== null && (newest?.forkedAt ?? 0n) >= replayed ? null : newest;
 }

@@ -1,6 +1,7 @@
-import { readdir } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { writeOwned } from '../../sandbox/base-backup.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -62,4 +63,39 @@ describe('timelines with a number left out', () => {
     await eventually(async () => (await count(one)) === 100, { what: 'the rows of the others' });
     expect(await histories(one)).toEqual(await histories(three));
   });
+});
+
+test('a history whose positions do not ascend refuses only the rewind that would keep undone changes', async () => {
+  const sandbox = await Sandbox.open();
+  onTestFinished(() => sandbox.close());
+  const former = await managedMember(sandbox, postgres, 'former');
+  const successor = await managedMember(sandbox, postgres, 'successor');
+  const restored = await managedMember(sandbox, postgres, 'restored');
+  const value = async (member: ManagedMember) => (await member.query<{ v: string }>('select v from t'))[0]?.v;
+  await former.server.bootstrap(former.plan(), allowed, never);
+  await former.query("create table t as select 'kept' as v");
+  for (const standby of [successor, restored]) {
+    await standby.server.clone(upstreamOf(former), former.url, never);
+    await standby.server.start(standby.plan(former), null, never);
+  }
+  await restored.server.stop('fast', never);
+  await former.query("update t set v = 'undone'");
+  await former.query('checkpoint');
+  await eventually(async () => (await value(successor)) === 'undone', { what: 'the update on the successor' });
+  await successor.server.promote(9, 1, null, never);
+  await successor.server.stop('fast', never);
+  await former.server.stop('fast', never);
+  // As `restore_command` would fetch it. Recovery then aims at timeline 2, and ends before its beginning.
+  const history = join('pg_wal', '00000002.history');
+  await writeOwned(join(restored.dataDir, history), await readFile(join(successor.dataDir, history), 'utf8'));
+  await restored.server.start(restored.plan(), null, never);
+  await restored.server.promote(12, 2, null, never);
+
+  await expect(former.server.rewind(upstreamOf(restored), restored.url, never)).rejects.toMatchObject({
+    trouble: 'other',
+    message: expect.stringContaining('pg_rewind would go back only to') as string,
+  });
+  await successor.server.rewind(upstreamOf(restored), restored.url, never);
+  await successor.server.start(successor.plan(restored), null, never);
+  await eventually(async () => (await value(successor)) === 'kept', { what: 'the row of the restored server' });
 });

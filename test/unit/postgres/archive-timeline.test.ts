@@ -43,6 +43,18 @@ test('every newer timeline is foreign to a primary, also one that forked off an 
   expect(await foreignTo(2)).toEqual({ name: '00000003.history', forkedAt: null });
 });
 
+test('a timeline forks at the lowest later position of its history', async () => {
+  const first = '1\t0/9000000\tno recovery target specified\n';
+  const archive = new Map([
+    ['00000002.history', first],
+    ['00000003.history', `${first}2\t0/4000000\tbefore 2030-01-01\n`],
+  ]);
+  const foreignAt = (replayed: bigint) =>
+    foreignTimelineIn((name) => Promise.resolve(archive.get(name) ?? null), { timeline: 1, replayed });
+  expect(await foreignAt(0x5000000n)).toEqual({ name: '00000003.history', forkedAt: 0x4000000n });
+  expect(await foreignAt(0x3000000n)).toBeNull();
+});
+
 test('nothing is asked of an archive that says nothing of the next start', async () => {
   await writeFile(join(folder, '00000002.history'), '1\t0/6000000\tno recovery target specified\n');
   expect(await obstacle({ restoreCommand: '' })).toBeNull();

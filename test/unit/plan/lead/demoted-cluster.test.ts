@@ -90,7 +90,7 @@ describe('the former primary of a cluster that was made a standby cluster', () =
 
   test('has diverged from the lowest position of a history whose positions do not ascend', () => {
     const restored = { ...left, timeline: 3, switches: [ended(1, 0x9000n), ended(2, 0x4000n)] };
-    expect(kindsOf(stopped(ahead(), { lead: readAgo(100, restored) }))).not.toContain('start_server');
+    expect(kindsOf(stopped(ahead(), { lead: readAgo(100, restored) }))).toContain('rewind');
     const within = aDisk({ checkpointLsn: 0x3fffn }, { term: wrote });
     expect(kindsOf(stopped(within, { lead: readAgo(100, restored) }))).toContain('start_server');
   });
