@@ -1,5 +1,5 @@
 import type { WalLine } from '../../domain/lead.ts';
-import { formatLsn, minLsn } from '../../domain/lsn.ts';
+import { formatLsn, type Lsn, minLsn } from '../../domain/lsn.ts';
 import { endOfTimeline } from '../../domain/timeline-end.ts';
 
 /**
@@ -7,11 +7,11 @@ import { endOfTimeline } from '../../domain/timeline-end.ts';
  * last common timeline, although a later entry can have a lower position.
  */
 export function misleadingHistory(target: WalLine, source: WalLine): string | null {
-  const timelinesOf = ({ timeline, switches }: WalLine): readonly number[] => [
-    ...switches.map((end) => end.timeline),
-    timeline,
-  ];
-  const common = timelinesOf(target).findLast((timeline) => timelinesOf(source).includes(timeline));
+  const theirs = timelinesOf(source);
+  const shared = timelinesOf(target).filter(
+    ({ timeline, from }, at) => theirs[at]?.timeline === timeline && theirs[at].from === from,
+  );
+  const common = shared.at(-1)?.timeline;
   if (common === undefined) return null;
   const histories = [target.switches, source.switches];
   const listed = histories.flatMap((switches) => switches.find((end) => end.timeline === common)?.lsn ?? []);
@@ -21,4 +21,13 @@ export function misleadingHistory(target: WalLine, source: WalLine): string | nu
   return fork === assumed
     ? null
     : `the histories diverged at ${formatLsn(fork)}, but pg_rewind would go back only to ${formatLsn(assumed)}; the data must be copied again`;
+}
+
+/** Two servers can use one number for different timelines, so the beginning is part of the identity. */
+function timelinesOf({
+  timeline: last,
+  switches,
+}: WalLine): readonly { readonly timeline: number; readonly from: Lsn }[] {
+  const numbers = [...switches.map(({ timeline }) => timeline), last];
+  return numbers.map((timeline, at) => ({ timeline, from: switches[at - 1]?.lsn ?? 0n }));
 }

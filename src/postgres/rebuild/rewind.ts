@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { sendTimeout } from '../connection/liveness.ts';
 import { ServerError } from '../port.ts';
 import type { RewindOptions } from '../../domain/disk.ts';
-import type { Upstream } from '../../domain/lead.ts';
+import type { Upstream, WalLine } from '../../domain/lead.ts';
 import type { DataSource } from '../../domain/source.ts';
 import { checkedSource } from '../remote/checked-source.ts';
 import { connect, type Connection } from '../connection/client.ts';
-import { postmasterPid, ownershipOf } from '../files/data-directory.ts';
+import { historyFileName, postmasterPid, ownershipOf } from '../files/data-directory.ts';
 import { checkpoint, isTimelineInControlFile, isInRecovery } from '../sql/recovery-state.ts';
 import { removeOwnFiles } from './clone.ts';
 import { runWithProgress } from '../data/copy-progress.ts';
@@ -38,7 +38,9 @@ import { parseUrl } from '../../domain/url.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { ProgramError } from '../control/command.ts';
 import { sqlstate as sqlstates } from '../connection/sqlstate.ts';
-import { lineOf } from '../copy/copy-source.ts';
+import { controlTimeline } from '../sql/control-timeline.ts';
+import { readBinaryFile } from '../sql/read-binary-file.ts';
+import { switchesIn } from '../sql/timeline-history.ts';
 import { historyOf } from '../wal/timeline-history.ts';
 import { misleadingHistory } from './misleading-history.ts';
 
@@ -95,7 +97,7 @@ async function rewind(
   const major = await majorOf(work);
   const database = parseUrl(url)?.database ?? settings.address.database;
   const role = settings.rewind ?? settings.credentials;
-  await untilTimelineIsKnown(work, source, database, signal);
+  const timeline = await untilTimelineIsKnown(work, source, database, signal);
   await expectPrimary(work, source, database, signal);
   await rescueWal(work, hasStrayWal === true ? 'stray' : 'own', signal);
   await writePgpass(work);
@@ -107,7 +109,7 @@ async function rewind(
   ];
   try {
     await recoverAlone(work, major, signal);
-    await expectRightFork(work, source, database, signal);
+    await expectRightFork(work, await sourceLine(work, source, database, timeline, signal), signal);
     await runRewind(work, args, major, signal);
   } catch (cause) {
     if (!(cause instanceof ProgramError || cause instanceof NothingChanged) || signal.aborted) throw cause;
@@ -213,22 +215,29 @@ async function expectPrimary(
     throw new Error(`${source.member} is not a primary`);
 }
 
-/** Throws if pg_rewind would succeed without undoing all changes. */
-async function expectRightFork(
+async function sourceLine(
   work: ManagedContext,
   source: Upstream,
   database: string,
+  timeline: number,
   signal: AbortSignal,
-): Promise<void> {
-  const theirs = await asRewindRole(work, source, database, signal, (connection) => lineOf(connection, signal)).catch(
-    (error: unknown) => {
-      // pg_rewind reads the same file in the same way, so it would fail too.
-      const unreadable: readonly unknown[] = [sqlstates.undefinedFile, sqlstates.insufficientPrivilege];
-      throw error instanceof ServerError && unreadable.includes(error.sqlstate)
-        ? new NothingChanged(error.message)
-        : error;
-    },
-  );
+): Promise<WalLine> {
+  if (timeline === 1) return { timeline, switches: [] };
+  const read = readBinaryFile(`pg_wal/${historyFileName(timeline)}`);
+  try {
+    const history = await asRewindRole(work, source, database, signal, (connection) => connection.run(read, signal));
+    return { timeline, switches: switchesIn(history.toString()) };
+  } catch (error) {
+    // pg_rewind reads the same file in the same way, so it would fail too.
+    const unreadable: readonly unknown[] = [sqlstates.undefinedFile, sqlstates.insufficientPrivilege];
+    throw error instanceof ServerError && unreadable.includes(error.sqlstate)
+      ? new NothingChanged(error.message)
+      : error;
+  }
+}
+
+/** Throws if pg_rewind would succeed without undoing all changes. */
+async function expectRightFork(work: ManagedContext, theirs: WalLine, signal: AbortSignal): Promise<void> {
   const timeline = timelineOf(await controlData(work, signal));
   const why = misleadingHistory({ timeline, switches: await historyOf(work.place.directory, timeline) }, theirs);
   if (why !== null) throw new NothingChanged(why);
@@ -236,14 +245,14 @@ async function expectRightFork(
 
 /**
  * pg_rewind reads the source's timeline from its control file, which contains the former one until the first checkpoint
- * after a promotion (FACTS 4).
+ * after a promotion (FACTS 4). Resolves to the present one.
  */
 async function untilTimelineIsKnown(
   work: ManagedContext,
   source: Upstream,
   database: string,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<number> {
   const { credentials, timeouts } = work.settings;
   const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: 0 };
   const connection = await connect({ host: source.host, port: source.port, database }, credentials, options, signal);
@@ -251,6 +260,7 @@ async function untilTimelineIsKnown(
     const isKnown = await connection.run(isTimelineInControlFile(), signal);
     if (isKnown === null) throw new ServerError(`rewind: ${source.member} is not a primary`, 'refused', null);
     if (!isKnown) await connection.run(checkpoint(), signal);
+    return await connection.run(controlTimeline(), signal);
   } finally {
     await connection.close();
   }

@@ -10,6 +10,7 @@ const restored = line(3, [1, 0x900n], [2, 0x400n]);
 test.each([
   ['the timeline before the one that was never reached', line(1), restored],
   ['another descendant of that timeline', line(4, [1, 0x800n]), restored],
+  ['another timeline with the number of the one that was never reached', line(2, [1, 0x800n]), restored],
   ['the restored data itself', restored, line(4, [1, 0x800n])],
 ])('pg_rewind is misled about %s', (_what, target, source) => {
   expect(misleadingHistory(target, source)).toMatch(
