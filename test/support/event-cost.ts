@@ -1,6 +1,8 @@
 import type { TestContext } from 'vitest';
 import type { Consumer } from '../demo/consumer.ts';
 import { longestGapMs, type Writer } from '../demo/writer.ts';
+import { timeoutMs } from './cluster-state.ts';
+import { eventually } from './eventually.ts';
 
 /** What an event has cost the consumer of a slot: a line in the table of `npm run test:events`. */
 export interface EventCost {
@@ -24,23 +26,27 @@ declare module 'vitest' {
   }
 }
 
-/** Counts from now on. `end`: every row that will ever arrive has arrived; `lost` are rows that are not in the data any more. */
-export function countEvent(writer: Writer, consumer: Consumer) {
+/**
+ * Counts from now on. `end` waits for the rows that are acknowledged when it is called, and counts those that do not arrive in
+ * time as missing. The writer may go on meanwhile. `lost` are rows that are not in the data any more.
+ */
+export function countEvent(writer: Writer, consumer: Consumer, patienceMs = timeoutMs) {
   const begunAtMs = performance.now();
   const { duplicated } = consumer;
   return {
-    end: (
+    end: async (
       task: TestContext['task'],
       what: Pick<EventCost, 'event' | 'postgres' | 'method'>,
       lost: ReadonlySet<number> = new Set(),
-    ): EventCost => {
-      const { rows } = consumer;
+    ): Promise<EventCost> => {
       const wanted = [...writer.acknowledged.keys()].filter((row) => !lost.has(row));
-      const arrivals = new Map([...rows].map((row) => [row, consumer.arrivedAtMs(row) ?? 0]));
+      const missing = (): number => wanted.filter((row) => consumer.arrivedAtMs(row) === null).length;
+      await eventually(() => missing() === 0, { what: 'every row', timeoutMs: patienceMs }).catch(() => undefined);
+      const arrivals = new Map([...consumer.rows].map((row) => [row, consumer.arrivedAtMs(row) ?? 0]));
       const cost: EventCost = {
         ...what,
         acknowledged: wanted.length,
-        missing: wanted.filter((row) => !rows.has(row)).length,
+        missing: missing(),
         repeated: consumer.duplicated - duplicated,
         silentMs: longestGapMs(arrivals, begunAtMs),
       };

@@ -146,18 +146,10 @@ describe.each(await completePostgres())(
 
       await rows.untilMore(300);
       const gone = new Set(lost.map(([row]) => row));
-      const wanted = [...writer.acknowledged.keys()].filter((row) => !gone.has(row));
-      await eventually(
-        () => {
-          const missing = wanted.filter((row) => !consumer.rows.has(row));
-          if (missing.length > 0)
-            throw new Error(`${missing.length} of ${wanted.length} are missing, first ${missing[0]}`);
-          return true;
-        },
-        { what: 'every row that survived', timeoutMs },
-      );
       const method = major < templatesSince ? 'file_copy' : 'template';
-      count.end(task, { event: 'a site is lost, the other is promoted', postgres: `${major}`, method }, gone);
+      const what = { event: 'a site is lost, the other is promoted', postgres: `${major}`, method };
+      const { missing } = await count.end(task, what, gone);
+      expect(missing).toBe(0);
     });
 
     test('the site that comes back is told first whom it follows, and never accepts writes', async () => {

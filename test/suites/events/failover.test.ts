@@ -32,7 +32,6 @@ describe.each(clusterVariants())('PostgreSQL %i, %s', { timeout: 6 * timeoutMs }
     await untilLeads(cluster(), name);
     await serverOf(name).alterSystem({ synchronous_standby_names: '' });
     await rows.untilMore(200);
-    await rows.untilAllArrived();
   }
 
   test('the primary dies', async ({ task }) => {
@@ -49,7 +48,8 @@ describe.each(clusterVariants())('PostgreSQL %i, %s', { timeout: 6 * timeoutMs }
     const count = countEvent(writer, consumer);
     await serverOf('alpha').kill();
     await goOnAt('beta');
-    expect(count.end(task, { event: 'the primary dies', postgres: `${major}`, method }).missing).toBe(0);
+    const { missing } = await count.end(task, { event: 'the primary dies', postgres: `${major}`, method });
+    expect(missing).toBe(0);
   });
 
   test('a switchover', async ({ task }) => {
@@ -58,6 +58,7 @@ describe.each(clusterVariants())('PostgreSQL %i, %s', { timeout: 6 * timeoutMs }
     const count = countEvent(writer, consumer);
     await serverOf('beta').stop();
     await goOnAt('alpha');
-    expect(count.end(task, { event: 'switchover', postgres: `${major}`, method }).missing).toBe(0);
+    const { missing } = await count.end(task, { event: 'switchover', postgres: `${major}`, method });
+    expect(missing).toBe(0);
   });
 });

@@ -159,7 +159,7 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
     await untilNobodyLacksARow();
     // From 17 on pg_upgrade itself brings slots over; before, the command makes them in the new cluster.
     const method = major < nativeSince ? 'made anew' : 'pg_upgrade';
-    const { missing } = count.end(task, { event: 'major upgrade', postgres: `${major} to 18`, method });
+    const { missing } = await count.end(task, { event: 'major upgrade', postgres: `${major} to 18`, method });
     expect(missing).toBe(0);
     const seconds = (longestGapMs(writer.acknowledged, beganAt) / 1_000).toFixed(1);
     console.info(`${seconds} s without writes${how.map((option) => `, with ${option}`).join('')}`);
