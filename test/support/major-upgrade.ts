@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { mkdir, readdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { findPostgres } from '../sandbox/locate.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
@@ -27,6 +28,25 @@ export async function targetPrograms(): Promise<string> {
   if ((await upgradableMajors([targetMajor])).length === 0)
     throw new Error(`set PG_BIN_DIR_${targetMajor} to a complete installation`);
   return (await findPostgres(targetMajor)).binDir;
+}
+
+/** The programs of `binDir`, with a pg_upgrade that does its work and then does not exit before `release` is called. */
+export async function heldPrograms(
+  { server }: SandboxMember,
+  binDir: string,
+): Promise<{ readonly binDir: string; readonly release: () => Promise<void> }> {
+  const folder = join(server.home, 'held-programs');
+  await mkdir(folder);
+  for (const name of await readdir(binDir))
+    await symlink(join(binDir, name), join(folder, name === 'pg_upgrade' ? 'pg_upgrade.real' : name));
+  const script = [
+    '#!/bin/sh',
+    '"$0.real" "$@" || exit',
+    'case " $* " in *" --check "*) exit ;; esac',
+    'until [ -e "$0.released" ] || [ ! -e "$0" ]; do sleep 0.05; done',
+  ];
+  await writeFile(join(folder, 'pg_upgrade'), `${script.join('\n')}\n`, { mode: 0o755 });
+  return { binDir: folder, release: () => writeFile(join(folder, 'pg_upgrade.released'), '') };
 }
 
 /** Where a member's data of the new version goes. */

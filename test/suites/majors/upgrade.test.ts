@@ -16,6 +16,7 @@ import { eventually } from '../../support/eventually.ts';
 import { isCiSelection } from '../../support/extent.ts';
 import {
   copyOptions,
+  heldPrograms,
   nameNewServer,
   newDataOf,
   targetMajor,
@@ -58,8 +59,8 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
   });
 
   const member = () => cluster().member(leader);
-  const upgrade = (...words: readonly string[]): Promise<string> =>
-    slotkeeper(member(), 'upgrade', '--to=18', `--bin-dir=${binDir}`, `--data-dir=${newDataOf(member())}`, ...words);
+  const upgrade = (programs: string, ...words: readonly string[]): Promise<string> =>
+    slotkeeper(member(), 'upgrade', '--to=18', `--bin-dir=${programs}`, `--data-dir=${newDataOf(member())}`, ...words);
 
   /** What each consumer has, by the numbers of the rows. */
   async function arrived(): Promise<Readonly<Record<string, ReadonlySet<number>>>> {
@@ -130,7 +131,7 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
     const { home } = member().server;
     const before = (await readdir(home)).sort();
     const elsewhere = [`--data-dir=${join(home, 'new', '18')}`, `--wal-dir=${join(home, 'wal', '18')}`];
-    expect(await upgrade('--dry-run')).toContain('Success');
+    expect(await upgrade(binDir, '--dry-run')).toContain('Success');
     expect(
       await slotkeeper(member(), 'upgrade', '--to=18', `--bin-dir=${binDir}`, ...elsewhere, '--dry-run'),
     ).toContain('Success');
@@ -146,9 +147,11 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
     const how = await copyOptions(member());
     const isShown = async (): Promise<boolean> =>
       progressInCluster(await cluster().read()).some((one) => one.member === leader && one.doneBytes > 0);
+    // The command does not wait for a measurement, so pg_upgrade could otherwise end before the first one.
+    const held = await heldPrograms(member(), binDir);
     const [said] = await Promise.all([
-      upgrade('--force', ...how),
-      eventually(isShown, { what: 'the progress of the upgrade', timeoutMs: 120_000 }),
+      upgrade(held.binDir, '--force', ...how),
+      eventually(isShown, { what: 'the progress of the upgrade', timeoutMs: 120_000 }).finally(held.release),
     ]);
     expect((await cluster().read()).upgradeProgress).toBeNull();
     expect(said).toContain('Success');
