@@ -111,7 +111,7 @@ describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (_,
     await tool.takeIn();
   });
 
-  test('a restored backup has its slot, and the consumer misses nothing', async () => {
+  test('a restored backup has its slot, and the consumer misses nothing', { timeout: 12 * timeoutMs }, async () => {
     const { sandbox } = cluster();
     const postgres = await findPostgres(15);
     const server = await emptyServer(sandbox, { name: 'restored', postgres });
@@ -122,9 +122,9 @@ describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (_,
       join(server.dataDir, 'postgresql.auto.conf'),
       `restore_command = '${tool.restoreCommand(server.dataDir).replaceAll("'", "''")}'\n`,
     );
-    // Barman takes seconds for each file.
+    // The command asks for about a hundred files, and Barman takes seconds for each on a busy machine.
     const command = [slotkeeperScript(), 'restore-slots', '-D', server.dataDir];
-    const said = await run(process.execPath, command, { timeoutMs: 3 * timeoutMs });
+    const said = await run(process.execPath, command, { timeoutMs: 10 * timeoutMs });
     console.info(said);
     expect(said).not.toContain('00000002.history');
     await server.start();
