@@ -1,6 +1,6 @@
 // Today's configuration readers against those of every release. No server is started.
 
-import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { clusterSettingFindings, fileSettingFindings } from '../../../src/cli/doctor/downgrade/settings.ts';
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import { decodeDynamicConfig, onlyForLeading } from '../../../src/config/dynamic.ts';
@@ -35,8 +35,6 @@ const samples = recordedConfigurations();
 /** All of them take minutes. The step is a prime, so that each setting gets other values. */
 const fuzzed = [...variants(extent === 'long' || extent === 'release' ? 1 : 29)];
 const inputs = [...samples, ...fuzzed.map(({ input }) => input)];
-// The first test to read them all can exceed the suite's limit on a busy machine.
-vi.setConfig({ testTimeout: 20 * 60_000 });
 
 beforeAll(async () => {
   for (const commit of releases) readers.set(commit, remembering(await readersOf(commit)));
@@ -79,7 +77,8 @@ describe('what a release accepts', () => {
     expect(refused.map(label)).toEqual([]);
   });
 
-  test('is accepted, for any value of any setting and for stray keys', () => {
+  // The first test to read them all can exceed the suite's limit on a busy machine.
+  test('is accepted, for any value of any setting and for stray keys', { timeout: 20 * 60_000 }, () => {
     const refused = promised.filter((input) => !isAccepted(today(input)) && releasedReading(input) !== undefined);
     expect(refused.map(label)).toEqual([]);
   });
