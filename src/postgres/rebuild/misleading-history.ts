@@ -4,15 +4,17 @@ import { endOfTimeline } from '../../domain/timeline-end.ts';
 
 /**
  * Why pg_rewind would leave undone changes in the data; null = it finds the right position. It takes the fork from the entries of the
- * last common timeline, although a later entry can have a lower position.
+ * last common timeline, although a later entry can have a lower position. If both servers have one timeline number, it does nothing.
  */
 export function misleadingHistory(target: WalLine, source: WalLine): string | null {
-  const theirs = timelinesOf(source);
-  const shared = timelinesOf(target).filter(
-    ({ timeline, from }, at) => theirs[at]?.timeline === timeline && theirs[at].from === from,
+  const [ours, theirs] = [timelinesOf(target), timelinesOf(source)];
+  const differing = ours.findIndex(
+    ({ timeline, from }, at) => theirs[at]?.timeline !== timeline || theirs[at].from !== from,
   );
-  const common = shared.at(-1)?.timeline;
+  const common = (differing === -1 ? ours : ours.slice(0, differing)).at(-1)?.timeline;
   if (common === undefined) return null;
+  if (target.timeline === source.timeline && common !== target.timeline)
+    return `pg_rewind would undo nothing, because two different timelines have the number ${target.timeline}; the data must be copied again`;
   const histories = [target.switches, source.switches];
   const listed = histories.flatMap((switches) => switches.find((end) => end.timeline === common)?.lsn ?? []);
   if (listed.length === 0) return null;

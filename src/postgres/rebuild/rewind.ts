@@ -57,6 +57,9 @@ const noSyncSince = 12;
 /** The versions from which pg_rewind has `--restore-target-wal` and `--config-file`. */
 const [restoreSince, configFileSince] = [13, 15];
 
+/** Earlier versions of pg_rewind take the timeline of the last checkpoint, even if a standby has replayed a later one. */
+const replayedTimelineSince = 16;
+
 /** The data itself cannot be rewound. */
 class NotRewindable extends Error {
   override readonly name = 'NotRewindable';
@@ -228,9 +231,8 @@ async function sourceLine(
     const history = await asRewindRole(work, source, database, signal, (connection) => connection.run(read, signal));
     return { timeline, switches: switchesIn(history.toString()) };
   } catch (error) {
-    // pg_rewind reads the same file in the same way, so it would fail too.
-    const unreadable: readonly unknown[] = [sqlstates.undefinedFile, sqlstates.insufficientPrivilege];
-    throw error instanceof ServerError && unreadable.includes(error.sqlstate)
+    // Without the privilege pg_rewind would fail too, but a copy would succeed. Without the file neither would.
+    throw error instanceof ServerError && error.sqlstate === sqlstates.insufficientPrivilege
       ? new NothingChanged(error.message)
       : error;
   }
@@ -269,12 +271,14 @@ async function untilTimelineIsKnown(
 /**
  * pg_rewind needs data that was shut down cleanly. After a crash, recovery in single-user mode achieves that. Some
  * versions of pg_rewind would do it themselves, but not for a standby, and not with a configuration outside the data
- * directory.
+ * directory. The recovery also writes a checkpoint on the last replayed timeline, which older versions need.
  */
 async function recoverAlone(work: ManagedContext, major: number, signal: AbortSignal): Promise<void> {
   const { settings, place, user } = work;
-  const { state } = await controlData(work, signal);
-  if (state === 'shut down' || state === 'shut down in recovery') return;
+  const control = await controlData(work, signal);
+  const { state } = control;
+  const isClean = state === 'shut down' || state === 'shut down in recovery';
+  if (isClean && (major >= replayedTimelineSince || timelineOf(control) === control.timeline)) return;
   await clearLeftLock(work, signal);
   const wasMarked = await isMarkedPrimary(place.directory.root);
   await removeRecoverySignals(place.directory);
@@ -289,7 +293,8 @@ async function recoverAlone(work: ManagedContext, major: number, signal: AbortSi
     // It ends at the end of its input, which is empty.
     await runProgram({ file, args, user, environment: inEnglish }, settings.clock, signal);
   } finally {
-    if (state === 'in archive recovery') await signalStandby(place.directory, major);
+    if (state === 'in archive recovery' || state === 'shut down in recovery')
+      await signalStandby(place.directory, major);
     else if (wasMarked) await markPrimary(place.directory, major);
   }
 }

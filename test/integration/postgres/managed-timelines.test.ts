@@ -1,4 +1,4 @@
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { writeOwned } from '../../sandbox/base-backup.ts';
@@ -98,4 +98,64 @@ test('a history whose positions do not ascend refuses only the rewind that would
   await successor.server.rewind(upstreamOf(restored), restored.url, never);
   await successor.server.start(successor.plan(restored), null, never);
   await eventually(async () => (await value(successor)) === 'kept', { what: 'the row of the restored server' });
+});
+
+describe('a rewind from a timeline that the source does not have', () => {
+  const values = async (member: ManagedMember) =>
+    (await member.query<{ v: string }>('select v from t order by v')).map(({ v }) => v);
+
+  async function threeMembers() {
+    const sandbox = await Sandbox.open();
+    onTestFinished(() => sandbox.close());
+    const source = await managedMember(sandbox, postgres, 'source');
+    const promoted = await managedMember(sandbox, postgres, 'promoted');
+    const standby = await managedMember(sandbox, postgres, 'standby');
+    await source.server.bootstrap(source.plan(), allowed, never);
+    await source.query("create table t as select 'kept' as v");
+    for (const member of [promoted, standby]) {
+      await member.server.clone(upstreamOf(source), source.url, never);
+      await member.server.start(member.plan(source), null, never);
+    }
+    // A promotion's checkpoint is spread over minutes if there are many dirty pages.
+    await source.query('create table filler as select generate_series(1, 200000)');
+    await source.query("insert into t values ('last')");
+    for (const member of [promoted, standby])
+      await eventually(async () => (await values(member)).includes('last'), { what: 'the last common row' });
+    await standby.server.stop('fast', never);
+    return { source, promoted, standby };
+  }
+
+  test('undoes what a standby has replayed before the first checkpoint of that timeline', async () => {
+    const { source, promoted, standby } = await threeMembers();
+    await promoted.query('select pg_promote()');
+    await promoted.query("insert into t values ('undone')");
+    await standby.server.start(standby.plan(promoted), null, never);
+    await eventually(async () => (await values(standby)).includes('undone'), { what: 'the row of timeline 2' });
+    await standby.server.stop('fast', never);
+    expect(await promoted.query('select timeline_id from pg_control_checkpoint()')).toEqual([{ timeline_id: 1 }]);
+    await promoted.server.stop('immediate', never);
+    await source.query("insert into t values ('new')");
+
+    await standby.server.rewind(upstreamOf(source), source.url, never);
+    await standby.server.start(standby.plan(source), null, never);
+    await expect.poll(() => values(standby), { timeout: 30_000 }).toEqual(['kept', 'last', 'new']);
+  });
+
+  test("is not blamed on the data if the source's history file is missing", async () => {
+    const { source: former, promoted } = await threeMembers();
+    await promoted.server.promote(9, 1, null, never);
+    await former.query("insert into t values ('undone')");
+    await former.server.stop('fast', never);
+    const history = join(promoted.dataDir, 'pg_wal', '00000002.history');
+    await rename(history, `${history}.away`);
+    await expect(former.server.rewind(upstreamOf(promoted), promoted.url, never)).rejects.toMatchObject({
+      trouble: 'refused',
+      message: expect.stringContaining('00000002.history') as string,
+    });
+
+    await rename(`${history}.away`, history);
+    await former.server.rewind(upstreamOf(promoted), promoted.url, never);
+    await former.server.start(former.plan(promoted), null, never);
+    await expect.poll(() => values(former), { timeout: 30_000 }).toEqual(['kept', 'last']);
+  });
 });
