@@ -3,12 +3,10 @@ import { join } from 'node:path';
 import { sendTimeout } from '../connection/liveness.ts';
 import { ServerError } from '../port.ts';
 import type { RewindOptions } from '../../domain/disk.ts';
-import type { Upstream, WalLine } from '../../domain/lead.ts';
+import type { WalLine } from '../../domain/lead.ts';
 import type { DataSource } from '../../domain/source.ts';
 import { checkedSource } from '../remote/checked-source.ts';
-import { connect, type Connection } from '../connection/client.ts';
-import { historyFileName, postmasterPid, ownershipOf } from '../files/data-directory.ts';
-import { checkpoint, isTimelineInControlFile, isInRecovery } from '../sql/recovery-state.ts';
+import { postmasterPid, ownershipOf } from '../files/data-directory.ts';
 import { removeOwnFiles } from './clone.ts';
 import { runWithProgress } from '../data/copy-progress.ts';
 import { controlData, timelineOf } from '../data/inspect.ts';
@@ -37,12 +35,9 @@ import { configuredValues } from '../conf/configured-values.ts';
 import { parseUrl } from '../../domain/url.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { ProgramError } from '../control/command.ts';
-import { sqlstate as sqlstates } from '../connection/sqlstate.ts';
-import { controlTimeline } from '../sql/control-timeline.ts';
-import { readBinaryFile } from '../sql/read-binary-file.ts';
-import { switchesIn } from '../sql/timeline-history.ts';
 import { historyOf } from '../wal/timeline-history.ts';
 import { misleadingHistory } from './misleading-history.ts';
+import { expectPrimary, sourceLine, untilTimelineIsKnown } from './rewind-source.ts';
 
 /**
  * pg_rewind prints this before it changes the first file, and while it does. If it fails earlier (WAL is gone, the
@@ -111,8 +106,9 @@ async function rewind(
     ...(await restoreOptions(work, major, restoreCommand, signal)),
   ];
   try {
-    await recoverAlone(work, major, signal);
+    // The recovery writes WAL, after which a standby cannot follow its former primary. So a refusal comes first.
     await expectRightFork(work, await sourceLine(work, source, database, timeline, signal), signal);
+    await recoverAlone(work, major, signal);
     await runRewind(work, args, major, signal);
   } catch (cause) {
     if (!(cause instanceof ProgramError || cause instanceof NothingChanged) || signal.aborted) throw cause;
@@ -190,82 +186,11 @@ async function restoreOptions(
   return (await configured()) === '' ? [] : ['--restore-target-wal'];
 }
 
-async function asRewindRole<T>(
-  { settings }: ManagedContext,
-  { host, port }: Upstream,
-  database: string,
-  signal: AbortSignal,
-  use: (connection: Connection) => Promise<T>,
-): Promise<T> {
-  const { rewind: role, credentials, timeouts } = settings;
-  const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs };
-  const connection = await connect({ host, port, database }, role ?? credentials, options, signal);
-  try {
-    return await use(connection);
-  } finally {
-    await connection.close();
-  }
-}
-
-/** Throws unless the source is a primary that admits the role of pg_rewind. */
-async function expectPrimary(
-  work: ManagedContext,
-  source: Upstream,
-  database: string,
-  signal: AbortSignal,
-): Promise<void> {
-  if (await asRewindRole(work, source, database, signal, (connection) => connection.run(isInRecovery(), signal)))
-    throw new Error(`${source.member} is not a primary`);
-}
-
-async function sourceLine(
-  work: ManagedContext,
-  source: Upstream,
-  database: string,
-  timeline: number,
-  signal: AbortSignal,
-): Promise<WalLine> {
-  if (timeline === 1) return { timeline, switches: [] };
-  const read = readBinaryFile(`pg_wal/${historyFileName(timeline)}`);
-  try {
-    const history = await asRewindRole(work, source, database, signal, (connection) => connection.run(read, signal));
-    return { timeline, switches: switchesIn(history.toString()) };
-  } catch (error) {
-    // Without the privilege pg_rewind would fail too, but a copy would succeed. Without the file neither would.
-    throw error instanceof ServerError && error.sqlstate === sqlstates.insufficientPrivilege
-      ? new NothingChanged(error.message)
-      : error;
-  }
-}
-
 /** Throws if pg_rewind would succeed without undoing all changes. */
 async function expectRightFork(work: ManagedContext, theirs: WalLine, signal: AbortSignal): Promise<void> {
   const timeline = timelineOf(await controlData(work, signal));
   const why = misleadingHistory({ timeline, switches: await historyOf(work.place.directory, timeline) }, theirs);
   if (why !== null) throw new NothingChanged(why);
-}
-
-/**
- * pg_rewind reads the source's timeline from its control file, which contains the former one until the first checkpoint
- * after a promotion (FACTS 4). Resolves to the present one.
- */
-async function untilTimelineIsKnown(
-  work: ManagedContext,
-  source: Upstream,
-  database: string,
-  signal: AbortSignal,
-): Promise<number> {
-  const { credentials, timeouts } = work.settings;
-  const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: 0 };
-  const connection = await connect({ host: source.host, port: source.port, database }, credentials, options, signal);
-  try {
-    const isKnown = await connection.run(isTimelineInControlFile(), signal);
-    if (isKnown === null) throw new ServerError(`rewind: ${source.member} is not a primary`, 'refused', null);
-    if (!isKnown) await connection.run(checkpoint(), signal);
-    return await connection.run(controlTimeline(), signal);
-  } finally {
-    await connection.close();
-  }
 }
 
 /**

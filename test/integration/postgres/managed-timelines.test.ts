@@ -1,4 +1,4 @@
-import { readdir, readFile, rename } from 'node:fs/promises';
+import { readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { writeOwned } from '../../sandbox/base-backup.ts';
@@ -104,6 +104,12 @@ describe('a rewind from a timeline that the source does not have', () => {
   const values = async (member: ManagedMember) =>
     (await member.query<{ v: string }>('select v from t order by v')).map(({ v }) => v);
 
+  async function setFullPageWrites(member: ManagedMember, value: 'on' | 'off') {
+    await member.query(`alter system set full_page_writes = ${value}`);
+    await member.query('select pg_reload_conf()');
+    await expect.poll(() => member.query('show full_page_writes')).toEqual([{ full_page_writes: value }]);
+  }
+
   async function threeMembers() {
     const sandbox = await Sandbox.open();
     onTestFinished(() => sandbox.close());
@@ -121,12 +127,12 @@ describe('a rewind from a timeline that the source does not have', () => {
     await source.query("insert into t values ('last')");
     for (const member of [promoted, standby])
       await eventually(async () => (await values(member)).includes('last'), { what: 'the last common row' });
-    await standby.server.stop('fast', never);
     return { source, promoted, standby };
   }
 
   test('undoes what a standby has replayed before the first checkpoint of that timeline', async () => {
     const { source, promoted, standby } = await threeMembers();
+    await standby.server.stop('fast', never);
     await promoted.query('select pg_promote()');
     await promoted.query("insert into t values ('undone')");
     await standby.server.start(standby.plan(promoted), null, never);
@@ -135,6 +141,12 @@ describe('a rewind from a timeline that the source does not have', () => {
     expect(await promoted.query('select timeline_id from pg_control_checkpoint()')).toEqual([{ timeline_id: 1 }]);
     await promoted.server.stop('immediate', never);
     await source.query("insert into t values ('new')");
+
+    // pg_rewind refuses such a source, which it finds out after the standby's recovery.
+    await setFullPageWrites(source, 'off');
+    await expect(standby.server.rewind(upstreamOf(source), source.url, never)).rejects.toThrow('full_page_writes');
+    expect(await readdir(standby.dataDir)).toContain('standby.signal');
+    await setFullPageWrites(source, 'on');
 
     await standby.server.rewind(upstreamOf(source), source.url, never);
     await standby.server.start(standby.plan(source), null, never);
@@ -157,5 +169,17 @@ describe('a rewind from a timeline that the source does not have', () => {
     await former.server.rewind(upstreamOf(promoted), promoted.url, never);
     await former.server.start(former.plan(promoted), null, never);
     await expect.poll(() => values(former), { timeout: 30_000 }).toEqual(['kept', 'last']);
+  });
+
+  test('leaves a crashed standby able to follow its primary if it is refused', async () => {
+    const { source: primary, promoted, standby } = await threeMembers();
+    await promoted.server.promote(9, 1, null, never);
+    await rm(join(promoted.dataDir, 'pg_wal', '00000002.history'));
+    await standby.server.stop('immediate', never);
+    await expect(standby.server.rewind(upstreamOf(promoted), promoted.url, never)).rejects.toThrow('00000002.history');
+
+    await primary.query("insert into t values ('new')");
+    await standby.server.start(standby.plan(primary), null, never);
+    await expect.poll(() => values(standby), { timeout: 30_000 }).toEqual(['kept', 'last', 'new']);
   });
 });

@@ -1,0 +1,83 @@
+// What a rewind asks the source before it starts.
+import type { Upstream, WalLine } from '../../domain/lead.ts';
+import { connect, type Connection } from '../connection/client.ts';
+import { sqlstate as sqlstates } from '../connection/sqlstate.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { NothingChanged } from '../data/unfinished.ts';
+import { historyFileName } from '../files/data-directory.ts';
+import { ServerError } from '../port.ts';
+import { controlTimeline } from '../sql/control-timeline.ts';
+import { readBinaryFile } from '../sql/read-binary-file.ts';
+import { checkpoint, isTimelineInControlFile, isInRecovery } from '../sql/recovery-state.ts';
+import { switchesIn } from '../sql/timeline-history.ts';
+
+async function asRewindRole<T>(
+  { settings }: ManagedContext,
+  { host, port }: Upstream,
+  database: string,
+  signal: AbortSignal,
+  use: (connection: Connection) => Promise<T>,
+): Promise<T> {
+  const { rewind: role, credentials, timeouts } = settings;
+  const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: timeouts.lookMs };
+  const connection = await connect({ host, port, database }, role ?? credentials, options, signal);
+  try {
+    return await use(connection);
+  } finally {
+    await connection.close();
+  }
+}
+
+/** Throws unless the source is a primary that admits the role of pg_rewind. */
+export async function expectPrimary(
+  work: ManagedContext,
+  source: Upstream,
+  database: string,
+  signal: AbortSignal,
+): Promise<void> {
+  if (await asRewindRole(work, source, database, signal, (connection) => connection.run(isInRecovery(), signal)))
+    throw new Error(`${source.member} is not a primary`);
+}
+
+export async function sourceLine(
+  work: ManagedContext,
+  source: Upstream,
+  database: string,
+  timeline: number,
+  signal: AbortSignal,
+): Promise<WalLine> {
+  if (timeline === 1) return { timeline, switches: [] };
+  const read = readBinaryFile(`pg_wal/${historyFileName(timeline)}`);
+  try {
+    const history = await asRewindRole(work, source, database, signal, (connection) => connection.run(read, signal));
+    return { timeline, switches: switchesIn(history.toString()) };
+  } catch (error) {
+    // Without the privilege pg_rewind would fail too, but a copy would succeed. Without the file neither would.
+    throw error instanceof ServerError && error.sqlstate === sqlstates.insufficientPrivilege
+      ? new NothingChanged(error.message)
+      : error;
+  }
+}
+
+/**
+ * pg_rewind reads the source's timeline from its control file, which contains the former one until the first checkpoint
+ * after a promotion (FACTS 4). Resolves to the present one.
+ */
+export async function untilTimelineIsKnown(
+  work: ManagedContext,
+  source: Upstream,
+  database: string,
+  signal: AbortSignal,
+): Promise<number> {
+  const { credentials, timeouts } = work.settings;
+  const options = { connectTimeoutMs: timeouts.connectMs, statementTimeoutMs: 0 };
+  const connection = await connect({ host: source.host, port: source.port, database }, credentials, options, signal);
+  try {
+    const isKnown = await connection.run(isTimelineInControlFile(), signal);
+    if (isKnown === null) throw new ServerError(`rewind: ${source.member} is not a primary`, 'refused', null);
+    if (!isKnown) await connection.run(checkpoint(), signal);
+    return await connection.run(controlTimeline(), signal);
+  } finally {
+    await connection.close();
+  }
+}
