@@ -2,7 +2,7 @@ import { realpath } from 'node:fs/promises';
 import { nullWhenMissing } from '../postgres/files/durable-file.ts';
 import { readLockFile } from '../postgres/files/lock-file.ts';
 import { findServer, isSingleUser } from '../postgres/files/server-processes.ts';
-import { type ProcessIdentity, usageOf } from '../process/process-table.ts';
+import { isSame, type ProcessIdentity, usageOf } from '../process/process-table.ts';
 import type { Situation } from './decision.ts';
 import { startersOn } from './starters.ts';
 import { type GuardRecord, readGuard } from './guard-file.ts';
@@ -38,14 +38,21 @@ export async function readMachineState(
     within(readMs, readLockFile(root), null),
   ]);
   const isStarting = postmaster === null && forStarters && (await startersOn(root, readMs)).length > 0;
-  const server = postmaster !== null || isHidden ? kindOf(postmaster, isStandby) : isStarting ? 'starting' : 'none';
+  const server =
+    postmaster !== null || isHidden ? kindOf(postmaster, isStandby, last) : isStarting ? 'starting' : 'none';
   const isClosed = lock !== null && ['starting', 'stopping'].includes(lock.status);
   const isSuspended = postmaster !== null && usageOf(postmaster.pid)?.state === 'T';
   const isRemoved = found === null;
   return { root, isRemoved, postmaster, server, isUnwell: isClosed || isSuspended || isRemoved, record };
 }
 
-function kindOf(postmaster: ProcessIdentity | null, isStandby: boolean): Situation['server'] {
-  if (postmaster !== null && isSingleUser(postmaster)) return 'alone';
+function kindOf(
+  postmaster: ProcessIdentity | null,
+  isStandby: boolean,
+  last: MachineState | null,
+): Situation['server'] {
+  // A process loses its command line while it exits.
+  const wasAlone = last?.server === 'alone' && isSame(last.postmaster, postmaster);
+  if (postmaster !== null && (wasAlone || isSingleUser(postmaster))) return 'alone';
   return isStandby ? 'standby' : 'primary';
 }
