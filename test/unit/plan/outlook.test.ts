@@ -95,7 +95,7 @@ describe('slotkeeper leads', () => {
   test('where it is the only one, it takes over once it is back', () => {
     const away = standby('beta', { slots: {}, unfit: 'its server is not running', over: { state: 'restarting' } });
     expect(say(cluster({ beta: away }))).toBe(
-      'If the primary (alpha) died now: beta takes over in about 5 s (30 s if the host is gone); ' +
+      'If the primary (alpha) died now: beta takes over once its server has started; ' +
         'the state of the slots is unknown: its server is not running.',
     );
   });
