@@ -158,7 +158,7 @@ export const serverProblems = {
   rewind_failed: {
     means: 'This former primary has WAL that the leader lacks, and `pg_rewind` failed.',
     byItself: 'The agent retries at increasing intervals.',
-    toDo: "Check the agent's log. If the leader no longer has the required WAL, clone the member again with `slotkeeper reinit <member>`.",
+    toDo: "Fix the cause that the message names. If the required WAL is gone, clone the member again with `slotkeeper reinit <member>`. A copy also needs the leader's timeline history file.",
     over: '`slotkeeper list` shows the member as streaming.',
   },
   data_removal_failed: {

@@ -4,7 +4,7 @@ import type { DiskState } from '../../domain/disk.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { configOf } from '../../view/select.ts';
-import type { View } from '../../view/view.ts';
+import type { Failure, View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { clusterPostgresOf } from './cluster-postgres.ts';
@@ -22,6 +22,11 @@ export type Remedy = { readonly kind: 'rewind' | 'remove' } | { readonly kind: '
 /** The wait after a rewind that succeeded but did not let the server stream. The next one may not help either. */
 const again: BackoffPolicy = { firstMs: 10_000, factor: 2, maxMs: 600_000 };
 
+/** Whether a rewind has failed because of the data. An unreachable source or a refused login says nothing about it. */
+export function isDueToData({ trouble }: Failure): boolean {
+  return (trouble ?? 'other') === 'other';
+}
+
 export function remedyFor(view: View, disk: Cluster, { isAmbiguous }: Diverged): Remedy {
   const config = configOf(view);
   if (config === null) return { kind: 'nothing', why: { code: 'no_config' } };
@@ -29,9 +34,8 @@ export function remedyFor(view: View, disk: Cluster, { isAmbiguous }: Diverged):
   // pg_rewind relies on the timelines, which are not reliable here.
   if (isAmbiguous) return { kind: 'remove' };
   const canRewind = usePgRewind && disk.control.isRewindable;
-  // An unreachable source or a refused login says nothing about the data.
   const failure = view.failures.get('rewind');
-  const isRejected = failure !== undefined && (failure.trouble ?? 'other') === 'other';
+  const isRejected = failure !== undefined && isDueToData(failure);
   if (canRewind && !(isRejected && removeDataOnRewindFailure)) return { kind: 'rewind' };
   if (canRewind || removeDataOnDivergedTimelines) return { kind: 'remove' };
   return { kind: 'nothing', why: { code: usePgRewind ? 'rewind_needs_hints' : 'rewind_off' } };

@@ -17,7 +17,7 @@ import { ongoingFailures } from '../may-start.ts';
 import { foreignBecause } from '../refusal.ts';
 import { backupSenders, neededSenders, raiseSenders } from '../wal-senders.ts';
 import { planPrimaryAcquires } from './acquire.ts';
-import { isMendable, remedyFor } from './diverged.ts';
+import { isDueToData, isMendable, remedyFor } from './diverged.ts';
 import { failsafeProblems } from './failsafe.ts';
 import { failedPromotion, furthest } from './fitness.ts';
 import { conflictWithoutLeader, relationOfStandby, relationOnDisk } from './history-relation.ts';
@@ -136,7 +136,7 @@ const failing = {
   clone: ['clone', 'the data could not be copied', 'see the logs of the agent and of the source server'],
   restore_data: ['restore', 'the data could not be restored from a backup', "see the agent's log"],
   remove_data: ['data_removal', 'the data could not be removed for a fresh copy', 'fix the reported cause'],
-  rewind: ['rewind', 'the data could not be rewound', "see the agent's log, or take a fresh copy"],
+  rewind: ['rewind', 'the data could not be rewound', 'fix the reported cause'],
   configure_server: [
     'configuration',
     "the server's configuration could not be fully applied",
@@ -189,16 +189,18 @@ function failureProblems(view: View): readonly Problem[] {
           : 'raise max_wal_senders on the source server and its standbys, and restart them';
       return [{ code: `${code}_failed`, severity: 'error', what: `${what}: ${failure.message}`, fix: raise }];
     }
-    const command =
-      kind === 'rewind' ? `: ${typed(shell`slotkeeper reinit ${view.self.scope} ${view.self.name}`)}` : '';
-    return [
-      { code: `${code}_failed`, severity: 'error', what: `${what}: ${failure.message}`, fix: `${fix}${command}` },
-    ];
+    // If the cause is not the data, a copy may fail too, after the data was removed for it.
+    const copy =
+      kind === 'rewind' && isDueToData(failure)
+        ? `, or take a fresh copy: ${typed(shell`slotkeeper reinit ${view.self.scope} ${view.self.name}`)}`
+        : '';
+    return [{ code: `${code}_failed`, severity: 'error', what: `${what}: ${failure.message}`, fix: `${fix}${copy}` }];
   });
 }
 
 /** The failures that no look at the running server clears. */
 function hasEnded(view: View, kind: string): boolean {
+  if (kind === 'rewind') return freshLook(view.local) !== null;
   if (kind === 'promote') return failedPromotion(view) === null || freshLook(view.local)?.role === 'primary';
   return (kind === 'configure_server' || kind === 'stop_server') && !ongoingFailures(view).has(kind);
 }

@@ -1,13 +1,13 @@
 // What a rewind asks the source before it starts.
+import { describeError } from '../../base/errors.ts';
 import type { Upstream, WalLine } from '../../domain/lead.ts';
 import { connect, type Connection } from '../connection/client.ts';
-import { sqlstate as sqlstates } from '../connection/sqlstate.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { NothingChanged } from '../data/unfinished.ts';
 import { historyFileName } from '../files/data-directory.ts';
 import { ServerError } from '../port.ts';
 import { controlTimeline } from '../sql/control-timeline.ts';
-import { readBinaryFile } from '../sql/read-binary-file.ts';
+import { mayReadBinaryFile, readBinaryFile } from '../sql/read-binary-file.ts';
 import { checkpoint, isTimelineInControlFile, isInRecovery } from '../sql/recovery-state.ts';
 import { switchesIn } from '../sql/timeline-history.ts';
 
@@ -48,15 +48,15 @@ export async function sourceLine(
 ): Promise<WalLine> {
   if (timeline === 1) return { timeline, switches: [] };
   const read = readBinaryFile(`pg_wal/${historyFileName(timeline)}`);
-  try {
-    const history = await asRewindRole(work, source, database, signal, (connection) => connection.run(read, signal));
-    return { timeline, switches: switchesIn(history.toString()) };
-  } catch (error) {
-    // Without the privilege pg_rewind would fail too, but a copy would succeed. Without the file neither would.
-    throw error instanceof ServerError && error.sqlstate === sqlstates.insufficientPrivilege
-      ? new NothingChanged(error.message)
-      : error;
-  }
+  const history = await asRewindRole(work, source, database, signal, async (connection) => {
+    // Without the privilege pg_rewind would fail too, but a copy would succeed. Without a readable file neither would.
+    if (!(await connection.run(mayReadBinaryFile(), signal)))
+      throw new NothingChanged(`the role of pg_rewind may not execute pg_read_binary_file(text) on ${source.member}`);
+    return connection.run(read, signal).catch((cause: unknown) => {
+      throw new Error(`the timeline history of ${source.member} is not readable: ${describeError(cause)}`, { cause });
+    });
+  });
+  return { timeline, switches: switchesIn(history.toString()) };
 }
 
 /**

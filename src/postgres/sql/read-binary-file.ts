@@ -13,3 +13,13 @@ export function readBinaryFile(path: string): Statement<Buffer> {
     read: (rows) => oneRow(z.object({ contents: z.instanceof(Buffer) }))(rows).contents,
   };
 }
+
+/** `readBinaryFile` fails with 42501 both without this privilege and if the server may not open the file. */
+export function mayReadBinaryFile(): Statement<boolean> {
+  return {
+    verb: 'check the privilege to read files',
+    text: `SELECT pg_catalog.has_function_privilege('pg_catalog.pg_read_binary_file(text)', 'EXECUTE') AS allowed`,
+    values: [],
+    read: (rows) => oneRow(z.object({ allowed: z.boolean() }))(rows).allowed,
+  };
+}

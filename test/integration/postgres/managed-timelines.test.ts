@@ -1,4 +1,4 @@
-import { readdir, readFile, rename, rm } from 'node:fs/promises';
+import { chmod, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { writeOwned } from '../../sandbox/base-backup.ts';
@@ -140,7 +140,6 @@ describe('a rewind from a timeline that the source does not have', () => {
     await standby.server.stop('fast', never);
     expect(await promoted.query('select timeline_id from pg_control_checkpoint()')).toEqual([{ timeline_id: 1 }]);
     await promoted.server.stop('immediate', never);
-    await source.query("insert into t values ('new')");
 
     // pg_rewind refuses such a source, which it finds out after the standby's recovery.
     await setFullPageWrites(source, 'off');
@@ -149,26 +148,41 @@ describe('a rewind from a timeline that the source does not have', () => {
     await setFullPageWrites(source, 'on');
 
     await standby.server.rewind(upstreamOf(source), source.url, never);
+    await source.query("insert into t values ('new')");
     await standby.server.start(standby.plan(source), null, never);
     await expect.poll(() => values(standby), { timeout: 30_000 }).toEqual(['kept', 'last', 'new']);
   });
 
-  test("is not blamed on the data if the source's history file is missing", async () => {
+  test("is not blamed on the data if the source's history file is missing or unreadable", async () => {
     const { source: former, promoted } = await threeMembers();
     await promoted.server.promote(9, 1, null, never);
     await former.query("insert into t values ('undone')");
     await former.server.stop('fast', never);
     const history = join(promoted.dataDir, 'pg_wal', '00000002.history');
-    await rename(history, `${history}.away`);
-    await expect(former.server.rewind(upstreamOf(promoted), promoted.url, never)).rejects.toMatchObject({
+    const rewind = () => former.server.rewind(upstreamOf(promoted), promoted.url, never);
+    const refusal = {
       trouble: 'refused',
-      message: expect.stringContaining('00000002.history') as string,
-    });
-
+      message: expect.stringMatching(/history of promoted is not readable.*00000002\.history/) as string,
+    };
+    await rename(history, `${history}.away`);
+    await expect(rewind()).rejects.toMatchObject(refusal);
     await rename(`${history}.away`, history);
-    await former.server.rewind(upstreamOf(promoted), promoted.url, never);
+    await chmod(history, 0);
+    await expect(rewind()).rejects.toMatchObject(refusal);
+    await chmod(history, 0o600);
+
+    // A copy needs no such privilege.
+    await promoted.query('revoke execute on function pg_read_binary_file(text) from rewinder');
+    await expect(rewind()).rejects.toMatchObject({
+      trouble: 'other',
+      message: expect.stringContaining('may not execute pg_read_binary_file(text) on promoted') as string,
+    });
+    await promoted.query('grant execute on function pg_read_binary_file(text) to rewinder');
+
+    await rewind();
+    await promoted.query("insert into t values ('new')");
     await former.server.start(former.plan(promoted), null, never);
-    await expect.poll(() => values(former), { timeout: 30_000 }).toEqual(['kept', 'last']);
+    await expect.poll(() => values(former), { timeout: 30_000 }).toEqual(['kept', 'last', 'new']);
   });
 
   test('leaves a crashed standby able to follow its primary if it is refused', async () => {

@@ -4,6 +4,7 @@ import type { DiskState } from '../../../../src/domain/disk.ts';
 import type { RemoteLine } from '../../../../src/domain/lead.ts';
 import type { ServerTrouble } from '../../../../src/domain/server.ts';
 import { relationOnDisk } from '../../../../src/plan/lead/history-relation.ts';
+import { leadProblems } from '../../../../src/plan/lead/problems.ts';
 import { cannotReinitialize } from '../../../../src/view/lead/requests.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
@@ -39,6 +40,21 @@ describe('data is removed only on evidence', () => {
 
   test.each(['not_running', 'refused', 'timeout'] as const)('a rewind is retried when its source is %s', (trouble) => {
     expect(kindsOf(failing(diverged, 'rewind', trouble))).toContain('rewind');
+  });
+
+  const rewindProblems = (view: View, trouble: ServerTrouble) => {
+    const failure = aFailure({ trouble, count: 9, sinceMs: nowMs - 100_000, lastAtMs: nowMs - 1_000 });
+    const problems = leadProblems({ ...view, failures: new Map([['rewind', failure]]) });
+    return problems.filter(({ code }) => code === 'rewind_failed');
+  };
+
+  test('a fresh copy is advised only if the rewind has failed because of the data', () => {
+    expect(rewindProblems(diverged, 'refused')).toMatchObject([{ fix: 'fix the reported cause' }]);
+    expect(rewindProblems(diverged, 'other')[0]?.fix).toContain('slotkeeper reinit');
+  });
+
+  test('a failed rewind is no longer reported once the server runs', () => {
+    expect(rewindProblems(managed('beta', { config, keys: vacantKeys() }), 'other')).toEqual([]);
   });
 
   test('data that pg_rewind rejects is replaced, if the leader can be copied', () => {
