@@ -118,6 +118,16 @@ function reportedConcern(member: string, code: string): Concern {
 }
 
 function streamConcerns(keys: ClusterKeys, name: string, member: Member): readonly Concern[] {
+  const own = ownStreamConcerns(keys, name, member);
+  if (!silentStandbysIn(keys).has(name)) return own;
+  // The leader sees only the silence. A member that knows that it has no stream also has the reason in its log.
+  const cause = member.replicationState === 'streaming' ? undefined : own[0];
+  const found = `it has stopped confirming WAL${cause === undefined ? '' : `; ${cause.found}`}`;
+  const fix = cause?.fix ?? 'check its host, its storage and its network';
+  return [{ member: name, subject: 'stream', state: 'warning', found, fix, code: 'standby_silent', isInOutlook: true }];
+}
+
+function ownStreamConcerns(keys: ClusterKeys, name: string, member: Member): readonly Concern[] {
   const { extras, role, state, tags, replicationState } = member;
   const concern = (found: string, fix: string): Concern => ({
     member: name,
@@ -126,10 +136,6 @@ function streamConcerns(keys: ClusterKeys, name: string, member: Member): readon
     found,
     fix,
   });
-  if (silentStandbysIn(keys).has(name)) {
-    const fix = 'check its host, its storage and its network';
-    return [{ ...concern('it has stopped confirming WAL', fix), code: 'standby_silent', isInOutlook: true }];
-  }
   if (state !== 'running' || role !== 'replica' || leaderName(keys) === null || tags.nostream || extras === null)
     return [];
   if (hidesStream(member)) return [];

@@ -143,6 +143,17 @@ test.for<[string, ClusterKeys]>([
   ]);
 });
 
+test.for<[string | null, string, string]>([
+  ['streaming', 'it has stopped confirming WAL', 'check its host, its storage and its network'],
+  [null, 'it has stopped confirming WAL; it does not stream from alpha', 'the PostgreSQL log on beta has the reason'],
+])('the hint for a silent standby depends on the state that it reports: %s', ([replicationState, found, fix]) => {
+  const extras = { ...alphaWithUnusedSlot.extras!, silentStandbys: new Map([['beta', 96n]]) };
+  const members = membersOf({ alpha: { ...alphaWithUnusedSlot, extras }, beta: aMember('beta', { replicationState }) });
+  expect(assess(someKeys({ members })).concerns.filter(({ subject }) => subject === 'stream')).toMatchObject([
+    { member: 'beta', code: 'standby_silent', found, fix },
+  ]);
+});
+
 test('a managed member without data has no PostgreSQL log to check', () => {
   const { concerns } = assess(withGamma({ state: 'stopped', role: 'uninitialized' }));
   expect(concerns).toMatchObject([{ subject: 'server', fix: "check the agent's log on gamma" }]);
