@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { type Statement, oneRow } from '../connection/statement.ts';
+import { mayExecute } from './may-execute.ts';
 
 /**
  * A file of the server's data directory, whole; `path` is relative to it. This is the form of the function that can be
@@ -16,10 +17,5 @@ export function readBinaryFile(path: string): Statement<Buffer> {
 
 /** `readBinaryFile` fails with 42501 both without this privilege and if the server may not open the file. */
 export function mayReadBinaryFile(): Statement<boolean> {
-  return {
-    verb: 'check the privilege to read files',
-    text: `SELECT pg_catalog.has_function_privilege('pg_catalog.pg_read_binary_file(text)', 'EXECUTE') AS allowed`,
-    values: [],
-    read: (rows) => oneRow(z.object({ allowed: z.boolean() }))(rows).allowed,
-  };
+  return mayExecute('pg_read_binary_file(text)');
 }

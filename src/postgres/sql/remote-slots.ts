@@ -3,6 +3,7 @@ import { type Lsn, parseLsn } from '../../domain/lsn.ts';
 import type { RemoteSlot, RemoteSlots, RemoteStandbyEnd } from '../../domain/remote-slots.ts';
 import { type Statement, oneRow, rowsOf } from '../connection/statement.ts';
 import { physicalInvalidation } from './invalidated-physical.ts';
+import { mayExecute } from './may-execute.ts';
 
 const lsn = z.string().nullish();
 const xid = z.coerce.number().nullish();
@@ -112,10 +113,5 @@ function lsnOf(text: string | null | undefined): Lsn | null {
  * PostgreSQL refuses a statement with that call as soon as it is planned.
  */
 export function mayLogSnapshot(): Statement<boolean> {
-  return {
-    verb: 'check a privilege',
-    text: `SELECT pg_catalog.has_function_privilege('pg_catalog.pg_log_standby_snapshot()', 'EXECUTE') AS allowed`,
-    values: [],
-    read: (rows) => oneRow(z.object({ allowed: z.boolean() }))(rows).allowed,
-  };
+  return mayExecute('pg_log_standby_snapshot()');
 }
