@@ -77,10 +77,12 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
       const mappings = { kind: 'checking' } as const;
       return { ...first, slots: first.slots.map((found) => (found.name === 'audit' ? { ...found, mappings } : found)) };
     };
-    // As on a slow disk, the agent has not saved what it knows of the newest copy.
+    // As on a slow disk, the agent has not saved its proof of the mappings. The rest of the entry stays: only the ledger knows
+    // the incarnation of a copy whose template began before the primary's slot.
     const readLedger = async () => {
       const ledger = await ports.server.readLedger();
-      return { ...ledger, slots: new Map([...ledger.slots].filter(([name]) => name !== 'audit')) };
+      for (const slot of ledger.slots.values()) Reflect.deleteProperty(slot, 'mappingsFrom');
+      return ledger;
     };
     const server = { ...ports.server, look, readLedger };
     const turn = await dryTurn(config, '0.0.0', 'assumed', stop, { ...ports, server });
