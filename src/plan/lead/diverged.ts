@@ -24,7 +24,7 @@ const again: BackoffPolicy = { firstMs: 10_000, factor: 2, maxMs: 600_000 };
 
 /** Whether a rewind has failed because of the data. An unreachable source or a refused login says nothing about it. */
 export function isDueToData({ trouble }: Failure): boolean {
-  return (trouble ?? 'other') === 'other';
+  return trouble === 'other';
 }
 
 export function remedyFor(view: View, disk: Cluster, { isAmbiguous }: Diverged): Remedy {

@@ -25,7 +25,7 @@ const postgresql = { ...defaultConfig.lead.postgresql, usePgRewind: true, remove
 const config = leadConfig({ postgresql });
 const formerPrimary = (timeline = 1): Extract<DiskState, { kind: 'cluster' }> =>
   aDisk({ timeline, checkpointLsn: 0x5000n });
-const failing = (view: View, action: string, trouble: ServerTrouble): View => ({
+const failing = (view: View, action: string, trouble: ServerTrouble | null): View => ({
   ...view,
   failures: new Map([[action, aFailure({ trouble, count: 9, lastAtMs: nowMs - 100_000 })]]),
 });
@@ -40,6 +40,11 @@ describe('data is removed only on evidence', () => {
 
   test.each(['not_running', 'refused', 'timeout'] as const)('a rewind is retried when its source is %s', (trouble) => {
     expect(kindsOf(failing(diverged, 'rewind', trouble))).toContain('rewind');
+  });
+
+  test('a rewind that has failed for an unknown reason is retried', () => {
+    const kinds = kindsOf(failing(diverged, 'rewind', null));
+    expect([kinds.includes('rewind'), kinds.includes('remove_data')]).toEqual([true, false]);
   });
 
   const rewindProblems = (view: View, trouble: ServerTrouble) => {
