@@ -61,7 +61,8 @@ export function requestsAfterRequest(view: View, request: AgentRequest): Request
     }
     case 'reinitialize': {
       const obstacle = cannotReinitialize(view);
-      const why = obstacle === null ? (request.force ? null : inProgress(busyWith(view))) : sentenceOf(obstacle);
+      const busy = request.force || isRetryingData(view) ? null : busyWith(view);
+      const why = obstacle === null ? inProgress(busy) : sentenceOf(obstacle);
       if (why !== null) return refuse(why);
       const { id, fromLeader, force } = request;
       const reinitialize = { id, fromLeader, force, sinceMs: view.nowMs, step: 'remove' } as const;
@@ -227,6 +228,15 @@ function busyWith(view: View): string | null {
   if (reinitialize !== null) return 'reinitialize';
   if (restart !== null) return 'restart';
   return view.running.get('server')?.action.kind.replaceAll('_', ' ') ?? null;
+}
+
+/**
+ * Whether the agent is merely trying again to use data that it has failed to rewind or start. That is when an operator asks for a
+ * fresh copy, so the answer must not depend on whether the request arrives during an attempt or between two.
+ */
+function isRetryingData(view: View): boolean {
+  const kind = view.running.get('server')?.action.kind;
+  return (kind === 'rewind' || kind === 'start_server') && view.failures.has(kind) && !isServerAskedFor(view);
 }
 
 function inProgress(what: string | null): string | null {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { ActionOf } from '../../../../src/domain/action.ts';
+import type { Action, ActionOf } from '../../../../src/domain/action.ts';
 import type { RestartRequest } from '../../../../src/domain/lead.ts';
 import type { ServerPlan } from '../../../../src/domain/managed.ts';
 import type { Problem } from '../../../../src/domain/problem.ts';
@@ -9,7 +9,16 @@ import { writeTimestamp } from '../../../../src/domain/timestamp.ts';
 import { isServerAskedFor, startTimeoutSecondsOf } from '../../../../src/view/lead/requests.ts';
 import type { Self, View } from '../../../../src/view/view.ts';
 import { emptyServerPlan } from '../../../support/lead.ts';
-import { aConfig, anActionFailure, after, done, later, withLook, type Undated } from '../../../support/situations.ts';
+import {
+  aConfig,
+  aFailure,
+  anActionFailure,
+  after,
+  done,
+  later,
+  withLook,
+  type Undated,
+} from '../../../support/situations.ts';
 import {
   aKey,
   aMember,
@@ -264,6 +273,20 @@ describe('a fresh copy', () => {
       kind: 'refused',
       why: 'Cluster has no leader, can not reinitialize',
     });
+  });
+
+  test.each([
+    ['rewind', 'accepted'],
+    ['start_server', 'accepted'],
+    ['clone', 'refused'],
+  ] as const)('is refused during a first %s, and %s during a retry', (kind, duringRetry) => {
+    const source = { member: 'alpha' };
+    const first = managed('beta', {
+      running: new Map([['server', { action: { kind, source } as Action, sinceMs: nowMs }]]),
+    });
+    const retry = { ...first, failures: new Map([[kind, aFailure()]]) };
+    expect(outcomeOf(asked(first, reinitialize))?.kind).toBe('refused');
+    expect(outcomeOf(asked(retry, reinitialize))?.kind).toBe(duringRetry);
   });
 
   test('does not overtake a restart unless forced', () => {
