@@ -93,7 +93,7 @@ export interface Outlook {
   readonly orElse: readonly string[];
   /** Why nobody takes over; null = somebody does. */
   readonly reason: Reason | null;
-  /** How long until another member has the leader key; null = nobody takes over, or something else decides. */
+  /** How long until another member has the leader key; null = nobody takes over, something else decides, or it is unknown. */
   readonly takesOverMs: number | null;
   /** `successor` must first replay its WAL, which takes an unknown time. The two times are null then. */
   readonly replay?: ReplayDelay;
@@ -120,9 +120,6 @@ export interface Outlook {
 
 /** If a copy is further behind than this, its consumer gets much more than its last changes again. */
 const muchBytes = 16n * 1024n * 1024n;
-
-/** What a restart of a standby usually takes. */
-const restartMs = 4_000;
 
 const worstFirst: readonly SlotOutcome[] = ['lost', 'gap', 'repeats', 'goes_on'];
 
@@ -172,8 +169,8 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   if (first === undefined) {
     const [successor = null, ...orElse] = returning;
     if (successor === null) return { ...nobody(keys, noneBecause(said)), ...known };
-    const later = { takesOverMs: restartMs + bidsMs, slotsUnknown: { code: 'server_down' } as const };
-    return { ...nobody(keys, null), ...known, ...times, ...later, successor, orElse };
+    // No time is predicted, because a start can take any time, or never end.
+    return { ...nobody(keys, null), ...known, slotsUnknown: { code: 'server_down' }, successor, orElse };
   }
   const isOpen = isManaged && asked === undefined;
   const equals = rivals.slice(1).filter(({ bid }) => bid.position === everything);

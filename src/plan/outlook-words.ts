@@ -70,12 +70,11 @@ function whoIn({ leader, promotes, successor, orElse, reason, lacks, ...times }:
   const others = orElse.length === 0 ? '' : ` (or ${listed(orElse, 'or')}, if it has more WAL by then)`;
   if (times.replay !== undefined)
     return `${successor}${others} takes over after replaying its WAL (replay is ${times.replay} on ${successor})${without}`;
-  // A start can take any time, or never end.
-  if (times.slotsUnknown?.code === 'server_down') return `${successor}${others} takes over once its server has started`;
-  if (leader === null) return `${successor}${others} is about to take over`;
   const { takesOverMs, afterHostLossMs } = times;
+  if (takesOverMs === null) return `${successor}${others} takes over once its server has started`;
+  if (leader === null) return `${successor}${others} is about to take over`;
   const hostLoss = afterHostLossMs === null ? '' : ` (${seconds(afterHostLossMs)} if the host is gone)`;
-  return `${successor}${others} takes over in about ${seconds(takesOverMs ?? 0)}${hostLoss}${without}`;
+  return `${successor}${others} takes over in about ${seconds(takesOverMs)}${hostLoss}${without}`;
 }
 
 function silenceIn({ silent }: Outlook): readonly string[] {

@@ -94,6 +94,7 @@ describe('slotkeeper leads', () => {
 
   test('where it is the only one, it takes over once it is back', () => {
     const away = standby('beta', { slots: {}, unfit: 'its server is not running', over: { state: 'restarting' } });
+    expect(outlookOf(cluster({ beta: away }))).toMatchObject({ takesOverMs: null, afterHostLossMs: null });
     expect(say(cluster({ beta: away }))).toBe(
       'If the primary (alpha) died now: beta takes over once its server has started; ' +
         'the state of the slots is unknown: its server is not running.',
