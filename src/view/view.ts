@@ -240,6 +240,8 @@ export interface RequestMemory {
     readonly force: boolean;
     readonly sinceMs: number;
     readonly step: 'remove' | 'copy';
+    /** Since when the removal has been waiting for a leader to copy; absent = it is not. */
+    readonly heldSinceMs?: number;
   } | null;
   /** By the request's id; of the newest requests only. */
   readonly outcomes: ReadonlyMap<number, RequestOutcome>;

@@ -116,7 +116,11 @@ type Progress =
 /** How far a member is with its new copy, by what `/patroni` says. */
 export function progressIn(status: string): Progress {
   const { state, slotkeeper } = objectIn(status);
-  if (state === 'running' || state === 'streaming') return { kind: 'done' };
+  if (state === 'running' || state === 'streaming') {
+    // While there is no leader to copy, the server runs on its former data.
+    const held = listIn(slotkeeper, 'holds').find(({ subject }) => subject === 'reinitialize');
+    return held === undefined ? { kind: 'done' } : { kind: 'stuck', why: String(held['why']) };
+  }
   if (state === 'creating replica' || state === 'starting' || state === 'stopping') {
     const told = isMap(slotkeeper) ? (slotkeeper['progress'] as Json | undefined) : undefined;
     const amount = readProgress(isObject(told) ? told : null, () => undefined, '');

@@ -83,11 +83,12 @@ function cannotRestore(view: View): Reason | null {
 export function clearUnfinished(view: View): readonly Intent[] {
   const { disk } = view.local;
   if (disk?.kind !== 'unfinished') return [];
-  const hasSource = (cloneSource(view) ?? remoteSource(view)) !== null;
-  const why = disk.what === 'bootstrap' || hasSource ? null : cannotRestore(view);
-  return [
-    why === null ? act({ kind: 'remove_data', why: { code: 'unfinished', what: disk.what } }) : hold('server', why),
-  ];
+  const source = (cloneSource(view) ?? remoteSource(view))?.source;
+  const why = disk.what === 'bootstrap' || source !== undefined ? null : cannotRestore(view);
+  if (why !== null) return [hold('server', why)];
+  // A rewind leaves most of the data, and the loss of its source is a usual reason for it to end, so the source is asked.
+  const asked = disk.what === 'rewind' && source !== undefined ? { source } : {};
+  return [act({ kind: 'remove_data', why: { code: 'unfinished', what: disk.what }, ...asked })];
 }
 
 /** A standby cluster begins as a copy of the remote primary. */

@@ -2,6 +2,7 @@ import type { ActionKind } from '../../domain/action.ts';
 import type { MemberRole } from '../../domain/cluster.ts';
 import { answeringServer, confirmedFault } from '../../view/health.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
+import { activeReinitialize } from '../../view/lead/requests.ts';
 import type { LocalView, View } from '../../view/view.ts';
 import { ownRole } from '../../view/role.ts';
 
@@ -27,7 +28,7 @@ export function managedState(view: View): string {
   const action = (view.running.get('fence') ?? view.running.get('server'))?.action.kind;
   // Callers that wait for a fresh copy check for this state, so it starts with the operator's request. It is not shown between
   // failed attempts.
-  const { reinitialize } = view.memory.requests;
+  const reinitialize = activeReinitialize(view);
   const hasFailed =
     reinitialize?.step === 'copy'
       ? copySteps.some((step) => view.failures.has(step))

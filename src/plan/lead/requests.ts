@@ -3,6 +3,7 @@ import { hasLeaseLeft, leadingTerm, mayWrite } from '../../view/lead/lease.ts';
 import { cannotReinitialize } from '../../view/lead/requests.ts';
 import type { View, Memory } from '../../view/view.ts';
 import { act, hold, type Intent } from '../intent.ts';
+import { cloneSource } from './source.ts';
 import { upstreamMissing } from './upstream.ts';
 import { discardOptions } from './pending-wal.ts';
 
@@ -22,9 +23,11 @@ function planReload(memory: Memory, plan: ServerPlan): readonly Intent[] {
 /** Stops the server and removes its data; null = nobody asked for that, or only the copy is left to do. */
 function planReinitialize(view: View): readonly Intent[] | null {
   if (view.memory.requests.reinitialize?.step !== 'remove') return null;
-  // Checked again, so that the only copy of the data is never removed.
+  // The only copy of the data must never be removed. The keys outlive a lost host, so the removal also asks the source itself.
   const why = cannotReinitialize(view);
-  if (why !== null) return [hold('reinitialize', why)];
+  const source = cloneSource(view)?.source;
+  if (why !== null || source === undefined) return [hold('reinitialize', why ?? { code: 'leader_server_awaited' })];
+  const removal = { kind: 'remove_data', why: { code: 'reinitialize' }, source } as const;
   const running = view.running.get('server')?.action.kind;
   const isCopying = running === 'clone' || running === 'restore_data' || running === 'rewind';
   if (view.memory.requests.reinitialize.force && isCopying) return [act({ kind: 'end_copy' })];
@@ -34,8 +37,7 @@ function planReinitialize(view: View): readonly Intent[] | null {
   switch (disk?.kind) {
     case undefined:
       // A damaged control file is a usual reason for the request.
-      if (view.reported.has('data_directory_unreadable'))
-        return [act({ kind: 'remove_data', why: { code: 'reinitialize' }, hasStrayWal: true })];
+      if (view.reported.has('data_directory_unreadable')) return [act({ ...removal, hasStrayWal: true })];
       return [hold('reinitialize', { code: 'disk_not_looked_at' })];
     case 'foreign':
       return [hold('reinitialize', { code: 'directory_holds_other', what: disk.what })];
@@ -43,7 +45,7 @@ function planReinitialize(view: View): readonly Intent[] | null {
       return [];
     case 'unfinished':
     case 'cluster':
-      return [act({ kind: 'remove_data', why: { code: 'reinitialize' }, ...discardOptions(view, disk) })];
+      return [act({ ...removal, ...discardOptions(view, disk) })];
   }
 }
 

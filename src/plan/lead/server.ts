@@ -1,4 +1,5 @@
 import { unknownConfigReason } from '../../cluster/config.ts';
+import { activeReinitialize } from '../../view/lead/requests.ts';
 import { configOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
@@ -39,7 +40,7 @@ export function planServer(view: View): readonly Intent[] {
   const plan = wantedServerPlan(view, config);
   const asked = planRequests(view, plan);
   // Without this, a server could be started on the data between two attempts to remove it.
-  if (view.memory.requests.reinitialize?.step === 'remove') return asked;
+  if (activeReinitialize(view)?.step === 'remove') return asked;
   const step = serverStep(serverStateOf(view), leadership);
   return [
     ...asked,

@@ -61,10 +61,10 @@ export function requestsAfterRequest(view: View, request: AgentRequest): Request
     }
     case 'reinitialize': {
       const obstacle = cannotReinitialize(view);
-      const busy = request.force || isRetryingData(view) ? null : busyWith(view);
-      const why = obstacle === null ? inProgress(busy) : sentenceOf(obstacle);
+      const force = request.force || isRetryingData(view);
+      const why = obstacle === null ? (force ? null : inProgress(busyWith(view))) : sentenceOf(obstacle);
       if (why !== null) return refuse(why);
-      const { id, fromLeader, force } = request;
+      const { id, fromLeader } = request;
       const reinitialize = { id, fromLeader, force, sinceMs: view.nowMs, step: 'remove' } as const;
       // This replaces a requested restart, which would only delay the removal of the data.
       return answer({ kind: 'accepted' }, { reinitialize, restart: null });
@@ -111,7 +111,7 @@ export function rememberRequests(view: View): View {
   // Usually there is no request.
   const { restart, scheduled, reinitialize, reload, startTimeoutSeconds } = requests;
   if ((restart ?? scheduled ?? reinitialize ?? reload ?? startTimeoutSeconds) === null) return view;
-  const begun = withRestartBegun(view.running, withCopied(view, withDueRestart(view, requests)));
+  const begun = withRestartBegun(view.running, withHeld(view, withCopied(view, withDueRestart(view, requests))));
   const next = withoutExpired(view, withRestarted(view, begun));
   return next === requests ? view : { ...view, memory: { ...view.memory, requests: next } };
 }
@@ -184,10 +184,30 @@ function withoutExpired(view: View, requests: RequestMemory): RequestMemory {
     });
   }
   if (reload !== null && isPast(reload.sinceMs, timeoutMs)) left = { ...left, reload: null };
-  // Only while no data was removed. After that the copy must succeed, however long it takes.
-  const hasNothingToCopy = reinitialize?.step === 'remove' && cannotReinitialize(view) !== null;
-  if (hasNothingToCopy && isPast(reinitialize.sinceMs, timeoutMs)) left = { ...left, reinitialize: null };
+  const heldSinceMs = reinitialize?.heldSinceMs;
+  if (heldSinceMs !== undefined && isPast(heldSinceMs, timeoutMs)) left = { ...left, reinitialize: null };
   return left;
+}
+
+/** Only a removal can be held. After it the copy must succeed, however long it takes. */
+function withHeld(view: View, requests: RequestMemory): RequestMemory {
+  if (requests.reinitialize === null) return requests;
+  const { heldSinceMs, ...request } = requests.reinitialize;
+  const isHeld = request.step === 'remove' && !isRemoving(view) && cannotReinitialize(view) !== null;
+  if (isHeld === (heldSinceMs !== undefined)) return requests;
+  return { ...requests, reinitialize: isHeld ? { ...request, heldSinceMs: view.nowMs } : request };
+}
+
+function isRemoving({ running }: View): boolean {
+  return running.get('server')?.action.kind === 'remove_data';
+}
+
+/**
+ * The request for a fresh copy, unless it is held because there is nothing to copy. The data may then be the last of the cluster,
+ * so the member runs, reports and stands for election as if nobody had asked.
+ */
+export function activeReinitialize({ memory: { requests } }: View): RequestMemory['reinitialize'] {
+  return requests.reinitialize?.heldSinceMs === undefined ? requests.reinitialize : null;
 }
 
 function startTimeoutMs(view: View, { timeoutSeconds }: RestartRequest): number {
@@ -195,8 +215,8 @@ function startTimeoutMs(view: View, { timeoutSeconds }: RestartRequest): number 
 }
 
 /** Whether an operator has asked for a restart or a fresh copy. This is done during a pause, too. */
-export function isServerAskedFor({ memory: { requests } }: View): boolean {
-  return requests.restart !== null || requests.reinitialize !== null;
+export function isServerAskedFor(view: View): boolean {
+  return view.memory.requests.restart !== null || activeReinitialize(view) !== null;
 }
 
 /** Why the data here can't be replaced by a fresh copy, in Patroni's words; null = it can. */
@@ -205,8 +225,9 @@ export function cannotReinitialize(view: View): Reason | null {
   if (keys === null || leaderName(keys) === null) return { code: 'reinitialize_without_leader' };
   if (configOf(view) === null) return { code: 'no_config' };
   if (leaderName(keys) === view.self.name) return { code: 'reinitialize_leader' };
-  const isRunning = keys.members.get(leaderName(keys) ?? '')?.value?.state === 'running';
-  return isRunning ? null : { code: 'leader_server_awaited' };
+  const { session = null, value = null } = keys.members.get(leaderName(keys) ?? '') ?? {};
+  const isLeading = value?.role === 'primary' || value?.role === 'standby_leader';
+  return session !== null && isLeading && value.state === 'running' ? null : { code: 'leader_server_awaited' };
 }
 
 /** Whether the conditions that came with a restart do not hold. */

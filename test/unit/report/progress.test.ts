@@ -155,6 +155,15 @@ describe('an agent that clones', () => {
     expect(progressIn(holding('reinitialize', 'disk_not_looked_at'))).toEqual({ kind: 'under_way' });
     expect(progressIn(holding('slot orders'))).toEqual({ kind: 'under_way' });
   });
+
+  test('reinit --wait does not take a server that runs on its former data for the copy', () => {
+    const running = (holds: readonly object[]): string => JSON.stringify({ state: 'running', slotkeeper: { holds } });
+    expect(progressIn(running([{ subject: 'reinitialize', why: 'no leader' }]))).toEqual({
+      kind: 'stuck',
+      why: 'no leader',
+    });
+    expect(progressIn(running([{ subject: 'slot orders', why: 'in use' }]))).toEqual({ kind: 'done' });
+  });
 });
 
 test('a bootstrap shows the stages of a restore, each with its own rate, and nothing else', () => {

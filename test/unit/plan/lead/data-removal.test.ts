@@ -87,7 +87,14 @@ describe('data is removed only on evidence', () => {
     const view = after(managed('beta', { local: down(null) }), [{ kind: 'problem', present: true, problem }]);
     expect(kindsOf(view)).not.toContain('remove_data');
     const request = { kind: 'reinitialize', id: 1, force: false, fromLeader: false } as const;
-    expect(kindsOf(after(view, [{ kind: 'request', request }]))).toContain('remove_data');
+    expect(actionsOf(after(view, [{ kind: 'request', request }]), 'remove_data')).toMatchObject([
+      { source: { member: 'alpha' } },
+    ]);
+  });
+
+  test('an interrupted rewind is removed only if its source can be copied', () => {
+    const view = managed('beta', { local: down({ kind: 'unfinished', what: 'rewind' }) });
+    expect(actionsOf(view, 'remove_data')).toMatchObject([{ source: { member: 'alpha' } }]);
   });
 
   test("a reinit is refused while the leader's server is down", () => {

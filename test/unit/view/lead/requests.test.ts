@@ -289,6 +289,16 @@ describe('a fresh copy', () => {
     expect(outcomeOf(asked(retry, reinitialize))?.kind).toBe(duringRetry);
   });
 
+  test('is given up a minute after the leader has gone, however old it is by then', () => {
+    const old = later(asked(managed(), reinitialize), 100_000);
+    const held = after(old, [{ kind: 'keys', keys: someKeys({ leader: null }) }]);
+    expect(isServerAskedFor(held)).toBe(false);
+    expect(later(held, 59_000).memory.requests.reinitialize).not.toBeNull();
+    expect(later(held, 61_000).memory.requests.reinitialize).toBeNull();
+    const back = after(later(held, 30_000), [{ kind: 'keys', keys: someKeys() }]);
+    expect(isServerAskedFor(later(back, 100_000))).toBe(true);
+  });
+
   test('does not overtake a restart unless forced', () => {
     const busy = after(managed(), [{ kind: 'request', request: { kind: 'restart', id: 6, restart: now } }]);
     expect(outcomeOf(asked(busy, reinitialize))).toEqual({ kind: 'refused', why: 'restart already in progress' });
