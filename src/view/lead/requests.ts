@@ -215,8 +215,9 @@ function startTimeoutMs(view: View, { timeoutSeconds }: RestartRequest): number 
 }
 
 /** Whether an operator has asked for a restart or a fresh copy. This is done during a pause, too. */
-export function isServerAskedFor(view: View): boolean {
-  return view.memory.requests.restart !== null || activeReinitialize(view) !== null;
+export function isServerAskedFor({ memory: { requests } }: View): boolean {
+  // Also while the copy is held, because the server may have been stopped for it.
+  return requests.restart !== null || requests.reinitialize !== null;
 }
 
 /** Why the data here can't be replaced by a fresh copy, in Patroni's words; null = it can. */

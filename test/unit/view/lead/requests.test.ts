@@ -6,7 +6,7 @@ import type { Problem } from '../../../../src/domain/problem.ts';
 import type { AgentRequest } from '../../../../src/domain/request.ts';
 import { tagsFrom } from '../../../../src/domain/tags.ts';
 import { writeTimestamp } from '../../../../src/domain/timestamp.ts';
-import { isServerAskedFor, startTimeoutSecondsOf } from '../../../../src/view/lead/requests.ts';
+import { activeReinitialize, isServerAskedFor, startTimeoutSecondsOf } from '../../../../src/view/lead/requests.ts';
 import type { Self, View } from '../../../../src/view/view.ts';
 import { emptyServerPlan } from '../../../support/lead.ts';
 import {
@@ -292,11 +292,11 @@ describe('a fresh copy', () => {
   test('is given up a minute after the leader has gone, however old it is by then', () => {
     const old = later(asked(managed(), reinitialize), 100_000);
     const held = after(old, [{ kind: 'keys', keys: someKeys({ leader: null }) }]);
-    expect(isServerAskedFor(held)).toBe(false);
+    expect([activeReinitialize(held), isServerAskedFor(held)]).toEqual([null, true]);
     expect(later(held, 59_000).memory.requests.reinitialize).not.toBeNull();
     expect(later(held, 61_000).memory.requests.reinitialize).toBeNull();
     const back = after(later(held, 30_000), [{ kind: 'keys', keys: someKeys() }]);
-    expect(isServerAskedFor(later(back, 100_000))).toBe(true);
+    expect(activeReinitialize(later(back, 100_000))?.step).toBe('remove');
   });
 
   test('does not overtake a restart unless forced', () => {
