@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { shell } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
+import { dataIdIn } from '../../cluster/sync.ts';
 import { isMap } from '../../config/field.ts';
 import { readProgress } from '../../consul/codec/progress.ts';
 import { isObject, type Json } from '../../consul/codec/reading.ts';
@@ -13,7 +14,7 @@ import { askEach, chooseMembers, meant, type ChosenMember } from '../members/mem
 import { withNamedMembers, type NamedMembers } from '../members/named-members.ts';
 import { progressDisplay } from '../terminal/progress-display.ts';
 import type { Terminal } from '../terminal/terminal.ts';
-import { unlessInterrupted } from '../waiting.ts';
+import { unlessInterrupted, waitForKeys } from '../waiting.ts';
 
 export interface ReinitOptions extends NamedMembers {
   readonly fromLeader: boolean;
@@ -58,11 +59,11 @@ export function reinit(options: ReinitOptions, terminal: Terminal, timeoutMs = u
       terminal,
     );
     if (!options.wait) return ended;
-    const copied: boolean[] = [];
-    for (const member of started) {
-      const goesOn = `${member.name} continues copying; ${shell`slotkeeper list ${reading.access.scope}`.text} shows when it is streaming`;
-      copied.push(await unlessInterrupted(isCopied(reading, member, terminal, timeoutMs), terminal, goesOn));
-    }
+    const copying = started.map(({ name }) => name).join(', ');
+    const goesOn = `${copying} ${started.length > 1 ? 'continue' : 'continues'} copying; ${shell`slotkeeper list ${reading.access.scope}`.text} shows the progress`;
+    // All at once: a member that gives its request up while another is awaited would look the same as one that has finished.
+    const copies = Promise.all(started.map((member) => isCopied(reading, member, terminal, timeoutMs)));
+    const copied = await unlessInterrupted(copies, terminal, goesOn);
     return copied.includes(false) ? exitCodes.failure : ended;
   });
 }
@@ -78,7 +79,7 @@ async function askedFor({ keys }: ClusterReading, { ask }: Terminal): Promise<re
 
 /** False = the copy is stuck. */
 async function isCopied(
-  { access }: ClusterReading,
+  reading: ClusterReading,
   { name, member }: ChosenMember,
   terminal: Terminal,
   timeoutMs: number,
@@ -89,11 +90,16 @@ async function isCopied(
   // Only the time without progress counts: a trouble may pass, and a copy may take long.
   for (let troubledMs = 0; ;) {
     await delay(pollMs, undefined, { signal: terminal.stop });
-    const progress = await askMember(access.rest, member.apiUrl ?? '', request, terminal.stop).then(
+    const progress = await askMember(reading.access.rest, member.apiUrl ?? '', request, terminal.stop).then(
       ({ text }) => progressIn(text),
       (error: unknown): Progress => ({ kind: 'stuck', why: describeError(error) }),
     );
     if (progress.kind === 'done') {
+      // A restarted agent has forgotten the request. Without a trouble the test is left out, because a method may restore in place.
+      if (troubledMs > 0 && (await hasSameData(reading, name, terminal.stop))) {
+        terminal.err(`Failed: reinitialize for member ${name} (it runs on its former data); repeat the command`);
+        return false;
+      }
       terminal.out(`Reinitialize is completed on: ${name}`);
       return true;
     }
@@ -106,6 +112,17 @@ async function isCopied(
     terminal.err(`Failed: reinitialize for member ${name} (${progress.why}); its agent keeps retrying`);
     return false;
   }
+}
+
+/** Whether the member's key still names the data that it named before the request; false if that is unknown. */
+async function hasSameData(reading: ClusterReading, name: string, stop: AbortSignal): Promise<boolean> {
+  const former = dataIdIn(reading.keys, name);
+  if (former === null) return false;
+  const present = await waitForKeys(reading, statusMs, stop, (keys) => {
+    const seen = dataIdIn(keys, name);
+    return { seen, isEnough: seen !== null && seen !== former };
+  });
+  return present === former;
 }
 
 type Progress =

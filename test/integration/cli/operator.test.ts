@@ -294,6 +294,33 @@ describe('the commands of operators', () => {
     member.close();
   });
 
+  it('reinit --wait: fails for a member that runs on its former data again, and waits for all members at once', async () => {
+    const states = { beta: ['stopped', 'running'], gamma: ['stopped', 'running'] };
+    const asked: string[] = [];
+    const publish = (name: string, dataId: string) => {
+      const { port } = servers[name === 'beta' ? 0 : 1]!.address() as AddressInfo;
+      const { extras, ...member } = aMember(name, { apiUrl: `http://127.0.0.1:${port}/patroni` });
+      return lock(`members/${name}`, encodeMember({ ...member, extras: { ...extras!, dataId } }));
+    };
+    const servers = (['beta', 'gamma'] as const).map((name) =>
+      createServer((request, response) => {
+        if (request.method !== 'POST') {
+          asked.push(name);
+          response.end(JSON.stringify({ state: states[name].shift() }));
+        } else void publish(name, name === 'gamma' ? 'new' : 'former').then(() => response.end('reinitialize started'));
+      }),
+    );
+    for (const server of servers) await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    for (const name of ['beta', 'gamma']) await publish(name, 'former');
+    const told = terminal();
+    const options = { ...access(), members: ['beta', 'gamma'], fromLeader: false, wait: true, force: true };
+    expect(await reinit(options, told, 3_000)).toBe(exitCodes.failure);
+    expect(told.said).toContain('Reinitialize is completed on: gamma');
+    expect(told.said.at(-1)).toMatch(/^Failed: reinitialize for member beta \(it runs on its former data\)/);
+    expect(asked.slice(0, 2).sort()).toEqual(['beta', 'gamma']);
+    for (const server of servers) server.close();
+  });
+
   it('what is asked of members: each for itself, and one that does not answer is told', async () => {
     const rest = await managedRest({ name: 'beta' });
     await lock('members/beta', encodeMember(aMember('beta', { apiUrl: `${rest.url}/patroni` })));
