@@ -1,23 +1,14 @@
 import { readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test, beforeAll } from 'vitest';
-import { parseDocument } from 'yaml';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { askAgent, timeoutMs } from '../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
+import { configure, post } from '../support/member-commands.ts';
 import { isCiSelection } from '../support/extent.ts';
-
-async function configure({ agent }: SandboxMember, settings: Readonly<Record<string, unknown>>): Promise<void> {
-  const file = parseDocument(await readFile(agent.configFile, 'utf8'));
-  for (const [path, value] of Object.entries(settings)) file.setIn(path.split('.'), value);
-  await writeFile(agent.configFile, file.toString());
-}
-
-const post = ({ agent }: SandboxMember, path: string, body: object): Promise<Response> =>
-  fetch(agent.restUrl + path, { method: 'POST', body: JSON.stringify(body) });
 
 describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
   'a former primary, PostgreSQL $version',

@@ -2,31 +2,27 @@ import { existsSync } from 'node:fs';
 import { readFile, readdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { parseDocument } from 'yaml';
 import type { SandboxMember } from '../sandbox/cluster.ts';
-import { askAgent, timeoutMs } from '../support/cluster-state.ts';
+import { askAgent, timeoutMs, untilProblem } from '../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
-
-const post = ({ agent }: SandboxMember, path: string, body: object): Promise<Response> =>
-  fetch(agent.restUrl + path, { method: 'POST', body: JSON.stringify(body) });
+import { configure, post } from '../support/member-commands.ts';
 
 describe.each((await completePostgres()).slice(-1))('a reinit, PostgreSQL $version', ({ major }) => {
   const cluster = useCluster({ ha: 'manage', major, members: oneStandby });
 
   /** After it has logged in, the member's psql creates `asked`, and does not exit before `open` exists. */
-  async function gatePsql({ agent, server }: SandboxMember): Promise<{ asked: string; open: string }> {
+  async function gatePsql(member: SandboxMember): Promise<{ asked: string; open: string }> {
+    const { server } = member;
     const bin = await cluster().sandbox.makeFolder('bin', 'server');
     const [asked, open] = [join(bin, 'asked'), join(bin, 'open')];
     for (const name of await readdir(server.binDir))
       if (name !== 'psql') await symlink(join(server.binDir, name), join(bin, name));
     const script = `${server.binDir}/psql "$@" && touch ${asked} && until [ -e ${open} ]; do sleep 0.05; done`;
     await writeFile(join(bin, 'psql'), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-    const file = parseDocument(await readFile(agent.configFile, 'utf8'));
-    file.setIn(['postgresql', 'bin_dir'], bin);
-    await writeFile(agent.configFile, file.toString());
+    await configure(member, { 'postgresql.bin_dir': bin });
     return { asked, open };
   }
 
@@ -47,8 +43,7 @@ describe.each((await completePostgres()).slice(-1))('a reinit, PostgreSQL $versi
     await leader.server.query('select pg_reload_conf()');
     await writeFile(open, '');
     expect((await answer).status).toBe(200);
-    const status = async (): Promise<string> => JSON.stringify(await askAgent(standby, '/patroni'));
-    await expect.poll(status, { timeout: timeoutMs }).toMatch(/data_removal_failed.*pg_hba\.conf/);
+    await untilProblem(standby, 'data_removal_failed', /pg_hba\.conf/);
 
     await leader.agent.stop();
     await writeFile(hba, rules);
@@ -60,8 +55,9 @@ describe.each((await completePostgres()).slice(-1))('a reinit, PostgreSQL $versi
     );
     await untilWhole(cluster(), ['beta']);
     // The request is still there, and does not hide the state that the other members wait for.
-    expect(await status()).toContain('reinitialize_leader');
-    expect(await askAgent(standby, '/patroni')).toMatchObject({ state: 'running' });
+    const status = await askAgent(standby, '/patroni');
+    expect(JSON.stringify(status)).toContain('reinitialize_leader');
+    expect(status).toMatchObject({ state: 'running' });
     expect(await standby.server.query('select i from t')).toEqual([{ i: 1 }]);
     await leader.agent.start();
     expect(await untilWhole(cluster())).toBe('beta');
