@@ -31,7 +31,7 @@ const prefixed = [
   'data/slotkeeper.copy/surroundings.json',
   'data/slotkeeper.drills.json',
   'data/slotkeeper.guard',
-  'data/slotkeeper.history',
+  'data/slotkeeper.history.4711',
   'data/slotkeeper.not_ready',
   'data/slotkeeper.pinned-copy',
   'data/slotkeeper.pinned-fallback',
@@ -140,6 +140,7 @@ describe('the table of stored files', () => {
         .replace('*', 'pg_hba.conf')
         .replace('<segment>', '000000010000000000000001')
         .replace('<directory>', 'pg_wal')
+        .replace('<pid>', '4711')
         .replace(/-N$/, '-1');
     const declared = allStoredFiles.flatMap((file) =>
       ['', ...Object.values(file.endings ?? {})].map((ending) => examples(pathOf(file, 'data')) + ending),

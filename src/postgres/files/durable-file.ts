@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
-import { type FileHandle, link, lstat, mkdir, open, realpath, rename, rm } from 'node:fs/promises';
+import { type FileHandle, link, lstat, mkdir, open, readdir, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { hasCode } from '../../base/errors.ts';
@@ -135,10 +136,31 @@ export async function renameDurably(from: string, to: string): Promise<void> {
  * therefore cannot make a backup fail.
  */
 const draftPrefix = 'pgsql_tmp.';
+const draftEnding = /\.[0-9a-f]{12}$/;
+/** A draft of this age was left by a crash. Should its writer still run, that write fails and changes nothing. */
+const abandonedMs = 3_600_000;
 
-/** Replaces a file so that after a crash either the whole old one or the whole new one is there. */
+/** Each writer has a draft of its own, because the agent and a command may write the same file at once. */
+function newDraftOf(path: string): string {
+  return join(dirname(path), `${draftPrefix}${basename(path)}.${randomBytes(6).toString('hex')}`);
+}
+
+/** Call this just after the file was written. Its time then stands for the file system's clock. */
+async function removeAbandonedDrafts(path: string): Promise<void> {
+  const folder = dirname(path);
+  for (const name of await readdir(folder)) {
+    if (!draftEnding.test(name) || name.replace(draftEnding, '') !== `${draftPrefix}${basename(path)}`) continue;
+    const [file, draft] = await Promise.all([lstat(path), lstat(join(folder, name))]);
+    if (file.mtimeMs - draft.mtimeMs > abandonedMs) await rm(join(folder, name), { force: true });
+  }
+}
+
+/**
+ * Replaces a file so that after a crash either the whole old one or the whole new one is there. Of several writers at
+ * once, the last one to finish wins.
+ */
 export async function replaceFile(path: string, contents: Uint8Array | string, owner: Ownership): Promise<void> {
-  const draft = join(dirname(path), `${draftPrefix}${basename(path)}`);
+  const draft = newDraftOf(path);
   try {
     await writeSynced(draft, contents, owner);
     await renameDurably(draft, path);
@@ -146,6 +168,7 @@ export async function replaceFile(path: string, contents: Uint8Array | string, o
     await rm(draft, { force: true }).catch(() => undefined);
     throw error;
   }
+  await inFolderOf(path, owner.uid, removeAbandonedDrafts).catch(() => undefined);
 }
 
 /**
@@ -172,8 +195,7 @@ export async function patchFile(path: string, offset: number, contents: Buffer, 
 async function createOwned(entry: string, owner: Ownership): Promise<void> {
   const user = process.geteuid?.() ?? owner.uid;
   if (user !== 0 && user !== owner.uid) throw new Error(`only root or the server's user can create ${entry}`);
-  const draft = join(dirname(entry), `${draftPrefix}${basename(entry)}`);
-  await rm(draft, { force: true });
+  const draft = newDraftOf(entry);
   try {
     await (user === 0 ? withNewFile(draft, owner).then(() => link(draft, entry)) : withNewFile(entry, owner));
   } catch (error) {

@@ -259,12 +259,13 @@ describe.each(await completePostgres())('a managed server, PostgreSQL $version',
       join(four.dataDir, 'postgresql.auto.conf'),
       "primary_conninfo = 'host=nowhere'\nwork_mem = '9MB'\n",
     );
-    // A directory in place of the draft interrupts the first attempt.
-    const draft = join(four.dataDir, 'pgsql_tmp.postgresql.conf');
-    await mkdir(draft);
+    // This file is written just before postgresql.conf. A directory in its place interrupts the first attempt.
+    const obstacle = join(four.dataDir, 'pgsql_tmp.slotkeeper.member.conf');
+    await mkdir(obstacle);
     await expect(four.server.start(four.plan(one), null, never)).rejects.toThrow(/directory/);
-    expect(await readFile(join(four.dataDir, 'postgresql.conf'), 'utf8')).toContain('77MB');
-    await rmdir(draft);
+    for (const name of ['postgresql.base.conf', 'postgresql.conf'])
+      expect(await readFile(join(four.dataDir, name), 'utf8')).toContain('77MB');
+    await rmdir(obstacle);
     await four.server.start(four.plan(one), null, never);
     const [row] = await four.query<Record<string, string>>(
       `select current_setting('maintenance_work_mem') as kept, current_setting('work_mem') as altered,

@@ -33,6 +33,22 @@ test('a standby would not start with a timeline in the archive that left its own
   expect(await readdir(folder)).toHaveLength(2);
 });
 
+test('two processes can read a history file from the archive at once', async () => {
+  await writeFile(join(folder, '00000002.history'), '1\t0/6000000\tno recovery target specified\n');
+  const source = (path: string) => JSON.stringify(join(import.meta.dirname, path));
+  const other = join(folder, 'other.mts');
+  await writeFile(
+    other,
+    `import { historyFetcher } from ${source('../../../src/postgres/wal/archive-timeline.ts')};
+    import { systemClock as clock } from ${source('../../support/system-clock.ts')};
+    const place = { root: ${JSON.stringify(folder)}, user: null, clock };
+    await historyFetcher('cp %f %p', place, new AbortController().signal)('00000002.history');`,
+  );
+  // The other process runs after this one's file was restored, and before it is read.
+  const restoreCommand = `cp %f %p && (cd '${process.cwd()}' && '${process.execPath}' --import tsx '${other}')`;
+  expect(await obstacle({ restoreCommand })).toMatch(/00000002\.history, a timeline that forked off/);
+});
+
 test('every newer timeline is foreign to a primary, also one that forked off an ancestor', async () => {
   const archive = new Map([['00000002.history', '1\t0/6000000\tno recovery target specified\n']]);
   const foreignTo = (timeline: number) =>
