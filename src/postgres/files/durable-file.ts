@@ -137,21 +137,22 @@ export async function renameDurably(from: string, to: string): Promise<void> {
  */
 const draftPrefix = 'pgsql_tmp.';
 const draftEnding = /\.[0-9a-f]{12}$/;
-/** A draft of this age was left by a crash. Should its writer still run, that write fails and changes nothing. */
-const abandonedMs = 3_600_000;
 
 /** Each writer has a draft of its own, because the agent and a command may write the same file at once. */
 function newDraftOf(path: string): string {
   return join(dirname(path), `${draftPrefix}${basename(path)}.${randomBytes(6).toString('hex')}`);
 }
 
-/** Call this just after the file was written. Its time then stands for the file system's clock. */
+/**
+ * Removes the file's drafts from before this process started: pg_rewind fails on one that a crash has left to root. If
+ * its writer still runs, that write fails and changes nothing. The file was just written, so its time is the present one.
+ */
 async function removeAbandonedDrafts(path: string): Promise<void> {
   const folder = dirname(path);
   for (const name of await readdir(folder)) {
     if (!draftEnding.test(name) || name.replace(draftEnding, '') !== `${draftPrefix}${basename(path)}`) continue;
     const [file, draft] = await Promise.all([lstat(path), lstat(join(folder, name))]);
-    if (file.mtimeMs - draft.mtimeMs > abandonedMs) await rm(join(folder, name), { force: true });
+    if (file.mtimeMs - draft.mtimeMs > process.uptime() * 1_000) await rm(join(folder, name), { force: true });
   }
 }
 

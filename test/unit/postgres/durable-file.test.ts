@@ -47,13 +47,13 @@ test('writers that patch a new file at once all succeed', async () => {
   expect(await readdir(folder)).toEqual(['page']);
 });
 
-test('a write removes the old drafts of its file, and nothing else', async () => {
+test('a write removes the drafts of its file that are older than its process, and nothing else', async () => {
   const folder = await emptyFolder();
   const others = ['pgsql_tmp.note', 'pgsql_tmp.note.conf', 'pgsql_tmp.note.conf.0123456789ab', 'note.0123456789ab'];
-  const yesterday = new Date(Date.now() - 86_400_000);
+  const beforeStart = new Date(Date.now() - (process.uptime() + 1) * 1_000);
   for (const name of ['pgsql_tmp.note.0123456789ab', ...others]) {
     await writeFile(join(folder, name), '');
-    await utimes(join(folder, name), yesterday, yesterday);
+    await utimes(join(folder, name), beforeStart, beforeStart);
   }
   const inUse = 'pgsql_tmp.note.ba9876543210';
   await writeFile(join(folder, inUse), '');
