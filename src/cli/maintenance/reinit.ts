@@ -109,7 +109,10 @@ async function isCopied(
     }
     troubledMs += pollMs;
     if (troubledMs < timeoutMs) continue;
-    terminal.err(`Failed: reinitialize for member ${name} (${progress.why}); its agent keeps retrying`);
+    const start = shell`slotkeeper restart ${reading.access.scope} ${name}`.text;
+    const next =
+      progress.kind === 'stuck' ? 'its agent keeps retrying' : `repeat the command, or start the server with ${start}`;
+    terminal.err(`Failed: reinitialize for member ${name} (${progress.why}); ${next}`);
     return false;
   }
 }
@@ -128,7 +131,9 @@ async function hasSameData(reading: ClusterReading, name: string, stop: AbortSig
 type Progress =
   | { readonly kind: 'done' }
   | { readonly kind: 'under_way'; readonly amount?: Amount }
-  | { readonly kind: 'stuck'; readonly why: string };
+  | { readonly kind: 'stuck'; readonly why: string }
+  /** The agent has no request any more, and leaves the server as it is. */
+  | { readonly kind: 'left_stopped'; readonly why: string };
 
 /** How far a member is with its new copy, by what `/patroni` says. */
 export function progressIn(status: string): Progress {
@@ -149,6 +154,8 @@ export function progressIn(status: string): Progress {
     );
     return held === undefined ? { kind: 'under_way' } : { kind: 'stuck', why: String(held['why']) };
   }
+  const paused = listIn(slotkeeper, 'holds').find(({ code }) => code === 'down_in_pause');
+  if (paused !== undefined) return { kind: 'left_stopped', why: String(paused['why']) };
   const failed = listIn(slotkeeper, 'problems').find(({ code }) => String(code).endsWith('_failed'));
   return { kind: 'stuck', why: failed === undefined ? `it is "${String(state)}"` : String(failed['what']) };
 }

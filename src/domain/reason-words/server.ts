@@ -5,7 +5,8 @@ import type { Cause, Say } from './cause.ts';
 export const serverReasons = {
   disk_not_looked_at: () => 'its data directory has not been inspected yet',
   directory_holds_other: ({ what }: What) => `the data directory contains other files (${what})`,
-  unfinished: ({ what }: What) => `a ${what} was interrupted`,
+  unfinished: ({ what, message }: What & { readonly message?: string }) =>
+    `a ${what} was interrupted${message === undefined ? '' : `; the last error was: ${message}`}`,
   down_in_pause: () => 'it is not running, and the cluster is paused',
   stop_timeout: () => 'it did not stop within primary_stop_timeout',
   start_timeout: () => 'it has not answered within primary_start_timeout, and is making no progress',

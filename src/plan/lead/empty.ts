@@ -88,7 +88,10 @@ export function clearUnfinished(view: View): readonly Intent[] {
   if (why !== null) return [hold('server', why)];
   // A rewind leaves most of the data, and the loss of its source is a usual reason for it to end, so the source is asked.
   const asked = disk.what === 'rewind' && source !== undefined ? { source } : {};
-  return [act({ kind: 'remove_data', why: { code: 'unfinished', what: disk.what }, ...asked })];
+  // The removal follows at once, before the failure would be reported as a problem.
+  const message = disk.what === 'rewind' ? view.failures.get('rewind')?.message : undefined;
+  const cause = message === undefined ? {} : { message };
+  return [act({ kind: 'remove_data', why: { code: 'unfinished', what: disk.what, ...cause }, ...asked })];
 }
 
 /** A standby cluster begins as a copy of the remote primary. */

@@ -6,7 +6,7 @@ import { leadershipOf } from '../../plan/lead/states.ts';
 import { answeringServer } from '../../view/health.ts';
 import { usualLeaseMs } from '../../view/lead/lease.ts';
 import { isEvicted } from '../../view/lead/seen-lease.ts';
-import { configOf } from '../../view/select.ts';
+import { configOf, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import type { AgentEvent, LeadershipChange } from '../event/event.ts';
 
@@ -89,6 +89,7 @@ function presentMembers({ members }: ClusterKeys): readonly string[] {
 }
 
 function candidates(view: View, keys: ClusterKeys, others: readonly string[]): readonly string[] {
+  if (isPaused(view)) return [];
   const synchronousMode = configOf(view)?.lead.synchronousMode !== false;
   const synchronous = synchronousMode ? standbysUnder(keys, syncLeaderIn(keys)) : others;
   const isOut = (name: string): boolean => keys.members.get(name)?.value?.tags.nofailover === true;

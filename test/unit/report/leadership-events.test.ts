@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import { leaderEvents } from '../../../src/report/changes/leadership-events.ts';
-import { aRequest, aTerm, managed, vacantKeys } from '../../support/lead.ts';
+import { aRequest, aTerm, leadConfig, managed, vacantKeys } from '../../support/lead.ts';
 import { after } from '../../support/situations.ts';
 import { aKey, nowWallMs, sessionOf } from '../../support/turns.ts';
 
@@ -25,6 +25,13 @@ test('who takes over names the last leader also where its agent was started sinc
 describe('a leader that leads no more', () => {
   test('without a request is a failure, of which the first that is left tells', () => {
     expect(vacancyWith()).toMatchObject({ to: 'vacant', former: 'alpha', askedMs: null, isEcho: false });
+  });
+
+  test('has no successor during a pause', () => {
+    expect(vacancyWith()).not.toMatchObject({ candidates: [] });
+    const before = managed('beta', { config: leadConfig({}, { pause: true }) });
+    const vacant = managed('beta', { config: leadConfig({}, { pause: true }), keys: vacantKeys() });
+    expect(leaderEvents(before, vacant)[0]).toMatchObject({ to: 'vacant', candidates: [] });
   });
 
   test('hands over where that was asked for, to whom was named', () => {

@@ -156,6 +156,12 @@ describe('an agent that clones', () => {
     expect(progressIn(holding('slot orders'))).toEqual({ kind: 'under_way' });
   });
 
+  test('reinit --wait expects no retry from an agent that leaves its server stopped during a pause', () => {
+    const holds = [{ subject: 'server', code: 'down_in_pause', why: 'paused' }];
+    const status = JSON.stringify({ state: 'stopped', slotkeeper: { holds } });
+    expect(progressIn(status)).toEqual({ kind: 'left_stopped', why: 'paused' });
+  });
+
   test('reinit --wait does not take a server that runs on its former data for the copy', () => {
     const running = (holds: readonly object[]): string => JSON.stringify({ state: 'running', slotkeeper: { holds } });
     expect(progressIn(running([{ subject: 'reinitialize', why: 'no leader' }]))).toEqual({

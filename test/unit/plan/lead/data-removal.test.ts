@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { defaultConfig } from '../../../../src/domain/default-config.ts';
 import type { DiskState } from '../../../../src/domain/disk.ts';
 import type { RemoteLine } from '../../../../src/domain/lead.ts';
+import { sentenceOf } from '../../../../src/domain/reason.ts';
 import type { ServerTrouble } from '../../../../src/domain/server.ts';
 import { relationOnDisk } from '../../../../src/plan/lead/history-relation.ts';
 import { leadProblems } from '../../../../src/plan/lead/problems.ts';
@@ -95,6 +96,13 @@ describe('data is removed only on evidence', () => {
   test('an interrupted rewind is removed only if its source can be copied', () => {
     const view = managed('beta', { local: down({ kind: 'unfinished', what: 'rewind' }) });
     expect(actionsOf(view, 'remove_data')).toMatchObject([{ source: { member: 'alpha' } }]);
+  });
+
+  test('the removal of a failed rewind gives the error as its reason', () => {
+    const view = managed('beta', { local: down({ kind: 'unfinished', what: 'rewind' }) });
+    const reasons = (of: View) => actionsOf(of, 'remove_data').map(({ why }) => sentenceOf(why));
+    expect(reasons(view)).toEqual(['a rewind was interrupted']);
+    expect(reasons(failing(view, 'rewind', 'refused'))).toEqual(['a rewind was interrupted; the last error was: no']);
   });
 
   test("a reinit is refused while the leader's server is down", () => {
