@@ -17,12 +17,12 @@ describe.each(['bookworm', 'trixie'])('on Debian %s', (release) => {
     root = await mkdtemp(join(tmpdir(), `slotkeeper-${release}-`));
     await chmod(root, 0o755);
     const also = 'postgresql,libatomic1,libstdc++6,procps';
-    await run('debootstrap', ['--variant=minbase', `--include=${also}`, release, root], { timeoutMs: 10 * minutes });
+    await run('debootstrap', ['--variant=minbase', `--include=${also}`, release, root], { timeoutMs: 20 * minutes });
     await mkdir(join(root, 'packages'));
     for (const file of await readdir(packages)) await copyFile(join(packages, file), join(root, 'packages', file));
     await copyFile((await findConsul()).file, join(root, 'packages/consul'));
     await copyFile(fileURLToPath(new URL('host.sh', import.meta.url)), join(root, 'packages/host.sh'));
-  });
+  }, 25 * minutes);
   afterAll(() => rm(root, { recursive: true, force: true }));
 
   const packed = async (end: string): Promise<string> => {
