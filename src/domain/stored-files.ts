@@ -224,8 +224,8 @@ export const storedFiles = {
     contents: 'when `slotkeeper ready` first refused a promotion',
   },
   archivedHistory: {
-    name: 'slotkeeper.history.',
-    followedBy: '<pid>',
+    name: 'slotkeeper.history',
+    followedBy: '.<pid>',
     place: 'data',
     format: 'postgres',
     afterCopy: 'deleted',

@@ -16,7 +16,7 @@ const mostTimelines = 50;
  * Temporary name of the restored file. It is in the data directory, where PostgreSQL runs `restore_command`, too. With
  * one name for all processes, `doctor` could delete the agent's file before the agent has read it.
  */
-const restored = `${storedFiles.archivedHistory.name}${process.pid}`;
+const restored = `${storedFiles.archivedHistory.name}.${process.pid}`;
 const restore = `cd "$1" && eval "$2" > /dev/null 2>&1 && cat ${restored}; rm -f ${restored}; exit 0`;
 
 /** A server's timeline. `replayed`: a standby's position; null = it is a primary, whose timeline has no end yet. */
