@@ -86,6 +86,15 @@ export class LabConsul {
     return (entries as readonly { ModifyIndex: number }[]).map(({ ModifyIndex }) => ModifyIndex);
   }
 
+  /** Whether Consul's leader answers through this host's agent, within the time that a session's renewal gets at `ttl: 30`. */
+  async answersInTime(host: Host): Promise<boolean> {
+    const fromMs = performance.now();
+    return this.#ask(host, 'GET', `kv/service/${scope}/leader?consistent`).then(
+      () => performance.now() - fromMs < 3_333,
+      () => false,
+    );
+  }
+
   /** A JSON value below the cluster's prefix; null if the key is absent. */
   read(key: string): Promise<unknown> {
     return this.#get(`kv/service/${scope}/${key}?raw`);

@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { eventually } from '../eventually.ts';
+import { measuringSilence, toleratedSeconds } from './consul-silence.ts';
 import { untilConsumed } from './health.ts';
 import { members, postgresPort, without, type Host } from './hosts.ts';
 import { addMovingSlots, measureCopies, runPgbench } from './load.ts';
@@ -134,8 +135,10 @@ export const scenarios = {
     budgetSeconds: failoverSeconds + electionSeconds,
     keepsPrimary: true,
     play: async (trial) => {
-      await trial.lab.powerOff(trial.consulLeader);
-      await delay(seconds * 1_000);
+      await measuringSilence(trial, toleratedSeconds.unavailable, async () => {
+        await trial.lab.powerOff(trial.consulLeader);
+        await delay(seconds * 1_000);
+      });
       await nextWrite(trial);
     },
   }),
@@ -215,10 +218,13 @@ export const scenarios = {
     keepsPrimary: true,
     losesRows: 'if_asynchronous',
     watchSeconds: 5,
-    play: async ({ lab }) => {
-      await lab.network.drop(lab.serverHosts, lab.serverHosts, { percent });
-      await delay(seconds * 1_000);
-    },
+    play: (trial) =>
+      measuringSilence(trial, toleratedSeconds.cutOff, async () => {
+        const { lab } = trial;
+        await lab.network.drop(lab.serverHosts, lab.serverHosts, { percent });
+        await delay(seconds * 1_000);
+        await lab.repair();
+      }),
   }),
   blackout: (): Scenario => ({
     budgetSeconds: 110,

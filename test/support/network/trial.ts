@@ -22,6 +22,8 @@ export interface Trial extends Roles {
   readonly figures: Record<string, number>;
   /** Added to the budget: the time for which the scenario's own pause kept the cluster from recovering. */
   pausedSeconds: number;
+  /** Consul's silence on the leader's host, if it exceeded what a primary tolerates. It excuses a fence and is added to the budget. */
+  outageSeconds: number;
 }
 
 export interface Scenario {
@@ -84,7 +86,8 @@ export async function runTrial(lab: Lab, name: string, scenario: Scenario, slack
     runs.some(({ server }) => server !== trial.leader) &&
     (scenario.losesRows === 'always' || (scenario.losesRows === 'if_asynchronous' && !trial.isSynchronous));
   const { budgetSeconds, synchronousBudgetSeconds = budgetSeconds } = scenario;
-  const budget = (trial.isSynchronous ? synchronousBudgetSeconds : budgetSeconds) + trial.pausedSeconds;
+  const budget =
+    (trial.isSynchronous ? synchronousBudgetSeconds : budgetSeconds) + trial.pausedSeconds + trial.outageSeconds;
   const allowance = {
     withoutWritesMs: (budget + slackSeconds) * 1_000,
     takeoverSlackMs: slackSeconds * 1_000,
@@ -104,7 +107,7 @@ export async function runTrial(lab: Lab, name: string, scenario: Scenario, slack
   }
   const verdict = judge(evidence, allowance);
   const primaries = runs.map(({ server }) => server);
-  if (scenario.keepsPrimary && runs.length > 1) lab.fail('the primary was stopped');
+  if (scenario.keepsPrimary && runs.length > 1 && trial.outageSeconds === 0) lab.fail('the primary was stopped');
   const failures = [...lab.failures.splice(0), ...failuresOf(verdict, ['oneWritable', 'rowsKept', 'writeBudget'])];
   const figures = {
     's without writes': longestWithoutWritesMs(period) / 1_000,
@@ -129,7 +132,7 @@ async function arrange(lab: Lab, { leaders }: Scenario): Promise<Trial> {
       !isMember(consulLeader) ||
       (leaders === 'together') === (roles.leader === consulLeader)
     ) {
-      return { lab, ...roles, consulLeader, failovers: [], figures: {}, pausedSeconds: 0 };
+      return { lab, ...roles, consulLeader, failovers: [], figures: {}, pausedSeconds: 0, outageSeconds: 0 };
     }
     // A switchover would refuse an asynchronous candidate in synchronous mode.
     await lab.command(
