@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { Consumer } from '../../demo/consumer.ts';
 import { Writer } from '../../demo/writer.ts';
+import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
 import { nativeSince } from '../../../src/view/slots/method.ts';
 import { cascade, memberSlots, useCluster } from '../../support/cluster.ts';
 import {
@@ -14,6 +15,7 @@ import {
   untilVerdict,
 } from '../../support/cluster-state.ts';
 import { eventually } from '../../support/eventually.ts';
+import { whileRepeating } from '../../support/while-repeating.ts';
 import { postgresMajorsSince } from '../../support/majors.ts';
 
 const rowsPerSecond = 50;
@@ -161,14 +163,14 @@ describe.each(postgresMajorsSince(nativeSince))('native synchronisation, Postgre
 
   /** The consumer of the slot `unread` is there until `work` is done. */
   async function whileReading(primary: string, work: () => Promise<void>): Promise<void> {
-    const reading = setInterval(() => {
-      void serverOf(primary).query(`select count(*) from pg_logical_slot_get_changes('unread', null, null)`);
-    }, 500);
-    try {
-      await work();
-    } finally {
-      clearInterval(reading);
-    }
+    const read = (): Promise<unknown> =>
+      serverOf(primary)
+        .query(`select count(*) from pg_logical_slot_get_changes('unread', null, null)`)
+        .catch((error: unknown) => {
+          // The agent holds an idle slot while it moves or alters it.
+          if ((error as { code?: string }).code !== sqlstate.objectInUse) throw error;
+        });
+    await whileRepeating(read, 500, work);
   }
 
   /**

@@ -1,8 +1,8 @@
 // How long a fault silences Consul is a matter of chance: an election can need further rounds, and a connection that has
 // lost several retransmissions in a row stays silent after the loss has ended. The lab measures it without asking slotkeeper.
 
-import { setTimeout as delay } from 'node:timers/promises';
 import { eventually } from '../eventually.ts';
+import { whileRepeating } from '../while-repeating.ts';
 import type { Trial } from './trial.ts';
 
 /** From docs/lease.md: how long a primary runs while Consul is unavailable, and while only the leader cannot reach it. */
@@ -22,11 +22,7 @@ export async function measuringSilence(trial: Trial, tolerated: number, fault: (
     lastAnsweredSentMs = sentMs;
     return true;
   };
-  const isOver = new AbortController();
-  const probeDuringFault = async (): Promise<void> => {
-    while (!isOver.signal.aborted) await Promise.all([probe(), delay(500)]);
-  };
-  await Promise.all([fault().finally(() => isOver.abort()), probeDuringFault()]);
+  await whileRepeating(probe, 500, fault);
   await eventually(probe, { what: `an answer of Consul on ${trial.leader}`, timeoutMs: 150_000, intervalMs: 500 });
   const seconds = longestMs / 1_000;
   trial.figures[silenceFigure] = seconds;

@@ -7,6 +7,7 @@ import { oneStandby, slotkeeper, useCluster } from '../../../support/cluster.ts'
 import { drill } from '../../../support/drill/command.ts';
 import { damageSegment } from '../../../support/drill/damaged-segment.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { whileRepeating } from '../../../support/while-repeating.ts';
 
 describe.each<[Method, number]>([
   ['template', 17],
@@ -62,8 +63,8 @@ describe("a consumer's own slot on the standby, with the name of one on the prim
       timeoutMs,
     });
     // On a standby, the creation waits for a snapshot from the primary.
-    const snapshots = setInterval(() => void primary.query('select pg_log_standby_snapshot()'), 200);
-    await member.server.query(create('orders', 'pgoutput')).finally(() => clearInterval(snapshots));
+    const logSnapshot = (): Promise<unknown> => primary.query('select pg_log_standby_snapshot()');
+    await whileRepeating(logSnapshot, 200, () => member.server.query(create('orders', 'pgoutput')));
     await untilVerdict(cluster(), 'beta', 'orders', 'orphan', /consumer/);
     await primary.query(create('orders', 'test_decoding'));
     await untilVerdict(cluster(), 'beta', 'orders', 'not_ready', /a consumer has created a slot of the same name/);
