@@ -13,7 +13,7 @@ import { startCluster } from '../../sandbox/cluster.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { agentOf } from '../../suites/upgrade/agent-of.ts';
-import { untilReady, untilSlots } from '../cluster-state.ts';
+import { timeoutMs, untilReady, untilSlots } from '../cluster-state.ts';
 import { eventually } from '../eventually.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../managed-cluster.ts';
 import type { Recording } from './recording.ts';
@@ -45,9 +45,24 @@ async function recordCluster(sandbox: Sandbox): Promise<Recording> {
   await command('switchover', '--candidate', 'beta');
   await untilWhole(cluster);
   await command('edit-config', '--set', 'slots.audit=null');
-  await untilSlots(beta.server, { lacks: ['audit'] });
+  for (const { server } of [beta, alpha]) await untilSlots(server, { lacks: ['audit'] });
   await untilReady(cluster, ['orders'], ['alpha'], 'beta');
   await eventually(async () => (await cluster.read()).slotHistory?.value, { what: 'the slot history' });
+  // The agents publish a removal, and note it in their files, some time after the slot is gone.
+  await eventually(
+    async () => {
+      const { status, members } = await cluster.read();
+      const ledger = JSON.parse(await readFile(join(beta.server.dataDir, 'slotkeeper.state.json'), 'utf8')) as {
+        readonly clusterSlots?: readonly string[];
+      };
+      return (
+        status?.value?.extras?.logical.has('audit') === false &&
+        [...members.values()].every(({ value }) => value?.slots.has('audit') === false) &&
+        ledger.clusterSlots?.includes('audit') !== true
+      );
+    },
+    { what: 'the end of the removal', timeoutMs },
+  );
   const { entries } = await cluster.client.readPrefix(cluster.keys.prefix, {
     index: 0,
     waitMs: 0,
