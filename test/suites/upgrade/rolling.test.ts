@@ -4,22 +4,26 @@ import { longestGapMs, Writer } from '../../demo/writer.ts';
 import { startedAt, timeoutMs, untilReady } from '../../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { extent } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
+import { releases } from '../../support/released/recording.ts';
 import { rowsThrough } from '../../support/rows-through.ts';
 import { agentOf } from './agent-of.ts';
 import { downgradeCheck } from './downgrade-check.ts';
 
-/** The version that people have: a commit. */
-const from = process.env['SLOTKEEPER_UPGRADE_FROM'] ?? 'a3254266';
-/** The first release does not handle SIGUSR2. */
-const needsPause = from.startsWith('498a554');
-/** The releases numbered 0.1.0 know only the basic lease. */
-const olderLease = /^(498a554|8279f3e)/.test(from) ? 'basic' : 'extended';
+const isLong = extent === 'long' || extent === 'release';
+const named = process.env['SLOTKEEPER_UPGRADE_FROM'];
+/** The versions that people have, as commits. CI has time only for the last release; longer runs take all from 0.2.0 on. */
+const starts = named === undefined ? releases.slice(isLong ? releases.indexOf('a3254266') : -1) : [named];
 const slot = 'orders';
 const [postgres] = await completePostgres();
 
-describe(`from ${from} to this version, one host after the other`, { timeout: 6 * timeoutMs }, () => {
+describe.each(starts)('from %s to this version, one host after the other', { timeout: 6 * timeoutMs }, (from) => {
+  /** The first release does not handle SIGUSR2. */
+  const needsPause = from.startsWith('498a554');
+  /** The releases numbered 0.1.0 know only the basic lease. */
+  const olderLease = /^(498a554|8279f3e)/.test(from) ? 'basic' : 'extended';
   const cluster = useCluster({
     members: twoStandbys,
     ha: 'manage',

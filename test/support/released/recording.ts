@@ -12,7 +12,7 @@ export interface Recording {
   readonly restorePoints: readonly string[];
 }
 
-export const releases: readonly string[] = ['498a554', '8279f3e', 'a3254266', 'b1414047'];
+export const releases: readonly string[] = ['498a554', '8279f3e', 'a3254266', 'b0ea093c'];
 
 /** The releases that the program itself must know: all but that of its own version. */
 export function earlierReleases(): readonly string[] {
