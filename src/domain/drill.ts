@@ -1,8 +1,8 @@
 import type { Lsn } from './lsn.ts';
 
 /**
- * What a drill found for one slot. `different` and `not_usable` are evidence against the standby's copy. `not_checked` is a
- * limit of the drill, and says nothing about the slot.
+ * What a drill found for one slot. `different` and `not_usable` are failures. `not_checked` is a limit of the drill, and says
+ * nothing about the slot.
  */
 export type DrillOutcome = 'identical' | 'different' | 'not_usable' | 'not_checked';
 
@@ -27,6 +27,10 @@ export interface SlotDrill {
   readonly reason: string | null;
   /** What the operator can do about `reason`. */
   readonly remedy: string | null;
+  /** The failure is a present state of the standby, such as a setting or a permission, which can end while the copy stays. */
+  readonly isOfState?: true;
+  /** The WAL that the copy needs is damaged or missing before this position. */
+  readonly damagedBefore?: Lsn;
 }
 
 /** One drill on one standby. */

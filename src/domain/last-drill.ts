@@ -22,7 +22,7 @@ export interface DrilledCopy {
 }
 
 /** The last drill of a copy, as the standby stores it. */
-export interface DrillRecord extends LastDrill, DrilledCopy {
+export interface DrillRecord extends LastDrill, DrilledCopy, Pick<SlotDrill, 'damagedBefore'> {
   /** The first difference or PostgreSQL's error; null = `identical`. */
   readonly reason: string | null;
   /** The output plugin that decoded; null = the drill did not get so far. */
@@ -43,8 +43,10 @@ export function isSameCopy(a: DrilledCopy, b: DrilledCopy): boolean {
 
 export interface Recording {
   readonly records: ReadonlyMap<string, DrillRecord>;
-  /** The slots whose records are new. */
+  /** The slots whose records are new, or were removed. */
   readonly recorded: readonly string[];
+  /** The slots that have failed for a cause that can end by itself or be fixed, which a record would outlast. */
+  readonly unstored: readonly string[];
   /** The slots that keep an earlier failure although they have passed, each with the reason. */
   readonly kept: ReadonlyMap<string, string>;
 }
@@ -54,26 +56,35 @@ export interface FinishedDrill {
   readonly maxWalBytes: number;
   /** The copies that existed from its start to its end. */
   readonly copies: ReadonlyMap<string, DrilledCopy>;
+  /** The slots whose copies were `ready` when it began, apart from earlier drills. */
+  readonly ready: ReadonlySet<string>;
 }
 
 /** Every verdict is in the member key, whose size Consul limits. */
 const longestReason = 240;
 
 /**
- * The records after a drill. A failure gives way only to a drill that would have found it again. `atStart`: the records
- * when the drill began.
+ * The records after a drill. A record outlasts its cause, so a failure is stored only if it refutes `ready`, or is damage that
+ * stays. A copy that was not ready is expected to fail, and its verdict already says why. A failure gives way only to a drill
+ * that would have found it again. `atStart`: the records when the drill began.
  */
 export function recordsAfter(
   { atStart, stored }: Readonly<Record<'atStart' | 'stored', ReadonlyMap<string, DrillRecord>>>,
-  { result, maxWalBytes, copies }: FinishedDrill,
+  { result, maxWalBytes, copies, ready }: FinishedDrill,
 ): Recording {
   const records = new Map(stored);
   const recorded: string[] = [];
+  const unstored: string[] = [];
   const kept = new Map<string, string>();
   for (const found of result.slots) {
-    const { slot, outcome, transactions, plugin, reason } = found;
+    const { slot, outcome, transactions, plugin, reason, isOfState = false, damagedBefore } = found;
     const [copy, earlier] = [copies.get(slot), stored.get(slot)];
     if (outcome === 'not_checked' || copy === undefined) continue;
+    if (isFailed(found) && damagedBefore === undefined && (isOfState || !ready.has(slot))) {
+      unstored.push(slot);
+      if (earlier?.outcome === 'identical' && records.delete(slot)) recorded.push(slot);
+      continue;
+    }
     if (outcome === 'identical' && earlier !== undefined && isFailed(earlier) && isSameCopy(earlier, copy)) {
       const isLater = earlier.atWallMs !== atStart.get(slot)?.atWallMs;
       const why = isLater ? 'another drill found it meanwhile; drill again' : missedBy(found, maxWalBytes, earlier);
@@ -84,10 +95,11 @@ export function recordsAfter(
     }
     const cut = reason !== null && reason.length > longestReason ? `${reason.slice(0, longestReason)}...` : reason;
     const atWallMs = Math.round(result.startedAtWallMs);
-    records.set(slot, { ...copy, outcome, atWallMs, transactions, reason: cut, plugin, maxWalBytes });
+    const damage = damagedBefore === undefined ? {} : { damagedBefore };
+    records.set(slot, { ...copy, ...damage, outcome, atWallMs, transactions, reason: cut, plugin, maxWalBytes });
     recorded.push(slot);
   }
-  return { records, recorded, kept };
+  return { records, recorded, unstored, kept };
 }
 
 /** Why a drill that has passed could have missed an earlier failure; null = it could not. */

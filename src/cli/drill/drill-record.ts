@@ -6,6 +6,8 @@ import type { AgentConfig } from '../../config/agent.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { DrillResult } from '../../domain/drill.ts';
 import type { Recording } from '../../domain/last-drill.ts';
+import { codeOf } from '../../domain/reason.ts';
+import type { SlotVerdict } from '../../domain/slot.ts';
 import { prepareRecording } from '../../postgres/drill/record-drill.ts';
 import type { View } from '../../view/view.ts';
 import type { AgentFileOptions } from '../agent.ts';
@@ -23,12 +25,15 @@ const publishedWithinMs = 15_000;
 export async function drillRecorder(
   { configFile, maxWalBytes }: AgentFileOptions & { readonly maxWalBytes: number },
   { name, scope, namespace, postgresql }: AgentConfig,
-  { consul }: View,
+  { consul, verdicts }: View,
   terminal: Terminal,
 ): Promise<(result: DrillResult) => Promise<void>> {
   const reports = [...(currentStatus(consul.keys)?.extras?.logical ?? [])];
   const incarnations = new Map(reports.map(([slot, { incarnation }]) => [slot, incarnation]));
-  const record = await prepareRecording({ dataDir: postgresql.dataDir, maxWalBytes, incarnations });
+  // The running agent may have evidence that this process lacks.
+  const published = consul.keys?.members.get(name)?.value?.slots.values() ?? [];
+  const ready = new Set([...verdicts, ...published].filter(isReadyButForDrills).map(({ slot }) => slot));
+  const record = await prepareRecording({ dataDir: postgresql.dataDir, maxWalBytes, incarnations, ready });
   const warn = (text: string): void => terminal.err(printable(`slotkeeper: ${text}`));
   const access = { configFile, consul: null, scope, namespace, tokenFile: null };
   return async (result) => {
@@ -38,6 +43,10 @@ export async function drillRecorder(
     });
     if (recording === null) return;
     for (const [slot, why] of recording.kept) warn(`${slot} keeps its earlier failure: ${why}`);
+    if (recording.unstored.length > 0)
+      warn(
+        `the failure of ${listed(recording.unstored, 'and', 5)} does not affect the verdicts, because its cause can end while the copy stays the same`,
+      );
     if (consul.keys === null || unpublished(consul.keys, name, recording).length === 0) return;
     const missing = await withCluster(access, terminal, (reading) =>
       waitForKeys(reading, publishedWithinMs, terminal.stop, (keys) => {
@@ -50,6 +59,10 @@ export async function drillRecorder(
         `the result for ${listed(missing, 'and', 5)} is stored, but not published yet; check that the agent on ${name} runs this release`,
       );
   };
+}
+
+function isReadyButForDrills({ verdict }: SlotVerdict): boolean {
+  return verdict.kind === 'ready' || codeOf(verdict.reason) === 'drill_failed';
 }
 
 /** The new records that the member's running agent does not show beside its verdicts. */

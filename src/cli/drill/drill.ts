@@ -26,16 +26,15 @@ export async function drill(options: AgentFileOptions & DrillOptions, terminal: 
   let result: DrillResult | DrillLimit;
   try {
     const request = await drillRequest(config, view, options.slots, stop);
-    result = await runDrill({ ...request, ...limits, onProgress: progress.show }, stop);
+    result = withGateBlocks(await runDrill({ ...request, ...limits, onProgress: progress.show }, stop), view);
   } catch (error) {
     if (stop.aborted) throw new Interrupted('interrupted; the throw-away server and its files were removed');
     result = asLimit(error);
   } finally {
     progress.end();
   }
-  const { shown, stored } = result instanceof Error ? { shown: result, stored: null } : withGateBlocks(result, view);
-  if (options.json) terminal.out(drillJson(config.name, shown));
-  else for (const line of drillLines(config.name, shown, terminal)) terminal.out(line);
-  if (stored !== null) await record(stored);
-  return exitCodeOf[verdictOf(shown)];
+  if (options.json) terminal.out(drillJson(config.name, result));
+  else for (const line of drillLines(config.name, result, terminal)) terminal.out(line);
+  if (!(result instanceof Error)) await record(result);
+  return exitCodeOf[verdictOf(result)];
 }

@@ -13,6 +13,11 @@ export function notUsable(slot: string, reason: string, remedy: string): SlotDri
   return { slot, outcome: 'not_usable', ...nothingCompared, reason, remedy };
 }
 
+/** For a cause that is a state of the standby. */
+export function notUsableNow(slot: string, reason: string, remedy: string): SlotDrill {
+  return { ...notUsable(slot, reason, remedy), isOfState: true };
+}
+
 /** The remedy for a damaged slot. After a promotion, the statement must not drop what is then the consumer's slot. */
 export function replaceCopy({ knownCopies }: Pick<DrillRequest, 'knownCopies'>, slot: string): string {
   return knownCopies.has(slot)
@@ -24,14 +29,14 @@ export function replaceCopy({ knownCopies }: Pick<DrillRequest, 'knownCopies'>, 
 export function flawOf(request: DrillRequest, original: DrilledSlot, copy: DrilledSlot | undefined): SlotDrill | null {
   const { name } = original;
   const askAgent = 'run slotkeeper slots to see why';
-  if (copy === undefined) return notUsable(name, 'this standby has no copy of the slot', askAgent);
+  if (copy === undefined) return notUsableNow(name, 'this standby has no copy of the slot', askAgent);
   if (copy.temporary || copy.confirmedLsn === null)
-    return notUsable(name, 'the copy on this standby is not complete yet, and a promotion would drop it', askAgent);
+    return notUsableNow(name, 'the copy on this standby is not complete yet, and a promotion would drop it', askAgent);
   if (copy.invalidation !== null)
-    return notUsable(name, `PostgreSQL has invalidated the copy on this standby (${copy.invalidation})`, askAgent);
+    return notUsableNow(name, `PostgreSQL has invalidated the copy on this standby (${copy.invalidation})`, askAgent);
   if (kindOf(copy) === kindOf(original)) return null;
   const reason = `the copy is a slot for ${kindOf(copy)}, but the primary's is for ${kindOf(original)}`;
-  return { ...notUsable(name, reason, replaceCopy(request, name)), outcome: 'different' };
+  return { ...notUsableNow(name, reason, replaceCopy(request, name)), outcome: 'different' };
 }
 
 function kindOf({ plugin, database, twoPhase }: DrilledSlot): string {

@@ -18,7 +18,7 @@ import { publicationsHere } from '../sql/publications.ts';
 import { checkpoint } from '../sql/recovery-state.ts';
 import { compareSlot, type SlotComparison } from './compare-slot.ts';
 import { tempFileBytes } from './decoding-bounds.ts';
-import { notChecked, notUsable, replaceCopy } from './findings.ts';
+import { notChecked, notUsable, notUsableNow, replaceCopy } from './findings.ts';
 import { asking, asLimit, DrillLimit, isAboutSlot, safeText } from './limit.ts';
 import { type Original, standInFix, temporaryName } from './original.ts';
 import { type DrillRequest, using } from './request.ts';
@@ -147,7 +147,7 @@ async function testSlot(
     const said = error instanceof ServerError ? `: ${postgresText(error)}` : '';
     const remedy = state.invalidation === 'wal_removed' ? 'raise max_slot_wal_keep_size, or ' : '';
     const reason = `PostgreSQL invalidates the copy after the promotion (${state.invalidation})${said}`;
-    return notUsable(name, reason, remedy + replaceCopy(request, name));
+    return notUsableNow(name, reason, remedy + replaceCopy(request, name));
   }
   const major = majorOf(Number(standby.settings['server_version_num']));
   await connection.run(steps.limitTempFiles(tempFileBytes(request.maxWalBytes), major), signal);
@@ -208,7 +208,7 @@ function failureOf(
   if (error.sqlstate === sqlstate.undefinedObject && reason.startsWith('publication'))
     return notUsable(name, reason, publicationFix);
   if (reason.includes(plugin) && /file|librar|plugin/.test(reason))
-    return notUsable(name, reason, `install ${plugin} on this host, and allow it in output_plugin_libraries`);
+    return notUsableNow(name, reason, `install ${plugin} on this host, and allow it in output_plugin_libraries`);
   return notUsable(name, reason, replaceCopy(request, name));
 }
 

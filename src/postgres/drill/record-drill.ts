@@ -1,15 +1,20 @@
 import { stat } from 'node:fs/promises';
 import type { DrillResult } from '../../domain/drill.ts';
-import { type DrilledCopy, type DrillRecord, type Recording, recordsAfter } from '../../domain/last-drill.ts';
+import {
+  type DrilledCopy,
+  type DrillRecord,
+  type FinishedDrill,
+  type Recording,
+  recordsAfter,
+} from '../../domain/last-drill.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { alone } from '../../process/alone.ts';
 import { type DataDirectory, dataDirectory, namesIn } from '../files/data-directory.ts';
 import { readDrillRecords, writeDrillRecords } from '../files/drill-records.ts';
 import { watchSlotIdentities } from '../look/slot-identity.ts';
 
-export interface RecordedDrill {
+export interface RecordedDrill extends Pick<FinishedDrill, 'maxWalBytes' | 'ready'> {
   readonly dataDir: string;
-  readonly maxWalBytes: number;
   /** Of the primary's slots, as far as they are published. */
   readonly incarnations: ReadonlyMap<string, Lsn>;
 }
@@ -20,8 +25,8 @@ export interface RecordedDrill {
  */
 export async function prepareRecording({
   dataDir,
-  maxWalBytes,
   incarnations,
+  ...drill
 }: RecordedDrill): Promise<(result: DrillResult) => Promise<Recording>> {
   const directory = dataDirectory(dataDir);
   const identities = watchSlotIdentities(directory);
@@ -35,7 +40,7 @@ export async function prepareRecording({
         [...sure].map(([name, identity]) => [name, { identity, incarnation: incarnations.get(name) ?? null }]),
       );
       const stored = new Map([...(await recordsIn(directory))].filter(([name]) => names.includes(name)));
-      const recording = recordsAfter({ atStart, stored }, { result, maxWalBytes, copies });
+      const recording = recordsAfter({ atStart, stored }, { ...drill, result, copies });
       if (recording.recorded.length > 0) await writeDrillRecords(directory, recording.records);
       return recording;
     });

@@ -6,7 +6,7 @@ import { newestUnreadable } from '../files/unreadable-files.ts';
 import { type DrilledSlot, slotPositions } from '../sql/drill-facts.ts';
 import { allocatedBytes } from './data-files.ts';
 import { withDiskGuard } from './disk-guard.ts';
-import { flawOf, notChecked, notUsable, replaceCopy } from './findings.ts';
+import { flawOf, notChecked, notUsable, notUsableNow, replaceCopy } from './findings.ts';
 import { asking, asLimit, DrillLimit, giveToServer, runAgain } from './limit.ts';
 import { openOriginal, type Original } from './original.ts';
 import { type Candidate, testSlots } from './promoted-slots.ts';
@@ -77,7 +77,7 @@ async function withReadableFiles(
   const reason = `the server's user lacks a permission for ${file.path}`;
   return slots.filter(({ name }) => {
     if (!isNeededFrom(file, here.slots.find((copy) => copy.name === name)?.restartLsn ?? null)) return true;
-    findings.slots.set(name, notUsable(name, reason, giveToServer(join(dataDir, file.path))));
+    findings.slots.set(name, notUsableNow(name, reason, giveToServer(join(dataDir, file.path))));
     return false;
   });
 }
@@ -127,10 +127,10 @@ async function promoteAndTest(
   // This holds even if the copy does not start, or if the file is past the range that is decoded.
   for (const { name, missingWal } of candidates.map(({ copied }) => copied))
     if (missingWal !== null)
-      findings.slots.set(
-        name,
-        notUsable(name, `WAL segment ${missingWal} is missing in pg_wal`, replaceCopy(request, name)),
-      );
+      findings.slots.set(name, {
+        ...notUsable(name, `WAL segment ${missingWal} is missing in pg_wal`, replaceCopy(request, name)),
+        damagedBefore: end,
+      });
   for (const { copied, twoPhaseAt = null } of candidates.filter(({ slot }) => !findings.slots.has(slot.name))) {
     const doubt = await twoPhaseDoubt({ dataDir: request.dataDir, standby, end }, copied, twoPhaseAt, signal).catch(
       asLimit,

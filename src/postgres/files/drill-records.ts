@@ -10,21 +10,27 @@ import { type DataDirectory, ownershipOf } from './data-directory.ts';
 import { isMissing } from './durable-file.ts';
 import { replaceStored } from './stored-file.ts';
 
+const lsn = z.string().transform(parseLsn).pipe(z.bigint());
+
 const recordsFile = z.object({
   slots: z.array(
     z.object({
       name: z.string(),
       identity: z.string().nullable(),
-      incarnation: z.string().transform(parseLsn).pipe(z.bigint()).nullable(),
+      incarnation: lsn.nullable(),
       outcome: z.enum(conclusiveOutcomes),
       atWallMs: z.int().nonnegative(),
       transactions: z.int().nonnegative(),
       reason: z.string().nullable(),
       plugin: z.string().nullable(),
       maxWalBytes: z.number(),
+      damagedBefore: lsn.exactOptional(),
     }),
   ),
 });
+
+/** Release 0.3.0 also stored these states of the standby. The verdict reports each for as long as it lasts. */
+const ofState = /^(the copy on this standby is not complete yet|the server's user lacks a permission)/;
 
 function pathIn({ root }: DataDirectory): string {
   return join(root, storedFiles.drills.name);
@@ -36,7 +42,8 @@ export async function readDrillRecords(directory: DataDirectory): Promise<DrillR
   try {
     const parsed = recordsFile.safeParse(parseStored('drills', await readFile(path, 'utf8'), path));
     if (!parsed.success) return { kind: 'unreadable', why: `${path} is damaged` };
-    return { kind: 'read', slots: new Map(parsed.data.slots.map(({ name, ...record }) => [name, record])) };
+    const lasting = parsed.data.slots.filter(({ reason }) => !ofState.test(reason ?? ''));
+    return { kind: 'read', slots: new Map(lasting.map(({ name, ...record }) => [name, record])) };
   } catch (error) {
     if (isMissing(error)) return null;
     return { kind: 'unreadable', why: error instanceof SyntaxError ? `${path} is damaged` : describeError(error) };
@@ -69,6 +76,7 @@ export async function writeDrillRecords(
     name,
     ...record,
     incarnation: record.incarnation === null ? null : formatLsn(record.incarnation),
+    damagedBefore: record.damagedBefore === undefined ? undefined : formatLsn(record.damagedBefore),
   }));
   const text = `${JSON.stringify(stamped('drills', { slots }), null, 2)}\n`;
   await replaceStored('drills', pathIn(directory), text, await ownershipOf(directory));

@@ -30,8 +30,14 @@ export function drillFailureOf(copy: LogicalSlot, look: ServerLook, status: Stat
   return { code: 'drill_failed', outcome: record.outcome, message: record.reason ?? '' };
 }
 
-function recordOf({ name, identity }: LogicalSlot, { drills }: ServerLook, status: Status | null): DrillRecord | null {
+/** A record of damaged WAL ends when the copy no longer needs that WAL. */
+function recordOf(
+  { name, identity, restartLsn }: LogicalSlot,
+  { drills }: ServerLook,
+  status: Status | null,
+): DrillRecord | null {
   const record = drills?.kind === 'read' ? drills.slots.get(name) : undefined;
+  if (record?.damagedBefore !== undefined && (restartLsn ?? 0n) >= record.damagedBefore) return null;
   const incarnation = status?.extras?.logical.get(name)?.incarnation ?? null;
   return record !== undefined && isSameCopy(record, { identity, incarnation }) ? record : null;
 }

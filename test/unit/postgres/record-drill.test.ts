@@ -56,6 +56,7 @@ async function standby(): Promise<{
       dataDir,
       maxWalBytes: 256 * megabyte,
       incarnations: new Map([['orders', 1n]]),
+      ready: new Set(['orders', 'bills']),
       ...over,
     });
     return (...results) => record({ ...times, slots: results });
@@ -113,6 +114,29 @@ describe('a failure gives way only to a drill that would have found it again', (
       await begin(over)
     )(later);
     await expect(outcomes()).resolves.toEqual({ orders: 'identical' });
+  });
+});
+
+describe('a failure is stored only if it refutes ready, or is damage that stays', () => {
+  const notReady = { ready: new Set<string>() };
+
+  test.each<[string, Partial<SlotDrill>, Partial<RecordedDrill>]>([
+    ['a copy that was not ready', {}, notReady],
+    ['a state of the standby', { isOfState: true }, {}],
+  ])('that of %s removes an earlier pass, and leaves an earlier failure', async (_title, failure, over) => {
+    const { drill, begin, outcomes } = await standby();
+    await drill(found('orders', 'identical'), found('bills', 'different'));
+    const finish = await begin(over);
+    const recording = await finish(found('orders', 'not_usable', failure), found('bills', 'not_usable', failure));
+    expect(recording).toMatchObject({ recorded: ['orders'], unstored: ['orders', 'bills'] });
+    await expect(outcomes()).resolves.toEqual({ bills: 'different' });
+  });
+
+  test('damaged WAL is stored whatever the verdict was', async () => {
+    const { begin, outcomes } = await standby();
+    const finish = await begin(notReady);
+    await finish(found('orders', 'not_usable', { damagedBefore: 9n }));
+    await expect(outcomes()).resolves.toEqual({ orders: 'not_usable' });
   });
 });
 

@@ -81,6 +81,12 @@ describe('a failed drill overrides ready', () => {
   });
 });
 
+test('a failure for damaged WAL ends when the copy no longer needs that WAL', () => {
+  const restartLsn = aLogicalSlot().restartLsn!;
+  expect(orders(standby(drilled({ damagedBefore: restartLsn + 1n }))).verdict.kind).toBe('not_ready');
+  expect(orders(standby(drilled({ damagedBefore: restartLsn })))).toEqual(orders(aView('beta')));
+});
+
 test('a passed drill is shown, and makes no slot ready', () => {
   expect(orders(standby(passed))).toMatchObject({ verdict: { kind: 'ready' }, drill: { transactions: 12 } });
   expect(orders(standby(passed, { confirmedFlushLsn: 0x3001n })).verdict.kind).toBe('ahead');
