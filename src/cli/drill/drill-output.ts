@@ -15,6 +15,9 @@ const shown: Readonly<Record<DrillOutcome, readonly [string, Colour]>> = {
   not_checked: ['not checked', 'yellow'],
 };
 
+/** The throw-away server has its own configuration and disk. */
+const notTested = "Not tested: consumers' logins, free disk space, recovery commands and targets, preloaded libraries.";
+
 /** The outcome of the whole drill. */
 export function verdictOf(result: DrillResult | DrillLimit): 'passed' | 'failed' | 'not_checked' {
   if (result instanceof Error) return 'not_checked';
@@ -25,7 +28,8 @@ export function verdictOf(result: DrillResult | DrillLimit): 'passed' | 'failed'
 export function drillLines(member: string, result: DrillResult | DrillLimit, fitting: Fitting): readonly string[] {
   if (result instanceof Error)
     return [`Nothing was checked on ${member}: ${result.message}`, `  Hint: ${result.remedy}`].map(printable);
-  return [...result.slots.flatMap((slot) => slotLines(slot, fitting)), '', summaryOf(member, result)];
+  const untested = result.slots.some(({ outcome }) => outcome === 'identical') ? [notTested] : [];
+  return [...result.slots.flatMap((slot) => slotLines(slot, fitting)), '', summaryOf(member, result), ...untested];
 }
 
 function slotLines(drill: SlotDrill, fitting: Fitting): readonly string[] {
@@ -54,10 +58,12 @@ function summaryOf(member: string, { slots, durationMs, diskBytes }: DrillResult
     );
   const [failed, unchecked] = [slots.filter(isFailed), slots.filter(({ outcome }) => outcome === 'not_checked')];
   const sentences = [
-    ...(failed.length === 0 ? [] : [`Failed: ${names(failed)} would not survive a promotion of ${member}.`]),
+    ...(failed.length === 0 ? [] : [`Failed: ${names(failed)} did not survive a rehearsed promotion of ${member}.`]),
     ...(unchecked.length === 0 ? [] : [`Not checked on ${member}: ${names(unchecked)}.`]),
   ];
-  if (sentences.length === 0) sentences.push(`Passed: ${names(slots)} would survive a promotion of ${member}.`);
+  const part = slots.some(({ skippedBytes }) => skippedBytes > 0) ? ', as far as --max-wal allowed' : '';
+  if (sentences.length === 0)
+    sentences.push(`Passed: ${names(slots)} decoded on a promoted copy of ${member} as on the primary${part}.`);
   const disk = diskBytes === 0 ? '' : ` and ${sizeText(diskBytes)} of disk`;
   return printable(`${sentences.join(' ')} The drill took ${duration(durationMs)}${disk}.`);
 }

@@ -106,6 +106,7 @@ export function handMadeSlots(
     await primary.query(`rollback prepared 'pending'`);
     const { code, stdout } = await running.ended;
     expect(stdout).toMatch(/^orders: identical \(3 transactions\)\n {2}Range: .* with test_decoding\n\nPassed: orders/);
+    expect(stdout).toContain("\nNot tested: consumers' logins");
     expect(code).toBe(0);
     expect(await positions()).toEqual(before);
   });

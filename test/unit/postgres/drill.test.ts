@@ -75,7 +75,15 @@ test('a failure outweighs a slot that was not checked, which outweighs an identi
     'unchecked: not checked (a limit)',
     '  Hint: another fix',
     '',
-    'Failed: broken would not survive a promotion of node2. Not checked on node2: unchecked. The drill took 2 s.',
+    'Failed: broken did not survive a rehearsed promotion of node2. Not checked on node2: unchecked. The drill took 2 s.',
+    expect.stringMatching(/^Not tested: consumers' logins, free disk space/),
+  ]);
+  expect(drillLines('node2', resultOf({ ...sound, skippedBytes: 2 ** 21 }), { columns: null, colour: false })).toEqual([
+    'sound: identical (1 transaction)',
+    expect.stringMatching(/^ {2}Not decoded: the next 2/),
+    '',
+    'Passed: sound decoded on a promoted copy of node2 as on the primary, as far as --max-wal allowed. The drill took 2 s.',
+    expect.stringMatching(/^Not tested: /),
   ]);
 });
 
