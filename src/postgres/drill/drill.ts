@@ -1,6 +1,6 @@
 import { grouped } from '../../base/grouped.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
-import type { DrillResult, SlotDrill } from '../../domain/drill.ts';
+import { type DrillResult, isFailed, type SlotDrill } from '../../domain/drill.ts';
 import { tableSyncSlotPattern } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
@@ -11,7 +11,8 @@ import { serverUserOf } from '../files/server-user.ts';
 import { copySource } from '../sql/copy-source.ts';
 import { drilledServer, type DrilledSlot, slotPositions, type SlotPositions } from '../sql/drill-facts.ts';
 import { isInRecovery } from '../sql/recovery-state.ts';
-import { notChecked } from './findings.ts';
+import { withCause } from './failure-cause.ts';
+import { notChecked, stoppedBy } from './findings.ts';
 import { notFollowing } from './following.ts';
 import { asking, asLimit, DrillLimit, runAgain } from './limit.ts';
 import { type Findings, rehearse, type Rehearsal } from './rehearsal.ts';
@@ -27,7 +28,7 @@ const attempts = 3;
 /**
  * Rehearses a promotion of the standby on a throw-away copy, and compares each slot with the primary's. It changes neither
  * server, apart from temporary slots on the primary. Throws DrillLimit if it finds no slot to drill, and
- * the reason of `stop` if that is aborted. Whatever goes wrong later is the outcome `not_checked`.
+ * the reason of `stop` if that is aborted. Whatever goes wrong later is the outcome of a slot.
  */
 export async function runDrill(request: DrillRequest, stop: AbortSignal): Promise<DrillResult> {
   const { clock, slots: wanted } = request;
@@ -57,8 +58,13 @@ export async function runDrill(request: DrillRequest, stop: AbortSignal): Promis
   const chosen = usable.filter(({ name }) => names.includes(name));
   for (const { database, slots } of roundsOf(chosen, primary.freeSlots)) {
     const limit = await withRetries({ request, standby, findings, database }, slots, signal).then(() => null, limitOf);
-    for (const { name } of slots)
-      if (limit !== null && !findings.slots.has(name)) findings.slots.set(name, notChecked(name, limit));
+    for (const { name } of slots) {
+      const [found, stopped] = [findings.slots.get(name), limit === null ? undefined : stoppedBy(name, limit)];
+      const failure = [found, stopped].find((each) => each !== undefined && isFailed(each));
+      const result = failure === undefined ? (found ?? stopped) : await withCause(request, standby, failure, signal);
+      if (result !== undefined) findings.slots.set(name, result);
+    }
+    stop.throwIfAborted();
     const passed = slots.flatMap(({ name }) => findings.slots.get(name) ?? []).filter(isIdentical);
     const doubts = await notFollowing(request, passed, signal).catch((error: unknown) =>
       passed.map(({ slot }) => notChecked(slot, limitOf(error))),

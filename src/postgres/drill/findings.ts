@@ -1,6 +1,6 @@
 import type { SlotDrill } from '../../domain/drill.ts';
 import type { DrilledSlot } from '../sql/drill-facts.ts';
-import type { DrillLimit } from './limit.ts';
+import { type DrillLimit, StandbyFailure } from './limit.ts';
 import type { DrillRequest } from './request.ts';
 
 const nothingCompared = { transactions: 0, range: null, skippedBytes: 0, plugin: null } as const;
@@ -16,6 +16,11 @@ export function notUsable(slot: string, reason: string, remedy: string): SlotDri
 /** For a cause that is a state of the standby. */
 export function notUsableNow(slot: string, reason: string, remedy: string): SlotDrill {
   return { ...notUsable(slot, reason, remedy), isOfState: true };
+}
+
+/** For a slot whose rehearsal has ended early. */
+export function stoppedBy(slot: string, limit: DrillLimit): SlotDrill {
+  return limit instanceof StandbyFailure ? notUsableNow(slot, limit.message, limit.remedy) : notChecked(slot, limit);
 }
 
 /** The remedy for a damaged slot. After a promotion, the statement must not drop what is then the consumer's slot. */

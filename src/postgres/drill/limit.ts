@@ -12,7 +12,11 @@ export class DrillLimit extends Error {
   }
 }
 
+/** The drill cannot continue because of the standby's own files or settings. Every slot of the rehearsal fails. */
+export class StandbyFailure extends DrillLimit {}
+
 export const runAgain = 'run the drill again';
+export const repairStandby = `fix that on this standby or rebuild it, and ${runAgain}`;
 export const otherFolder = 'free some space, or choose another file system with --work-dir';
 
 export function giveToServer(path: string): string {
@@ -26,10 +30,10 @@ export function asLimit(error: unknown, where?: string): DrillLimit {
 }
 
 /**
- * Errors that are about the drill: connections, values, resources, program limits, locks, cancellations, the disk, and a
+ * Errors that are about the drill: connections, values, logins, resources, program limits, locks, cancellations, the disk, and a
  * read of a hollow index.
  */
-const ofTheDrill = /^(08|22|53|54|55P03|57|58030|XX002)/;
+const ofTheDrill = /^(08|22|28|53|54|55P03|57|58030|XX002)/;
 
 /** Whether the server has answered with an error that may be the slot's. A crash gives no answer. */
 export function isAboutSlot(error: unknown): error is ServerError {

@@ -19,10 +19,10 @@ import { checkpoint } from '../sql/recovery-state.ts';
 import { compareSlot, type SlotComparison } from './compare-slot.ts';
 import { tempFileBytes } from './decoding-bounds.ts';
 import { notChecked, notUsable, notUsableNow, replaceCopy } from './findings.ts';
-import { asking, asLimit, DrillLimit, isAboutSlot, safeText } from './limit.ts';
+import { asking, asLimit, DrillLimit, isAboutSlot, repairStandby, safeText, StandbyFailure } from './limit.ts';
 import { type Original, standInFix, temporaryName } from './original.ts';
 import { type DrillRequest, using } from './request.ts';
-import type { CopiedSlot } from './standby-copy.ts';
+import { type CopiedSlot, mayBeTorn } from './standby-copy.ts';
 import type { ThrowawayServer } from './throwaway-server.ts';
 import { afterCheckpoint } from './wal-files.ts';
 
@@ -50,9 +50,7 @@ export async function* testSlots(
   signal: AbortSignal,
 ): AsyncGenerator<SlotDrill> {
   const { server, request, database, end } = promoted;
-  const { test, slots } = await asking(where, () =>
-    using(server.connect(database), (connection) => afterPromotion(connection, end, signal)),
-  );
+  const { test, slots } = await prepare(promoted, (connection) => afterPromotion(connection, end, signal));
   const snapshots = new Set(await namesIn(server.directory.snapshots));
   // A slot must not rely on the catalog rows that an older one retains, because that one's consumer moves on.
   const xminOf = ({ copied }: Candidate): number => copied.catalogXmin ?? 0;
@@ -62,25 +60,39 @@ export async function* testSlots(
   for (const candidate of oldestFirst) {
     const { name } = candidate.slot;
     request.onProgress(`Decoding ${name}`);
-    await asking(where, () =>
-      using(server.connect(database), (connection) => runListed(connection, steps.vacuumCommands(), signal)),
-    );
+    await prepare(promoted, (connection) => runListed(connection, steps.vacuumCommands(), signal));
     const state = slots.find((slot) => slot.name === name);
     const crashes = await server.crashes();
     const outcome = await using(server.connect(database), (connection) =>
       testSlot(promoted, { ...candidate, test }, state, connection, signal),
     ).catch((error: unknown) => ({ error }));
     signal.throwIfAborted();
-    const isCutOff = 'error' in outcome && outcome.error instanceof ServerError && outcome.error.sqlstate === null;
-    const hasCrashed = isCutOff && (await isCrashLogged(promoted, crashes));
+    const hasCrashed = 'error' in outcome && (await isCrash(promoted, outcome.error, crashes));
     await asking(where, () => dropOnceBack(server, candidate.slot, signal));
     const found = 'error' in outcome ? failureOf(promoted, candidate, outcome.error, hasCrashed) : outcome;
     // A later drill with another plugin may miss this failure.
-    yield withDoubts(promoted, isFailed(found) ? { ...found, plugin: candidate.decoder.plugin } : found);
+    yield isFailed(found) ? { ...found, plugin: candidate.decoder.plugin } : found;
     // Nor on a snapshot that the decoding of another slot has written.
     for (const file of await namesIn(server.directory.snapshots))
       if (file.endsWith('.snap') && !snapshots.has(file)) await rm(join(server.directory.snapshots, file));
   }
+}
+
+/** Work that any primary can do. If it fails, and not for a limit of the drill, the standby's files are damaged. */
+async function prepare<T>(promoted: Promoted, work: (connection: Connection) => Promise<T>): Promise<T> {
+  const { server, database, standby } = promoted;
+  const crashes = await server.crashes();
+  try {
+    return await using(server.connect(database), work);
+  } catch (error) {
+    const isDamage = isAboutSlot(error) ? !needsPreload(standby, error) : await isCrash(promoted, error, crashes);
+    if (!isDamage || mayBeTorn(standby)) throw asLimit(error, where);
+    throw new StandbyFailure(`after the promotion: ${safeText(error)}`, repairStandby);
+  }
+}
+
+function needsPreload({ settings }: DrilledServer, error: ServerError): boolean {
+  return /preload/i.test(postgresText(error)) && settings['shared_preload_libraries'] !== '';
 }
 
 /** Writes the first transaction, and then the first checkpoint, which applies `max_slot_wal_keep_size`. */
@@ -91,7 +103,10 @@ async function afterPromotion(
 ): Promise<{ readonly test: SlotComparison['test']; readonly slots: readonly DrilledSlot[] }> {
   const replayed = await connection.run(steps.endOfReplay(), signal);
   if (replayed < end)
-    throw new DrillLimit(`replay ended at ${formatLsn(replayed)}, before ${formatLsn(end)}`, afterCheckpoint);
+    throw new StandbyFailure(
+      `replay from the last restartpoint ended at ${formatLsn(replayed)}, before ${formatLsn(end)}`,
+      afterCheckpoint,
+    );
   await runListed(connection, steps.rollbackCommands(), signal);
   await connection.run(steps.disableEventTriggers(), signal);
   const schema = temporaryName();
@@ -110,7 +125,8 @@ async function runListed(
 }
 
 /** The connection ends a moment before the postmaster logs why. */
-async function isCrashLogged({ server, request: { clock } }: Promoted, before: number): Promise<boolean> {
+async function isCrash({ server, request: { clock } }: Promoted, error: unknown, before: number): Promise<boolean> {
+  if (!(error instanceof ServerError) || error.sqlstate !== null) return false;
   const deadlineMs = clock.monotonicMs() + loggedWithinMs;
   while ((await server.crashes()) === before) {
     if (clock.monotonicMs() > deadlineMs) return false;
@@ -203,20 +219,13 @@ function failureOf(
       name,
       new DrillLimit('a record reaches past the WAL that the drill has copied', 'raise --max-wal'),
     );
-  if (/preload/i.test(reason) && standby.settings['shared_preload_libraries'] !== '')
+  if (needsPreload(standby, error))
     return notChecked(name, new DrillLimit(reason, 'none: the drill loads no shared_preload_libraries'));
   if (error.sqlstate === sqlstate.undefinedObject && reason.startsWith('publication'))
     return notUsable(name, reason, publicationFix);
   if (reason.includes(plugin) && /file|librar|plugin/.test(reason))
     return notUsableNow(name, reason, `install ${plugin} on this host, and allow it in output_plugin_libraries`);
   return notUsable(name, reason, replaceCopy(request, name));
-}
-
-/** Without full-page images, replay cannot repair a page that was written while it was copied. */
-function withDoubts({ standby }: Promoted, result: SlotDrill): SlotDrill {
-  if ((standby.hasFullPages && standby.settings['full_page_writes'] === 'on') || !isFailed(result)) return result;
-  const why = `${result.reason ?? ''}; but full_page_writes is off, so the drill's copy may be at fault`;
-  return notChecked(result.slot, new DrillLimit(why, 'if further drills report the same, treat the slot as broken'));
 }
 
 /** PostgreSQL's own message, without what slotkeeper was doing. */

@@ -140,13 +140,7 @@ async function promoteAndTest(
   request.onProgress('Replaying the WAL and promoting the copy');
   await release();
   const command = await commandOf(request.dataDir);
-  const start = {
-    workspace,
-    user: standby.user,
-    command,
-    superuser: standby.server.superuser ?? 'postgres',
-    clock: request.clock,
-  };
+  const start = { workspace, user: standby.user, command, standby: standby.server, clock: request.clock };
   await withThrowawayServer(
     start,
     async (server) => {

@@ -26,6 +26,11 @@ export interface Standby {
   readonly user: ServerUser;
 }
 
+/** Without full-page images, replay cannot repair a page that was written while it was copied. */
+export function mayBeTorn({ hasFullPages, settings }: DrilledServer): boolean {
+  return !hasFullPages || settings['full_page_writes'] !== 'on';
+}
+
 export interface CopyOrder {
   readonly request: DrillRequest;
   readonly standby: Standby;
@@ -107,6 +112,9 @@ export async function copyStandby(order: CopyOrder, connection: Connection, sign
   );
   const { end } = watched;
   await wal.copy(rangesOf(watched), end, () => undefined);
+  const hasRestartpoint = (await redoPointIn(dataDirectory(dataDir))).lsn !== redo;
+  if (hasRestartpoint && (await wal.firstMissing({ from: redo, to: end })) !== null)
+    throw new SpoiledCopy('a restartpoint removed WAL while it was being copied', runAgain);
   const slots = new Map<string, CopiedSlot>();
   for (const slot of watched.slots) {
     const missingWal = isPromotable(slot) ? await wal.firstMissing({ from: slot.restartLsn ?? end, to: end }) : null;

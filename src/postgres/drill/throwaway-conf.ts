@@ -18,6 +18,7 @@ const inherited = [
   'max_active_replication_origins',
   'track_commit_timestamp',
   'wal_level',
+  'recovery_target_timeline',
   'wal_keep_size',
   'max_slot_wal_keep_size',
   'dynamic_library_path',
@@ -52,7 +53,6 @@ const fixed: Readonly<Record<string, string>> = {
   lc_messages: 'C',
   // Includes the reasons for an exit, and leaves out errors, which may quote data.
   log_min_messages: 'log',
-  log_error_verbosity: 'terse',
 };
 
 /** Settings that only some releases have. */

@@ -18,12 +18,13 @@ import type { ServerUser } from '../files/server-user.ts';
 import { ServerError } from '../port.ts';
 import { signalPromotion } from '../promotion/promote-signal.ts';
 import type { Credentials } from '../settings.ts';
+import type { DrilledServer } from '../sql/drill-facts.ts';
 import { isInRecovery } from '../sql/recovery-state.ts';
 import { decodingSettings } from './digests.ts';
-import { DrillLimit } from './limit.ts';
+import { DrillLimit, repairStandby, runAgain, StandbyFailure } from './limit.ts';
 import { connectTo } from './request.ts';
+import { mayBeTorn } from './standby-copy.ts';
 import { throwawayPort } from './throwaway-conf.ts';
-import { afterCheckpoint } from './wal-files.ts';
 import { dataFolder, systemPath, type Workspace } from './workspace.ts';
 
 /** The promoted copy of a standby. */
@@ -40,7 +41,7 @@ export interface ThrowawayStart {
   readonly user: ServerUser;
   /** From `commandOf`. */
   readonly command: readonly string[];
-  readonly superuser: string;
+  readonly standby: DrilledServer;
   readonly clock: Clock;
 }
 
@@ -60,8 +61,9 @@ exec 4<&0
 "$@" 4<&- &
 server=$!
 { read -r line <&4; while kill -QUIT $server; do sleep 0.1; done; } 2> /dev/null 3>&- &
-while kill -0 $server 2> /dev/null; do wait $server; done
-kill -KILL $! 2> /dev/null`;
+until wait $server; status=$?; ! kill -0 $server 2> /dev/null; do :; done
+kill -KILL $! 2> /dev/null
+exit $status`;
 
 /** A role or a database may have its own value of these. */
 const sessionSettings = {
@@ -92,7 +94,7 @@ export async function commandOf(dataDir: string): Promise<readonly string[]> {
 
 /** Starts the copy as a standby, lets it replay all its WAL, promotes it, and stops it after `use`. */
 export async function withThrowawayServer<T>(
-  { workspace, user, command, superuser, clock }: ThrowawayStart,
+  { workspace, user, command, standby, clock }: ThrowawayStart,
   use: (server: ThrowawayServer) => Promise<T>,
   signal: AbortSignal,
 ): Promise<T> {
@@ -113,12 +115,13 @@ export async function withThrowawayServer<T>(
   });
   const ended = new Promise((resolve) => shell.once('exit', resolve).once('error', resolve));
   const wait = async (): Promise<void> => {
-    if ((await bounded(0, ended)).kind !== 'pending') throw exitOf(await readFile(logFile, 'utf8'));
+    if ((await bounded(0, ended)).kind !== 'pending')
+      throw exitOf({ status: shell.exitCode, log: await readFile(logFile, 'utf8') }, standby, workspace.path);
     await pause(clock, pollMs, signal);
     signal.throwIfAborted();
   };
   const ssl = { mode: 'disable', rootCert: null, cert: null, key: null } as const;
-  const credentials: Credentials = { user: superuser, password: null, passfile: null, ssl };
+  const credentials: Credentials = { user: standby.superuser ?? 'postgres', password: null, passfile: null, ssl };
   const connect = async (database: string): Promise<Connection> => {
     const endpoint = { address: { host: directory.root, port: throwawayPort, database }, credentials };
     for (;;) {
@@ -151,12 +154,36 @@ export async function withThrowawayServer<T>(
   }
 }
 
-function exitOf(log: string): DrillLimit {
+/** The host lacks a resource for a second server, or somebody has signaled one of its processes. */
+const ofTheHost =
+  /No space left|quota exceeded|File too large|out of memory|Cannot allocate|Too many open files|temporarily unavailable|by signal (2|3|9|15|24|25)\b|received \w+ shutdown request/;
+/** Exit statuses: its shell was killed, or it was stopped, could not be executed, or was killed. */
+const ofTheDrill: ReadonlySet<number | null> = new Set([null, 0, 126, 127, 137]);
+/** The only detail that is shown, because others may quote data. */
+const lowLimit = /DETAIL: {2}(\w+ = \d+ is a lower setting than on the primary.*)\./;
+
+/**
+ * The server has the standby's files and limits, so its exit is the standby's failure unless there is evidence that the drill
+ * has caused it. `folder`: the drill's.
+ */
+export function exitOf(
+  { status, log }: { readonly status: number | null; readonly log: string },
+  standby: DrilledServer,
+  folder: string,
+): DrillLimit {
   const why = complaintIn(log) ?? log.trim().split('\n').at(-1) ?? '';
-  return new DrillLimit(
-    `the throw-away server exited${why === '' ? '' : ` (${why})`}`,
-    /resource manager/.test(why)
-      ? 'none: the drill loads no shared_preload_libraries, so it cannot replay the WAL of that extension'
-      : afterCheckpoint,
-  );
+  const detail = lowLimit.exec(log)?.[1];
+  const message = `the throw-away server exited${why === '' ? '' : ` (${why})`}`;
+  if (detail !== undefined)
+    return new StandbyFailure(`${message}: ${detail}`, 'raise that setting on this standby, and restart it');
+  if (why.includes('resource manager') && standby.settings['shared_preload_libraries'] !== '')
+    return new DrillLimit(
+      message,
+      'none: the drill loads no shared_preload_libraries, so it cannot replay the WAL of that extension',
+    );
+  if (mayBeTorn(standby) && /WAL redo at|by signal/.test(log))
+    return new DrillLimit(`${message}; full_page_writes is off, so the drill's copy may be at fault`, runAgain);
+  if (ofTheDrill.has(status) || ofTheHost.test(log) || why.includes(folder))
+    return new DrillLimit(message, `check the memory of this host and the --work-dir, and ${runAgain}`);
+  return new StandbyFailure(message, repairStandby);
 }

@@ -16,7 +16,7 @@ import { recordHeaderBytes } from '../wal/wal-record.ts';
 import { type RecordKind, recordsBetween, UnreadableWal } from '../wal/wal-scan.ts';
 import { walSource } from '../wal/wal-source.ts';
 import type { FileCopier } from './file-copier.ts';
-import { DrillLimit } from './limit.ts';
+import { DrillLimit, StandbyFailure } from './limit.ts';
 
 export const afterCheckpoint = 'run CHECKPOINT on the primary, then on this standby, and run the drill again';
 
@@ -116,6 +116,9 @@ export async function checkReplay(
     }
   } catch (error) {
     if (!(error instanceof UnreadableWal)) throw error;
-    throw new DrillLimit(`the copy cannot be recovered from the last restartpoint: ${error.message}`, afterCheckpoint);
+    throw new StandbyFailure(
+      `this standby cannot recover from its last restartpoint: ${error.message}`,
+      afterCheckpoint,
+    );
   }
 }

@@ -1,6 +1,8 @@
-import { chmod, readdir, rm, truncate } from 'node:fs/promises';
+import { chmod, open, readdir, rename, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
+import { readDrillRecords } from '../../../src/postgres/files/drill-records.ts';
 import { freeBytesAt } from '../../../src/postgres/files/free-space.ts';
 import { writeOwned } from '../../sandbox/base-backup.ts';
 import { runAsServer } from '../../sandbox/server-user.ts';
@@ -75,6 +77,12 @@ export function handMadeSlots(
 
   const text = (pattern: RegExp): unknown => expect.stringMatching(pattern);
 
+  /** The reason of the stored failure; null = there is none. */
+  async function storedFailure(): Promise<string | null> {
+    const records = await readDrillRecords(dataDirectory(standby.dataDir));
+    return (records?.kind === 'read' ? records.slots.get('orders')?.reason : null) ?? null;
+  }
+
   beforeAll(async () => {
     [primary, standby] = [cluster().member('alpha').server, cluster().member('beta').server];
     place = { member: cluster().member('beta'), workDir: await cluster().sandbox.makeFolder('work', 'server') };
@@ -82,6 +90,7 @@ export function handMadeSlots(
   });
 
   afterEach(async () => {
+    await rm(join(standby.dataDir, 'slotkeeper.drills.json'), { force: true });
     for (const server of [primary, standby])
       await server.query(
         `select pg_drop_replication_slot(slot_name) from pg_replication_slots where not temporary and database is not null`,
@@ -131,16 +140,68 @@ export function handMadeSlots(
       reason: `the server's user lacks a permission for pg_wal/${file}`,
       remedy: text(/chown/),
     });
-    await rm(join(standby.dataDir, 'pg_wal', file));
+    await chmod(join(standby.dataDir, 'pg_wal', file), 0o600);
     const snapshots = join(standby.dataDir, 'pg_logical', 'snapshots');
     await chmod(snapshots, 0o500);
     expect(await drilled()).toMatchObject({ code: 1, reason: text(/permission for pg_logical.snapshots$/) });
     await chmod(snapshots, 0o700);
+    await rm(join(standby.dataDir, 'pg_wal', file));
     expect(await drilled()).toMatchObject({
       code: 1,
       outcome: 'not_usable',
       reason: text(new RegExp(`${file} has already been removed`)),
     });
+  });
+
+  test('a damaged WAL record that the consumer has not read, after the last restartpoint and before it', async () => {
+    await create();
+    await copyToStandby();
+    const [record] = await primary.query<{ file_name: string; file_offset: number }>(
+      `select * from pg_walfile_name_offset(pg_logical_emit_message(true, 'test', repeat('x', 200)) - 100)`,
+    );
+    await fillSegments(1);
+    await write();
+    await standby.untilReplayed(primary);
+    const file = await open(join(standby.dataDir, 'pg_wal', record!.file_name), 'r+');
+    await file.write('damage', record!.file_offset).finally(() => file.close());
+    expect(await drilled()).toMatchObject({ code: 1, reason: text(/^the WAL at .* invalid$/) });
+    // No agent has called this copy ready, but damage does not end by itself.
+    expect(await storedFailure()).toMatch(/^the WAL at/);
+    await restartpoint();
+    expect(await drilled()).toMatchObject({ code: 1, reason: text(/checksum|invalid/), remedy: text(/^restore/) });
+  });
+
+  test('files of the standby that no slot owns fail the drill, and are not stored against the copy', async () => {
+    await create();
+    await copyToStandby();
+    const catalog = await valueOf(standby, `pg_relation_filepath('pg_depend')`);
+    const without = async (path: string): Promise<unknown> => {
+      const [real, aside] = [join(standby.dataDir, path), join(standby.dataDir, 'aside')];
+      await rename(real, aside);
+      return drilled().finally(() => rename(aside, real));
+    };
+    expect(await without('pg_twophase')).toMatchObject({ code: 1, reason: text(/exited .FATAL: .*pg_twophase/) });
+    expect(await without(catalog)).toMatchObject({ code: 1, reason: text(/^after the promotion: .*could not open/) });
+    await chmod(join(standby.dataDir, 'pg_subtrans'), 0o500);
+    const denied = await drilled().finally(() => chmod(join(standby.dataDir, 'pg_subtrans'), 0o700));
+    expect(denied).toMatchObject({ code: 1, reason: text(/permission for pg_subtrans$/) });
+    expect(await storedFailure()).toBeNull();
+  });
+
+  test("a limit that is lower than the primary's fails the drill until it is raised", async () => {
+    await create();
+    await copyToStandby();
+    const raise = async (server: PostgresServer): Promise<void> => {
+      await server.alterSystem({ max_locks_per_transaction: 200 });
+      await server.stop();
+      await server.start();
+    };
+    await raise(primary);
+    await expect.poll(() => valueOf(standby, 'pg_is_wal_replay_paused()'), { timeout: 60_000 }).toBe('true');
+    const { code, slots } = await drill(place, '--wait', '0');
+    await raise(standby);
+    expect([code, slots[0]?.reason]).toEqual([1, text(/insufficient parameter.*max_locks_per_transaction = \d+ is/)]);
+    expect(await storedFailure()).toBeNull();
   });
 
   test('vacuumed catalog rows', async () => {
@@ -225,6 +286,8 @@ export function handMadeSlots(
       // No agent has recorded it as a copy, and from 16 on a consumer could have created it.
       remedy: text(major < 16 ? /pg_drop_replication_slot/ : /^run slotkeeper slots, .* its own$/),
     });
+    // It was not ready, and is sound once the consumer has passed it.
+    expect(await storedFailure()).toBeNull();
   });
 
   test('a copy without its snapshot, which skips changes without an error', async () => {

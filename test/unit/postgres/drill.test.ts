@@ -5,8 +5,9 @@ import { UsageError } from '../../../src/cli/failure.ts';
 import type { DrillResult, SlotDrill } from '../../../src/domain/drill.ts';
 import { compareDigests } from '../../../src/postgres/drill/digests.ts';
 import { notChecked, notUsable } from '../../../src/postgres/drill/findings.ts';
-import { asLimit, DrillLimit } from '../../../src/postgres/drill/limit.ts';
+import { asLimit, DrillLimit, StandbyFailure } from '../../../src/postgres/drill/limit.ts';
 import { publicationsIn } from '../../../src/postgres/drill/original.ts';
+import { exitOf } from '../../../src/postgres/drill/throwaway-server.ts';
 import { ServerError } from '../../../src/postgres/port.ts';
 
 describe('the first difference', () => {
@@ -44,6 +45,30 @@ test.each([
 test('an error that quotes data is not repeated', () => {
   const error = new ServerError('decode: invalid input syntax for type integer: "secret"', 'refused', '22P02');
   expect(asLimit(error, 'the primary').message).toBe('on the primary: a value could not be converted (SQLSTATE 22P02)');
+});
+
+describe("an exit of the throw-away server is the standby's failure without evidence against the drill", () => {
+  const redo = 'PANIC:  invalid lp\nCONTEXT:  WAL redo at 0/10 for Heap/DELETE';
+  const extension = 'FATAL:  resource manager with ID 140 not registered';
+
+  test.each<[string, number | null, Record<string, string>, boolean]>([
+    ['FATAL:  an error that nobody has seen yet', 1, {}, true],
+    ['LOG:  startup process (PID 7) was terminated by signal 11: Segmentation fault', 1, {}, true],
+    ['LOG:  startup process (PID 7) was terminated by signal 9: Killed', 1, {}, false],
+    ['LOG:  redo starts at 0/10', 137, {}, false],
+    ['LOG:  received fast shutdown request', 0, {}, false],
+    ['', null, {}, false],
+    ['PANIC:  could not write to file "pg_wal/xlogtemp.7": No space left on device', 1, {}, false],
+    ['FATAL:  could not create lock file "/work/drill/data/.s.PGSQL.1.lock": Permission denied', 1, {}, false],
+    [redo, 1, {}, true],
+    [redo, 1, { full_page_writes: 'off' }, false],
+    [extension, 1, {}, true],
+    [extension, 1, { shared_preload_libraries: 'neon' }, false],
+  ])('%j, status %s, %o', (log, status, own, isFailure) => {
+    const settings = { full_page_writes: 'on', shared_preload_libraries: '', ...own };
+    const standby = { settings, systemIdentifier: '1', superuser: null, hasFullPages: true };
+    expect(exitOf({ status, log }, standby, '/work/drill') instanceof StandbyFailure).toBe(isFailure);
+  });
 });
 
 test('a failure outweighs a slot that was not checked, which outweighs an identical one', () => {
