@@ -15,6 +15,8 @@ export const heldReasons = {
     readonly message: string;
   }) => `${count === 1 ? 'failed' : `failed ${count} times`}, next attempt in ${seconds} s: ${message}`,
   consul_silent: () => 'Consul does not answer',
+  no_keys: () =>
+    'Consul returned no keys of this cluster: the token may not read them, the scope or namespace is wrong, or no agent has started yet',
   no_config: () => 'no valid cluster configuration has been read yet',
   no_ledger: () => 'the ledger has not been read yet',
   paused: () => 'the cluster is paused',

@@ -14,6 +14,11 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
     means: 'Consul is unreachable, so the agent postpones every action that other members must know about.',
     toDo: 'Check that the Consul agent on this host is running, and that the Consul servers have a leader: `consul operator raft list-peers`.',
   },
+  no_keys: {
+    means:
+      'Consul returned no keys of this cluster, so its health is unknown. Consul answers a token without read permission as if there were no keys.',
+    toDo: 'Check the scope and the namespace. Use a token with the rules that `slotkeeper policy reader` prints, or for an agent `slotkeeper policy agent`.',
+  },
   no_config: {
     means: 'The agent has not read a valid cluster configuration yet, so it does not know which slots to keep.',
     toDo: 'If `slotkeeper show-config` reports an error, correct it with `slotkeeper edit-config`.',

@@ -205,6 +205,7 @@ export const symptoms: readonly Symptom[] = [
     check: '`consul operator raft list-peers`, then `slotkeeper doctor`',
     codes: [
       'consul_silent',
+      'no_keys',
       'session_renewal',
       'no_session',
       'failsafe_active',
