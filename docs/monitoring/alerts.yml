@@ -30,6 +30,15 @@ groups:
           summary: '{{ $labels.name }} ({{ $labels.scope }}) cannot reach Consul'
           description: 'Check that the Consul agent on this host is running, and that the Consul servers have a leader: `consul operator raft list-peers`.'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consul_silent'
+      - alert: SlotkeeperNoKeys
+        expr: min by (scope) (slotkeeper_cluster_health) == 3 unless on (scope) slotkeeper_consul_contact_age_seconds > 120
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: No agent of {{ $labels.scope }} sees its keys in Consul
+          description: Check the scope and the namespace. Use a token with the rules that `slotkeeper policy reader` prints, or for an agent `slotkeeper policy agent`.
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#no_keys'
       - alert: SlotkeeperFailsafeRefused
         expr: slotkeeper_problems{code="failsafe_refused"} > 0
         for: 0s

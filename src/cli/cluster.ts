@@ -1,4 +1,6 @@
+import { printable } from '../base/printable.ts';
 import { isConfigLost as isLost } from '../cluster/config.ts';
+import { seesNoKeys } from '../cluster/members.ts';
 import { loadClusterAccess, type AccessOptions, type ClusterAccess } from '../config/cluster-access.ts';
 import { decodeDynamicConfig, type Reader } from '../config/dynamic.ts';
 import { createConsulClient, type ConsulClient } from '../consul/client.ts';
@@ -7,6 +9,7 @@ import { scopeKeys, type ScopeKeys } from '../consul/keys.ts';
 import type { KvEntry } from '../consul/port.ts';
 import { isLed, type ClusterKeys } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
+import { sentenceOf } from '../domain/reason.ts';
 import { defaultConfigFile } from './arguments/default-file.ts';
 import { ConfigurationError, mistakes } from './failure.ts';
 import type { Terminal } from './terminal/terminal.ts';
@@ -19,7 +22,7 @@ export interface ClusterReading {
   readonly access: ClusterAccess;
   readonly names: ScopeKeys;
   readonly keys: ClusterKeys;
-  /** Consul has no key of this cluster: it is yet to be made, or its name is misspelt. */
+  /** Consul returned no key at all; `noKeysText` has the possible causes. */
   readonly isNew: boolean;
   /** The key `config` as it is in Consul; null = it does not exist. */
   readonly config: KvEntry | null;
@@ -61,6 +64,16 @@ export async function withCluster<T>(
   } finally {
     consul.close();
   }
+}
+
+/** What a command says if `isNew`. */
+export function noKeysText({ names }: Pick<ClusterReading, 'names'>): string {
+  return printable(`${sentenceOf({ code: 'no_keys' })} (prefix ${names.prefix})`);
+}
+
+/** For a command whose output would only be empty: says on standard error why that proves nothing. */
+export function warnIfNoKeys(reading: ClusterReading, terminal: Terminal): void {
+  if (seesNoKeys(reading.keys)) terminal.err(`slotkeeper: health UNKNOWN: ${noKeysText(reading)}`);
 }
 
 /** How to reach the chosen cluster. Throws ConfigurationError when that is not clear. */

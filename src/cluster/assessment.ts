@@ -2,7 +2,7 @@ import { onceForEach } from '../base/once.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import type { Concern } from './concern.ts';
 import { concernsIn } from './concerns.ts';
-import { type Outlook, outlookOf } from './outlook.ts';
+import { isBlind, type Outlook, outlookOf } from './outlook.ts';
 import { type MissingMember, missingMembersIn } from './roster.ts';
 
 /** The states of a monitoring plugin, with its exit codes. */
@@ -15,7 +15,7 @@ export type ClusterHealth = keyof typeof healthCodes;
  * themselves.
  */
 export interface Assessment {
-  /** It follows from the concerns alone, and is `ok` only without any. `unknown`: Consul does not answer. */
+  /** It follows from the concerns alone, and is `ok` only without any. `unknown`: see `isBlind`. */
   readonly health: ClusterHealth;
   readonly outlook: Outlook;
   readonly concerns: readonly Concern[];
@@ -23,10 +23,10 @@ export interface Assessment {
 }
 
 export const assess = onceForEach((keys: ClusterKeys): Assessment => {
-  const concerns = concernsIn(keys);
+  const [concerns, outlook] = [concernsIn(keys), outlookOf(keys)];
   const isCritical = concerns.some((concern) => concern.isCritical === true);
-  const health = isCritical ? 'critical' : concerns.length > 0 ? 'warning' : 'ok';
-  return { health, outlook: outlookOf(keys), concerns, missing: missingMembersIn(keys) };
+  const health = isBlind(outlook) ? 'unknown' : isCritical ? 'critical' : concerns.length > 0 ? 'warning' : 'ok';
+  return { health, outlook, concerns, missing: missingMembersIn(keys) };
 });
 
 /** The concerns for a report that begins with the sentence on the next failover. */

@@ -29,6 +29,7 @@ export const subjectEntries = {
   failover: 'cluster_unhealthy',
   gate: 'cluster_unhealthy',
   key: 'key_unreadable',
+  keys: 'no_keys',
   lag: 'cluster_unhealthy',
   leader: 'no_leader',
   'lost slot': 'changes_lost',

@@ -3,12 +3,14 @@ import { shellWord } from '../base/quote.ts';
 import { sizeText } from '../base/size.ts';
 import { leaderName, type ClusterKeys, type GateReport } from '../domain/cluster.ts';
 import { formatLsn } from '../domain/lsn.ts';
+import { sentenceOf } from '../domain/reason.ts';
+import { heldReasonEntries } from '../domain/runbook/held-reasons.ts';
 import { type Concern, mostNames, ofCluster } from './concern.ts';
 import { configIn } from './config.ts';
 import { endangeredConsumersIn } from './consumers.ts';
 import { failoverConcerns } from './failover-concerns.ts';
 import { memberConcerns } from './member-concerns.ts';
-import { currentStatus } from './members.ts';
+import { currentStatus, seesNoKeys } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { fixInRunbook } from './outlook-fixes.ts';
 import { outlookOf } from './outlook.ts';
@@ -17,6 +19,7 @@ import { lostTableSyncs } from './table-syncs.ts';
 
 /** Everything that is wrong with the cluster, the critical concerns first. */
 export function concernsIn(keys: ClusterKeys): readonly Concern[] {
+  if (seesNoKeys(keys)) return [noKeysConcern];
   return [
     ...unreadableKeys(keys),
     ...failoverConcerns(keys, outlookOf(keys)),
@@ -29,6 +32,11 @@ export function concernsIn(keys: ClusterKeys): readonly Concern[] {
     ...releaseConcerns(keys),
   ].toSorted((a, b) => Number(b.isCritical === true) - Number(a.isCritical === true));
 }
+
+const noKeysConcern: Concern = {
+  ...ofCluster('keys', 'error', sentenceOf({ code: 'no_keys' }), heldReasonEntries.no_keys.toDo),
+  code: 'no_keys',
+};
 
 function unreadableKeys(keys: ClusterKeys): readonly Concern[] {
   const { initialize, leader, status, history, slotHistory, terms, removals, roster, leaderHistory } = keys;

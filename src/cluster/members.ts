@@ -5,6 +5,16 @@ import { listedRole } from './quorum.ts';
 import { isSyncStandby } from './sync.ts';
 import { parseUrl, type UrlAddress } from '../domain/url.ts';
 
+/**
+ * Whether a read returned none of the cluster's keys. That proves nothing, because Consul gives the same answer to a token that may
+ * not read them. A slot key with the index 0 is only remembered by this agent.
+ */
+export function seesNoKeys(keys: ClusterKeys): boolean {
+  const isRead = (key: unknown): boolean =>
+    typeof key === 'object' && key !== null && 'modifyIndex' in key && key.modifyIndex !== 0;
+  return keys.members.size === 0 && ![...Object.values<unknown>({ ...keys }), ...keys.slotKeys.values()].some(isRead);
+}
+
 /** The members that report a running primary and whose sessions are alive; sorted. */
 export function primariesIn({ members }: ClusterKeys): readonly string[] {
   const names = [...members].filter(([, { session, value }]) => session !== null && isRunningPrimary(value));

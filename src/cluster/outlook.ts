@@ -14,7 +14,7 @@ import { requestIn } from './handover.ts';
 import { afterHostLossMsIn } from './lease.ts';
 import { type ManualPromotion, manualPromotionIn } from './manual-promotion.ts';
 import { furthestInKey } from './member-position.ts';
-import { currentStatus, flushedThrough, primariesIn } from './members.ts';
+import { currentStatus, flushedThrough, primariesIn, seesNoKeys } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { slotFix } from './outlook-fixes.ts';
 import { patroniRefuses } from './patroni-election.ts';
@@ -131,6 +131,7 @@ export function withoutConsul(keys: ClusterKeys | null, writing: Writing | null)
 
 /** The result of the next election, computed from the member keys in the order of the race for the leader key. */
 export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
+  if (seesNoKeys(keys)) return { ...nobody(null, noKeys), slotsUnknown: noKeys };
   const leader = leaderName(keys);
   const status = currentStatus(keys);
   const standbys = [...keys.members]
@@ -227,7 +228,13 @@ export function isHarmless({ outcome }: SlotOutlook): boolean {
   return outcome === 'goes_on' || outcome === 'repeats';
 }
 
+/** Whether nothing is known of the cluster: Consul does not answer, or returns none of its keys. */
+export function isBlind({ reason }: Pick<Outlook, 'reason'>): boolean {
+  return reason?.code === 'consul_silent' || reason?.code === 'no_keys';
+}
+
 const noLeader: Reason = { code: 'no_leader' };
+const noKeys: Reason = { code: 'no_keys' };
 
 function nobody(keys: ClusterKeys | null, reason: Reason | null): Outlook {
   return {

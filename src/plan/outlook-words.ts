@@ -6,6 +6,7 @@ import { sizeText } from '../base/size.ts';
 import { promotionHint } from '../cluster/manual-promotion.ts';
 import {
   fateOf,
+  isBlind,
   isHarmless,
   type Outlook,
   type SlotOutlook,
@@ -19,7 +20,7 @@ import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
  * node2 takes over in about a second (30 s if the host is gone); all 8 slots survive.`
  */
 export const sayOutlook = onceForEach((outlook: Outlook): string => {
-  const { split, writing, leader } = outlook;
+  const { split, writing, leader, reason } = outlook;
   if (split !== null)
     return printable(
       `${listed(split.primaries)} are primaries at the same time. Writes to one do not reach the others. Hint: ${split.fix}.`,
@@ -30,13 +31,15 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
       `${failsafeLeader} cannot reach Consul and remains the primary in failsafe mode. ${writingWords.agreement(failsafeLeader)}.`,
     );
   const sentences = [
-    `${whenIn(outlook)}: ${[whoIn(outlook), ...silenceIn(outlook), ...slotsIn(outlook)].join('; ')}`,
+    reason !== null && isBlind(outlook)
+      ? `${sentenceOf(reason)}. The outcome of a failover is unknown`
+      : `${whenIn(outlook)}: ${[whoIn(outlook), ...silenceIn(outlook), ...slotsIn(outlook)].join('; ')}`,
     ...relianceIn(outlook),
     ...slotDetails(outlook),
     ...(outlook.excluded.length === 0 ? [] : [`The configuration leaves ${slotNames(outlook.excluded)} unprotected`]),
     ...othersIn(outlook),
     ...promotionIn(outlook),
-    ...(outlook.reason?.code === 'paused' ? ['Hint: `slotkeeper resume`'] : []),
+    ...(reason?.code === 'paused' ? ['Hint: `slotkeeper resume`'] : []),
     ...(writing === null ? [] : [writingWords[writing](leader ?? 'the primary')]),
   ];
   return printable(`${sentences.join('. ')}.`);
@@ -52,18 +55,16 @@ const writingWords: Readonly<Record<Writing, (primary: string) => string>> = {
   primary: (primary) => `Clients can write only while ${primary} itself reaches Consul`,
 };
 
-function whenIn({ leader, isStandbyCluster, reason, isWritable }: Outlook): string {
+function whenIn({ leader, isStandbyCluster, isWritable }: Outlook): string {
   const role = isStandbyCluster ? 'standby leader' : 'primary';
   if (leader !== null) return `If the ${role} (${leader}) died now`;
-  if (reason?.code === 'consul_silent') return `If the ${role} died now`;
   return `There is no leader${isWritable ? '' : ', and clients cannot write'}`;
 }
 
 function whoIn({ leader, promotes, successor, orElse, reason, lacks, ...times }: Outlook): string {
   if (successor === null) {
     const why = reason === null ? '' : `, because ${sentenceOf(reason)}`;
-    if (promotes === 'slotkeeper') return `no standby takes over${why}`;
-    return reason?.code === 'consul_silent' ? `the outcome is unknown${why}` : `no standby can be promoted${why}`;
+    return `no standby ${promotes === 'slotkeeper' ? 'takes over' : 'can be promoted'}${why}`;
   }
   const without = lacks === null ? '' : `, losing the last ${sizeText(lacks)} of WAL`;
   if (promotes === 'others') return `${successor} is the best standby to promote${without}`;

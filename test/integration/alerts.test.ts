@@ -55,6 +55,7 @@ const causes: Readonly<Record<string, { readonly series: readonly Series[]; read
     series: [['slotkeeper_consul_contact_age_seconds', onAlpha, 130]],
     labels: onAlpha,
   },
+  SlotkeeperNoKeys: { series: [health(onAlpha, 3), health(onBeta, 3)], labels: { scope: 'shop' } },
   SlotkeeperFailsafeRefused: { series: [problem('failsafe_refused')], labels: of('failsafe_refused') },
   SlotkeeperClusterCritical: { series: [health(onAlpha, 2), health(onBeta, 3)], labels: { scope: 'shop' } },
   SlotkeeperConsumersWait: { series: [problem('gate_waits')], labels: of('gate_waits') },

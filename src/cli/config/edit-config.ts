@@ -113,7 +113,7 @@ async function changeConfig(
     else terminal.out(line);
   }
   const { scope } = reading.access;
-  if (reading.isNew) terminal.err(`The cluster ${scope} does not exist in Consul yet; this is its first configuration`);
+  if (reading.isNew) terminal.err(`Consul returned no keys of the cluster ${scope}; this is its first configuration`);
   if (!force && !(await confirmed(terminal, 'Apply these changes?'))) return exitCodes.failure;
   await writeConfig(reading, changed, terminal.stop, removed);
   terminal.out('Configuration changed');

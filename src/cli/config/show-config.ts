@@ -8,6 +8,7 @@ import { yamlText } from '../../config/yaml/output.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { parseConfigDocument } from '../../domain/config-document.ts';
 import { issueText, type KeyVerdict } from '../../domain/config-status.ts';
+import { sentenceOf } from '../../domain/reason.ts';
 import { withCluster } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { mistakes, problemLines } from '../failure.ts';
@@ -24,7 +25,9 @@ export function showConfig(options: AccessOptions & { readonly json: boolean }, 
       const remembered = await rememberedConfig(keys, access.rest, terminal.stop);
       if (remembered !== null)
         verbatim(terminal).out(options.json ? JSON.stringify(remembered.document) : configText(remembered.document));
-      const advice = isNew ? 'create one with edit-config' : restoreAdvice(remembered, names.config);
+      const advice = isNew
+        ? `${sentenceOf({ code: 'no_keys' })}. For a new cluster, create one with edit-config`
+        : restoreAdvice(remembered, names.config);
       terminal.err(printable(`slotkeeper: there is no cluster configuration (key ${names.config}); ${advice}`));
       return exitCodes.failure;
     }

@@ -2,7 +2,7 @@ import { inProse, serverIdentifier, sql, typed } from '../../base/command.ts';
 import type { Concern } from '../../cluster/concern.ts';
 import { clusterConfigOf } from '../../cluster/config.ts';
 import { verdictConcerns } from '../../cluster/member-concerns.ts';
-import { currentStatus } from '../../cluster/members.ts';
+import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
 import { checkStateOf } from '../../domain/check.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
@@ -47,6 +47,7 @@ export function findingOfConcern({ member, subject, state, found, fix }: Concern
  * cluster. `keys` are then those of the agents beside it.
  */
 export function clusterFindings(keys: ClusterKeys, ofPatroni: ClusterKeys | null = null): readonly Finding[] {
+  if (ofPatroni === null && seesNoKeys(keys)) return [];
   const leader = leaderName(keys);
   const ownLeader = leader === null ? [] : [about('leader', 'ok', leader)];
   return [

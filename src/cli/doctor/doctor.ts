@@ -65,7 +65,8 @@ export async function doctor(
     for (const line of skippedLines(skipped)) terminal.out(line);
     for (const line of findingLines(findings, scope, name, terminal)) terminal.out(line);
     // Before the first agent has started, there is no cluster to assess.
-    if ((turn.view.consul.keys?.members.size ?? 0) > 0) terminal.out(`Health: ${healthWord({ health })}`);
+    if (health === 'unknown' || (turn.view.consul.keys?.members.size ?? 0) > 0)
+      terminal.out(`Health: ${healthWord({ health })}`);
     if (explained[0] !== undefined) terminal.out(`For details: slotkeeper explain ${explained[0].subject}`);
   }
   return findings.some(({ state }) => state === 'error') ? exitCodes.failure : exitCodes.ok;

@@ -179,7 +179,9 @@ async function conclude(
   const isPrimary = findings.some((one) => isOwn(one) && one.subject === 'server' && one.found.endsWith('primary'));
   const isExpected = (one: Finding): boolean =>
     !runs &&
-    ((isOwn(one) && one.subject === 'agent') || one.subject === 'failover' || (isPrimary && one.subject === 'leader'));
+    ((isOwn(one) && one.subject === 'agent') ||
+      ['failover', 'keys'].includes(one.subject) ||
+      (isPrimary && one.subject === 'leader'));
   const { consul } = config;
   const needsToken =
     consul.token === null && consul.tokenFile === null && (await isWriteDenied(consul, config, terminal.stop));

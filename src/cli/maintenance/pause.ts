@@ -1,7 +1,7 @@
 import { configIn, isPausedIn, timesIn } from '../../cluster/config.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { scopeKeys } from '../../consul/keys.ts';
-import { withCluster, type ClusterReading } from '../cluster.ts';
+import { noKeysText, withCluster, type ClusterReading } from '../cluster.ts';
 import { presentConfig, writeConfig } from '../config/edit-config.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { ConfigurationError } from '../failure.ts';
@@ -29,7 +29,7 @@ export function resume(options: PauseOptions, terminal: Terminal): Promise<ExitC
 
 function setPause(options: PauseOptions, wanted: boolean, terminal: Terminal): Promise<ExitCode> {
   return withCluster(options, terminal, async (reading) => {
-    if (reading.isNew) throw new Error(`there is no cluster ${reading.access.scope} in Consul`);
+    if (reading.isNew) throw new Error(noKeysText(reading));
     const present = presentConfig(reading);
     const { keys } = reading;
     if (isPausedIn(keys) === wanted) throw new Error(`Cluster is ${wanted ? 'already' : 'not'} paused`);

@@ -6,7 +6,7 @@ import { decodeKeys } from '../../consul/codec.ts';
 import { scopeKeys } from '../../consul/keys.ts';
 import { hasPatroni, leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { summarize } from '../status/cluster-summary.ts';
-import { withCluster, type ClusterReading } from '../cluster.ts';
+import { noKeysText, withCluster, type ClusterReading } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { listLines } from '../status/list.ts';
 import type { Terminal } from '../terminal/terminal.ts';
@@ -26,7 +26,7 @@ export function remove(
 ): Promise<ExitCode> {
   return withCluster(options, terminal, async (reading) => {
     const { scope } = reading.access;
-    if (reading.isNew) throw new Error(`there is no cluster ${scope} in Consul`);
+    if (reading.isNew) throw new Error(noKeysText(reading));
     const own = await ownKeys(reading, terminal.stop);
     for (const line of listLines(summarize(scope, own.keys, reading.configProblems), terminal)) terminal.out(line);
     if (!options.whileAlive) refuseLiving(own);

@@ -1,5 +1,5 @@
 import type { AccessOptions } from '../../config/cluster-access.ts';
-import { accessFor, withCluster, type ClusterReading } from '../cluster.ts';
+import { accessFor, noKeysText, withCluster, type ClusterReading } from '../cluster.ts';
 import { ConfigurationError, UsageError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
@@ -22,7 +22,7 @@ export async function withNamedMembers<T>(
   if (first === undefined || options.scope !== null || (await isMember(first, options, terminal)))
     return withCluster(options, terminal, (reading) => use(reading, options.members));
   return withCluster({ ...options, scope: first }, terminal, (reading) => {
-    if (reading.isNew) throw new UsageError(`${JSON.stringify(first)} is neither a cluster in Consul nor a member`);
+    if (reading.isNew) throw new UsageError(`${JSON.stringify(first)} is not a member, and ${noKeysText(reading)}`);
     return use(reading, others);
   });
 }

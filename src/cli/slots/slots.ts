@@ -1,5 +1,5 @@
 import { shell } from '../../base/command.ts';
-import { currentStatus } from '../../cluster/members.ts';
+import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import { lostTableSyncs } from '../../cluster/table-syncs.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { verdictWords } from '../../domain/check.ts';
@@ -12,7 +12,7 @@ import { consumerToJson } from '../../report/summaries/consumers.ts';
 import { describeDrill, drillToJson } from '../../report/summaries/drills.ts';
 import { describeGate, templateRows, type TemplateRow } from '../../report/summaries/explain.ts';
 import { gateToJson, historyToJson, lostToJson, templateToJson } from '../../report/summaries/slots-json.ts';
-import { withCluster } from '../cluster.ts';
+import { noKeysText, warnIfNoKeys, withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { problemLines } from '../failure.ts';
@@ -31,7 +31,14 @@ export function slots(
   terminal: Terminal,
 ): Promise<ExitCode> {
   return watched(options.everySeconds, terminal, (screen) =>
-    withCluster(options, screen, ({ keys, configProblems }) => {
+    withCluster(options, screen, (reading) => {
+      const { keys, configProblems } = reading;
+      const isText = !options.json && options.format === 'pretty';
+      if (isText && seesNoKeys(keys)) {
+        screen.out(`UNKNOWN: ${noKeysText(reading)}`);
+        return exitCodes.ok;
+      }
+      warnIfNoKeys(reading, screen);
       for (const line of problemLines(configProblems)) screen.err(line);
       for (const line of options.history ? historyOf(keys, options, screen) : slotsOf(keys, options, screen)) {
         screen.out(line);

@@ -4,7 +4,7 @@ import type { ClusterKeys, HistoryEntry } from '../../domain/cluster.ts';
 import { groupedEffects, headlineOf } from '../../report/summaries/failover-words.ts';
 import { failoversOf } from '../../report/summaries/failovers.ts';
 import { describeDrop, dropsOf } from '../../report/summaries/slot-drops.ts';
-import { withCluster } from '../cluster.ts';
+import { warnIfNoKeys, withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { formatted } from '../terminal/table-format.ts';
@@ -19,7 +19,9 @@ export function history(
   options: AccessOptions & { readonly json: boolean; readonly format: Format },
   terminal: Terminal,
 ): Promise<ExitCode> {
-  return withCluster(options, terminal, ({ keys }) => {
+  return withCluster(options, terminal, (reading) => {
+    const { keys } = reading;
+    warnIfNoKeys(reading, terminal);
     const entries = keys.history?.value ?? [];
     const lines = options.json ? [historyJson(entries)] : formatted(historyTable(entries), options.format, terminal);
     for (const line of lines) terminal.out(line);

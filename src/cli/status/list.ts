@@ -3,7 +3,7 @@ import type { AccessOptions } from '../../config/cluster-access.ts';
 import { writeTimestamp } from '../../domain/timestamp.ts';
 import { concernText, healthWord } from '../../plan/assessment-words.ts';
 import { summarize, type ClusterSummary } from './cluster-summary.ts';
-import { withCluster } from '../cluster.ts';
+import { warnIfNoKeys, withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { adviceLines } from '../terminal/advice-lines.ts';
@@ -35,9 +35,10 @@ export function list(options: ListOptions, terminal: Terminal): Promise<ExitCode
   return watched(everySeconds, terminal, async (screen) => {
     const summaries: ClusterSummary[] = [];
     for (const cluster of clusters) {
-      const summary = await withCluster(cluster, screen, ({ access, keys, isNew, configProblems }) => {
+      const summary = await withCluster(cluster, screen, (reading) => {
+        const { access, keys, configProblems } = reading;
         const all = summarize(access.scope, keys, configProblems);
-        if (isNew) return { ...all, problems: [`cluster ${access.scope} does not exist in Consul`] };
+        if (format !== 'pretty') warnIfNoKeys(reading, screen);
         const repeats = new Set(
           assess(keys)
             .concerns.filter((it) => !json && repeatsLoss(keys, it))

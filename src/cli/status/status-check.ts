@@ -52,5 +52,5 @@ export function checkResult(keys: ClusterKeys): PluginResult {
   const more = concerns.length > mostConcerns ? [`and ${concerns.length - mostConcerns} more`] : [];
   const problems = [...concerns.slice(0, mostConcerns).map(alertText), ...more].join('; ');
   const text = `${sayOutlook(outlook)}${problems === '' ? '' : ` Problems: ${redact(printable(problems))}.`}`;
-  return { health, text, figures };
+  return { health, text, figures: health === 'unknown' ? [] : figures };
 }

@@ -93,7 +93,7 @@ export function statusLines({ keys, wrong, members }: Status, fitting: Fitting):
     ...adviceLines('', headline, fitting),
     `Health: ${paint(healthWord({ health }), healthColours[health], fitting)}`,
     ...wrong.flatMap((finding) => findingLines({ ...finding, fix: fixBelow(headline, finding.fix) }, fitting)),
-    ...memberTable(keys, members, outlook, fitting),
+    ...(health === 'unknown' ? [] : memberTable(keys, members, outlook, fitting)),
     ...slotTable(outlook, fitting),
     ...failoverLines(keys, fitting),
   ];

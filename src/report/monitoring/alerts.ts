@@ -61,6 +61,14 @@ const named: readonly Alert[] = [
     summary: `${place} cannot reach Consul`,
   },
   {
+    name: 'SlotkeeperNoKeys',
+    severity: 'critical',
+    entry: 'no_keys',
+    expr: `min by (scope) (slotkeeper_cluster_health) == ${healthCodes.unknown} unless on (scope) slotkeeper_consul_contact_age_seconds > 120`,
+    for: '5m',
+    summary: 'No agent of {{ $labels.scope }} sees its keys in Consul',
+  },
+  {
     name: 'SlotkeeperFailsafeRefused',
     severity: 'critical',
     entry: 'failsafe_refused',

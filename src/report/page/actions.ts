@@ -5,7 +5,7 @@ import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { restartAdviceNow, type RestartAdvice } from '../../plan/restart-advice.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { html, type Html, type Part } from './html.ts';
-import type { Seen } from './seen.ts';
+import { currentKeys, type Seen } from './seen.ts';
 
 /** An action that an operator can start here: the page's script sends the values of the form. */
 interface Action {
@@ -19,9 +19,9 @@ interface Action {
 
 /** What can be done from this page now. */
 export function actionsIn({ self, consul, access }: Seen): readonly Action[] {
-  const { keys } = consul;
+  const keys = currentKeys({ consul });
   // All actions write to Consul, except a restart, which could cost the cluster its primary without Consul.
-  if (keys === null || access === null || consul.contact.kind !== 'good') return [];
+  if (keys === null || access === null) return [];
   const slots = slotActions(keys);
   return access.hasCommands ? [...commands(self.name, keys, restartAdviceNow(consul, self.name)), ...slots] : slots;
 }
@@ -144,7 +144,8 @@ export function actionsSection(seen: Seen): Html {
   const { may, why } = restartAdviceNow(seen.consul, self.name);
   // Says why the button is missing.
   const missing = access.hasCommands && may === 'no' ? `Do not restart ${self.name} now: ${why ?? ''}.` : null;
-  if (actions.length === 0) return html`<p class="quiet">No actions are available while Consul does not answer.</p>`;
+  if (actions.length === 0)
+    return html`<p class="quiet">No actions are available while the state of the cluster is unknown.</p>`;
   return html`<p class="actions">
       ${actions.map(({ name, label }) => html`<button type="button" data-opens="do-${name}">${label}</button>`)}
     </p>

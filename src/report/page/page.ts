@@ -78,10 +78,10 @@ function topOf({ seen }: Shown): Html {
 function withoutConsul(seen: Seen): Html {
   const { self, consul, role } = seen;
   const since = consul.contact.kind === 'broken' ? html` since ${timeAt(seen, consul.contact.sinceMs)}` : null;
+  const silence = html`Consul has not
+  answered${since ?? ' yet'}.${consul.keys === null ? null : ' The state below may be out of date.'}`;
   return html`<p class="leader bad">Leader unknown</p>
-    <p class="bad">
-      Consul has not answered${since ?? ' yet'}.${consul.keys === null ? null : ' The state below may be out of date.'}
-    </p>
+    <p class="bad">${consul.contact.kind === 'good' ? 'Consul returned no keys of this cluster.' : silence}</p>
     <p>PostgreSQL on ${self.name} ${role === null ? 'does not answer' : `is running as a ${role}`}.</p>`;
 }
 

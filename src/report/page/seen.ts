@@ -1,4 +1,4 @@
-import { currentStatus } from '../../cluster/members.ts';
+import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import type { Writing } from '../../cluster/outlook.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -55,9 +55,9 @@ export function seenOf({ turn: { view, plan }, nowMs, nowWallMs }: AnswerContext
   };
 }
 
-/** The keys, but only while Consul answers: older ones do not prove who leads. */
+/** The keys, but only while Consul returns some: older ones do not prove who leads. */
 export function currentKeys({ consul }: Pick<Seen, 'consul'>): ClusterKeys | null {
-  return consul.contact.kind === 'good' ? consul.keys : null;
+  return consul.contact.kind === 'good' && consul.keys !== null && !seesNoKeys(consul.keys) ? consul.keys : null;
 }
 
 /** What the charts are made from, at one moment. All in bytes. */

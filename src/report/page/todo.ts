@@ -21,7 +21,7 @@ export interface Task {
 }
 
 /** The concerns of the assessment, the most urgent first. This agent's problems have their full text. */
-export function tasksIn(seen: Seen, { health, concerns }: Assessment): readonly Task[] {
+export function tasksIn(seen: Seen, { outlook, concerns }: Assessment): readonly Task[] {
   const { self, problems } = seen;
   const own = problems.map(({ code, severity, what, fix }): Task => {
     return { isUrgent: severity === 'error', subject: self.name, what, fix, code };
@@ -29,7 +29,7 @@ export function tasksIn(seen: Seen, { health, concerns }: Assessment): readonly 
   const ownCodes = new Set(own.map(({ code }) => code));
   const reported = concerns.filter(({ isReported, subject }) => isReported === true && !ownCodes.has(subject));
   const tasks = [
-    ...(health === 'unknown' ? [consulTask(seen)] : []),
+    ...(outlook.reason?.code === 'consul_silent' ? [consulTask(seen)] : []),
     ...concerns.filter((concern) => concern.isReported !== true && !repeatsSlots(concern, concerns)).map(taskOf),
     ...[...own, ...reportedTasks(reported)].filter(({ code }) => !hasSameCause(code, concerns)),
   ];

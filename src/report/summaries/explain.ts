@@ -1,8 +1,9 @@
 import { listed } from '../../base/listed.ts';
-import { currentStatus } from '../../cluster/members.ts';
+import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import { leaderName, type ClusterKeys, type SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { LastDrill } from '../../domain/last-drill.ts';
 import type { Lsn } from '../../domain/lsn.ts';
+import { sentenceOf } from '../../domain/reason.ts';
 import type { Method, SlotVerdict, Verdict } from '../../domain/slot.ts';
 import { possibleGaps, unknownSlots } from './unverified.ts';
 
@@ -138,6 +139,7 @@ export function describeGate(keys: ClusterKeys): string {
 /** Why the state of the slots is not known, or is out of date; null = it is known. */
 export function slotsUnknownBecause(keys: ClusterKeys | null): string | null {
   if (keys === null) return 'nothing has been read from Consul yet';
+  if (seesNoKeys(keys)) return sentenceOf({ code: 'no_keys' });
   if (leaderName(keys) === null) return 'no member holds the leader key';
   if (currentStatus(keys) === null) return 'the leader has not published its slots yet';
   return null;

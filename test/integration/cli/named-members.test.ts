@@ -40,7 +40,9 @@ describe('the words before and among members', () => {
 
   it('name the cluster where nothing else does', async () => {
     expect(await meant('crm node1', { file: null })).toBe('crm: node1');
-    await expect(meant('node1', { file: null })).rejects.toThrow('"node1" is neither a cluster in Consul');
+    await expect(meant('node1', { file: null })).rejects.toThrow(
+      '"node1" is not a member, and Consul returned no keys',
+    );
   });
 
   it('are members only, with --scope', async () => {
@@ -51,8 +53,10 @@ describe('the words before and among members', () => {
   it.each([
     ['both', 'shop', '"both" is both a cluster and a member of shop; specify the cluster with --scope'],
     ['same node1', 'same', '"same" is both a cluster and a member of same; specify the cluster with --scope'],
-    ['node7', 'shop', '"node7" is neither a cluster in Consul nor a member'],
+    ['node7', 'shop', '"node7" is not a member, and Consul returned no keys'],
   ])('%j in %s is a mistake: nothing is done to the wrong one', async (words, file, why) => {
-    await expect(meant(words, { file })).rejects.toThrow(new UsageError(why));
+    const failure = meant(words, { file });
+    await expect(failure).rejects.toThrow(UsageError);
+    await expect(failure).rejects.toThrow(why);
   });
 });

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { consulFindings } from '../../../src/cli/doctor/consul-checkup.ts';
 import type { SkippedCheck } from '../../../src/cli/doctor/skipped.ts';
+import { statusCheck } from '../../../src/cli/status/status-check.ts';
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import { agentPolicy, readerPolicy } from '../../../src/consul/policy.ts';
 import { slotsCheckId } from '../../../src/domain/service.ts';
@@ -145,6 +146,17 @@ test("the readers' policy is sufficient for DNS, consul watch and the keys, and 
   const watched = async (): Promise<unknown> =>
     JSON.parse(await run(file, watch, { env: { CONSUL_HTTP_TOKEN: token } }));
   await expect.poll(watched, waiting).toMatchObject([{ ServiceName: 'read-me-slots', Status: 'critical' }]);
+
+  const checked = async (env: Readonly<Record<string, string>>): Promise<string> => {
+    const said: string[] = [];
+    const say = (line: string): void => void said.push(line);
+    const access = { configFile: null, consul: server.url, scope: 'read_me', namespace: null, tokenFile: null };
+    const quiet = { columns: null, colour: false, onHangup: () => undefined, stop: never, confirm: null };
+    const code = await statusCheck(access, { ...quiet, env, out: say, err: say, readInput: () => Promise.resolve('') });
+    return `${code} ${said.join('\n')}`;
+  };
+  expect(await checked({})).toMatch(/^3 SLOTKEEPER UNKNOWN - Consul returned no keys .* token /);
+  expect(await checked({ CONSUL_HTTP_TOKEN: token })).toMatch(/^2 SLOTKEEPER CRITICAL - There is no leader/);
 
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${dnsPort}`]);

@@ -17,7 +17,7 @@ import { encodeMember } from '../../../src/consul/codec/member.ts';
 import { readWith } from '../../../src/consul/codec/reading.ts';
 import { decodeRoster, encodeRoster } from '../../../src/consul/codec/records.ts';
 import { namesakeKey, scopeKeys } from '../../../src/consul/keys.ts';
-import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
+import { type ClusterKeys, type Member, noKeys } from '../../../src/domain/cluster.ts';
 import { noTags } from '../../../src/domain/config.ts';
 import type { Roster } from '../../../src/domain/records.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
@@ -123,6 +123,33 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
   for (const { subject, isReported } of assess(keys).concerns)
     if (isReported !== true) expect(subjectEntries).toHaveProperty([subject]);
   expect(findings.length > 0).toBe(health !== 'ok');
+});
+
+test('a read without any key makes the health unknown in every report, and names the likely causes', async () => {
+  const causes = 'the token may not read them, the scope or namespace is wrong';
+  const keys = { ...noKeys, index: 7 };
+  const summary = summarize('demo', keys, []);
+  const turn = aTurn('beta', { view: { consul: { contact: { kind: 'good', atMs: nowMs }, keys } } });
+  const moment = { turn, turnAtMs: nowMs, nowMs, nowWallMs };
+  const page = sectionsOf({ seen: seenOf(moment, null), samples: [], lines: [], gone: [] });
+  const findings = await examine(turn, new AbortController().signal);
+  for (const text of [
+    statusLines({ keys, wrong: [], members: [] }, plain).join('\n'),
+    checkResult(keys).text,
+    listLines(summary, plain).join('\n'),
+    page.map(({ content }) => content.text).join('\n'),
+    wantedCheck(turn.view, []).output,
+    findings.map(({ found }) => found).join('\n'),
+  ]) {
+    expect(text).toContain(causes);
+    expect(text).not.toMatch(/no leader|leader lock|does not answer|not answered/i);
+  }
+  expect([summary.health, checkResult(keys).health]).toEqual(['unknown', 'unknown']);
+  expect(wantedCheck(turn.view, []).status).toBe('warning');
+  const metric = outlookMetrics.find(({ name }) => name === 'slotkeeper_cluster_health');
+  expect(metric?.samples({ ...turn, moment, outcomes: new Map(), certificates: [] })).toEqual([{ value: 3 }]);
+  // One key proves that the token may read them.
+  expect(assess({ ...keys, roster: aKey(roster) }).health).toBe('critical');
 });
 
 test.for<[string, ClusterKeys]>([

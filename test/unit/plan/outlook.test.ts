@@ -244,9 +244,7 @@ test('without Consul nobody takes over', () => {
   const keys = cluster({ beta: standby('beta') });
   const consul = { keys, contact: { kind: 'broken', sinceMs: nowMs - 5_000, why: 'refused' } } as const;
   const sentence =
-    'If the primary (alpha) died now: no standby takes over, because Consul does not answer. Clients can still write: alpha does not need Consul for that.';
+    'Consul does not answer. The outcome of a failover is unknown. Clients can still write: alpha does not need Consul for that.';
   expect(sayOutlook(outlookOfView(aView('beta', { consul })))).toBe(sentence);
-  expect(sayOutlook(withoutConsul(null, null))).toBe(
-    'If the primary died now: the outcome is unknown, because Consul does not answer.',
-  );
+  expect(sayOutlook(withoutConsul(null, null))).toBe('Consul does not answer. The outcome of a failover is unknown.');
 });

@@ -45,7 +45,7 @@ const answers: Readonly<Partial<Record<StateName, readonly [sentence: string, re
     'not now: there are several primaries',
   ],
   'Consul gone': [
-    'If the primary (node1) died now: no standby takes over, because Consul does not answer. Clients can write only while node1 itself reaches Consul.',
+    'Consul does not answer. The outcome of a failover is unknown. Clients can write only while node1 itself reaches Consul.',
     'not now: Consul does not answer',
   ],
   paused: [

@@ -397,7 +397,7 @@ describe('what can be done from the page', () => {
     expect(text).not.toContain('Restart node1');
     expect(text).toContain('Do not restart node1 now: it is the leader; switch over first.');
     expect(names(seenIn('Consul gone', access))).toEqual([]);
-    expect(actionsSection(seenIn('Consul gone', access)).text).toContain('while Consul does not answer');
+    expect(actionsSection(seenIn('Consul gone', access)).text).toContain('while the state of the cluster is unknown');
   });
 
   test('does not copy the leader anew', () => {
