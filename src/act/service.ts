@@ -56,7 +56,8 @@ export function serviceReporter(
   const named = ({ id, name, formerName = name }: Named): Named => ({ id, name: hasFormerNames ? formerName : name });
   const ownCheck = (check: CheckState): CheckState => {
     if (monitoring === null) return check;
-    const output = `Alert on the service ${named(monitoring).name}.\n${check.output}`;
+    const advice = `Alert on the service ${named(monitoring).name}.`;
+    const output = (check.status === 'passing' ? [advice, check.output] : [check.output, advice]).join('\n');
     return { ...check, status: ownStatus(service, check), output };
   };
   const update = (id: string, { status, output }: CheckState, signal: AbortSignal): Promise<'updated' | 'unknown'> =>

@@ -29,7 +29,7 @@ export const assess = onceForEach((keys: ClusterKeys): Assessment => {
   return { health, outlook, concerns, missing: missingMembersIn(keys) };
 });
 
-/** The concerns for a report that begins with the sentence on the next failover. */
+/** The concerns for a report that has the sentence on the next failover. */
 export function concernsBesideOutlook({ concerns }: Assessment): readonly Concern[] {
   return concerns.filter(({ isInOutlook }) => isInOutlook !== true);
 }

@@ -17,7 +17,7 @@ import { outlookOf } from './outlook.ts';
 import { releaseConcerns } from './release-concerns.ts';
 import { lostTableSyncs } from './table-syncs.ts';
 
-/** Everything that is wrong with the cluster, the critical concerns first. */
+/** Everything that is wrong with the cluster, the worst first. */
 export function concernsIn(keys: ClusterKeys): readonly Concern[] {
   if (seesNoKeys(keys)) return [noKeysConcern];
   return [
@@ -30,7 +30,16 @@ export function concernsIn(keys: ClusterKeys): readonly Concern[] {
     ...gateConcerns(keys, currentStatus(keys)?.extras?.gate ?? null),
     ...memberConcerns(keys),
     ...releaseConcerns(keys),
-  ].toSorted((a, b) => Number(b.isCritical === true) - Number(a.isCritical === true));
+  ].toSorted((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** What has happened comes before what a failover would do. What a member reports follows, because it may concern only a spare. */
+function rankOf({ subject, state, isCritical, isInOutlook, isReported }: Concern): number {
+  if (isCritical === true) return isInOutlook === true ? 1 : 0;
+  if (subject === 'streams') return 2;
+  if (isReported === true || subject === 'slots') return 5;
+  if (state === 'error') return 3;
+  return isInOutlook === true && subject !== 'pause' ? 4 : 6;
 }
 
 const noKeysConcern: Concern = {

@@ -1,7 +1,8 @@
 import { onceForEachPair } from '../base/once.ts';
 import { printable } from '../base/printable.ts';
 import { redact } from '../base/redact.ts';
-import { type Assessment, type ClusterHealth, concernsBesideOutlook } from '../cluster/assessment.ts';
+import type { Assessment, ClusterHealth } from '../cluster/assessment.ts';
+import { verdictConcerns } from '../cluster/member-concerns.ts';
 import type { Outlook } from '../cluster/outlook.ts';
 import { checkStateOf, checkStatusOf, fitted, worstStatus } from '../domain/check.ts';
 import type { Problem } from '../domain/problem.ts';
@@ -9,8 +10,7 @@ import { codeOf, type Reason } from '../domain/reason.ts';
 import type { CheckState } from '../domain/service.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import type { View } from '../view/view.ts';
-import { alertText } from './assessment-words.ts';
-import { sayOutlook } from './outlook-words.ts';
+import { alertText, furtherConcerns, headlineOf } from './assessment-words.ts';
 import { assessmentOfView } from './outlook.ts';
 
 const statuses: Readonly<Record<ClusterHealth, CheckState['status']>> = {
@@ -35,17 +35,29 @@ export function checkStatus(view: View, problems: readonly Problem[]): CheckStat
 export function wantedCheck(view: View, problems: readonly Problem[]): CheckState {
   const assessment = assessmentOfView(view);
   const { name } = view.self;
+  const { health, outlook } = assessment;
+  const ownText = ({ code, what }: Problem): string => `${name}: ${code}: ${what}`;
+  const own = problems.map(ownText);
+  const headline = headlineOf(assessment, (worst) => {
+    const problem = worst.member === name ? problems.find(({ code }) => code === worst.subject) : undefined;
+    return problem === undefined ? alertText(worst) : ownText(problem);
+  });
   const ownCodes = new Set<string>(problems.map(({ code }) => code));
-  const concerns = concernsBesideOutlook(assessment).filter(
+  const concerns = furtherConcerns(assessment).filter(
     ({ member, subject, isReported }) =>
       !(isReported === true && ownCodes.has(subject)) && !(member === name && subject === 'slots'),
   );
-  const own = problems.map(({ code, what }) => `${name}: ${code}: ${what}`);
   const session = view.session.kind === 'held' ? [] : [`${name}: its agent has no Consul session: ${view.session.why}`];
-  const lines = [...concerns.map(alertText), ...session, ...own].map((line) => printable(redact(line)));
-  const heading = [sayOutlook(assessment.outlook), ...fitted(lines, longestProblems)];
+  // While the keys show nothing wrong, this member may know better.
+  const ofSlots = health === 'ok' ? verdictConcerns(name, view.verdicts, []) : [];
+  const all = [...[...concerns, ...ofSlots].map(alertText), ...session, ...own].map((line) => printable(redact(line)));
+  const lines = fitted(
+    all.filter((line) => !headline.includes(`${line}.`)),
+    longestProblems,
+  );
+  const heading = health === 'ok' ? [...lines, ...headline] : [...headline, ...lines];
   // Without a leader a standby has no verdicts, which does not mean that it has no slots.
-  const isSilentOnSlots = view.verdicts.length === 0 && assessment.outlook.leader === null;
+  const isSilentOnSlots = view.verdicts.length === 0 && outlook.leader === null;
   const output = isSilentOnSlots ? heading.join('\n') : checkStateOf(view.verdicts, heading).output;
   return {
     status: checkStatus(view, problems),

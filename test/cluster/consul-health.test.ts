@@ -95,7 +95,7 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await cluster().configure({ ...settings, slots: { orders: slot, audit: slot }, failover_slots: {} });
     await untilChecks(all, 'passing', 'both slots survive');
     await cluster().configure({ ...settings, slots: { orders: slot } });
-    await untilChecks(all, 'warning', 'slot_retiring');
+    await untilChecks(all, 'warning', /^\w+: slot_retiring.*\nIf the primary/);
     expect([await routed('primary'), await routed('replica')]).toEqual([['test/alpha'], ['test/beta', 'test/gamma']]);
     await cluster().configure({ ...settings, slots: { orders: slot, audit: slot } });
     await untilChecks(all, 'passing', 'both slots survive');

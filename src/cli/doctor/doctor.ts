@@ -6,7 +6,7 @@ import type { AgentConfig } from '../../config/agent.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { ProblemCode } from '../../domain/problem.ts';
-import { healthWord } from '../../plan/assessment-words.ts';
+import { headlineOf, healthWord } from '../../plan/assessment-words.ts';
 import { assessmentOfView } from '../../plan/outlook.ts';
 import type { Turn } from '../../plan/plan.ts';
 import { setprivFile } from '../../postgres/control/server-program.ts';
@@ -48,7 +48,8 @@ export async function doctor(
   const turn = await triedTurn(config, terminal.stop);
   const skipped: SkippedCheck[] = [...skippedIn(turn.view)];
   const checked = await diagnoseFrom(turn, config, terminal.stop, (check) => void skipped.push(check));
-  const { health } = assessmentOfView(turn.view);
+  const assessment = assessmentOfView(turn.view);
+  const { health } = assessment;
   const takeover = await previewTakeover(options.configFile, config, turn, terminal);
   const streams = streamFindings(turn.view, config.postgresql.replicationCredentials ?? config.postgresql.credentials);
   const findings = [...checked, ...streams, ...(takeover?.findings ?? [])];
@@ -63,10 +64,11 @@ export async function doctor(
   } else {
     for (const line of takeoverLines(name, takeover?.differences ?? null)) terminal.out(line);
     for (const line of skippedLines(skipped)) terminal.out(line);
-    for (const line of findingLines(findings, scope, name, terminal)) terminal.out(line);
-    // Before the first agent has started, there is no cluster to assess.
-    if (health === 'unknown' || (turn.view.consul.keys?.members.size ?? 0) > 0)
-      terminal.out(`Health: ${healthWord({ health })}`);
+    // Beside Patroni there is no cluster to assess before the first agent has started.
+    const isAssessed = config.ha !== 'beside' || turn.view.consul.keys?.members.size !== 0;
+    const worst = isAssessed && health !== 'ok' ? headlineOf(assessment).slice(0, 1) : [];
+    for (const line of findingLines(findings, scope, name, terminal, worst)) terminal.out(line);
+    if (isAssessed) terminal.out(`Health: ${healthWord({ health })}`);
     if (explained[0] !== undefined) terminal.out(`For details: slotkeeper explain ${explained[0].subject}`);
   }
   return findings.some(({ state }) => state === 'error') ? exitCodes.failure : exitCodes.ok;
@@ -180,12 +182,13 @@ const marks: Readonly<Record<Finding['state'], { readonly text: string; readonly
   error: { text: 'error  ', colour: 'red' },
 };
 
-/** Grouped by member, the findings on the cluster first; `here` is the member whose server was examined. */
+/** Grouped by member, the findings on the cluster first; `here` is the member whose server was examined. The summary begins with `worst`. */
 export function findingLines(
   findings: readonly Finding[],
   scope: string,
   here: string,
   fitting: Fitting,
+  worst: readonly string[] = [],
 ): readonly string[] {
   const members = [...new Set(findings.map(({ member }) => member))].sort((a, b) => rank(a, here) - rank(b, here));
   const count = (state: Finding['state']): string => {
@@ -197,6 +200,7 @@ export function findingLines(
       member === null ? `Cluster ${printable(scope)}` : `${printable(member)}${member === here ? ' (here)' : ''}`,
       ...findings.filter((finding) => finding.member === member).flatMap((finding) => linesOf(finding, fitting)),
     ]),
+    ...worst.flatMap((line) => adviceLines('', line, fitting)),
     `${count('error')}, ${count('warning')}`,
   ];
 }

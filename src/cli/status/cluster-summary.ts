@@ -8,7 +8,7 @@ import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
 import { progressSummary, type ProgressSummary } from '../../report/words/progress.ts';
-import { concernText } from '../../plan/assessment-words.ts';
+import { concernText, headlineOf } from '../../plan/assessment-words.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
 import { type MissingMemberJson, missingToJson } from '../../report/summaries/missing-json.ts';
 import { scheduledSwitchover } from '../../report/rest/cluster.ts';
@@ -59,6 +59,8 @@ export interface ClusterSummary {
   readonly members: readonly MemberSummary[];
   readonly missing_members: readonly MissingMemberJson[];
   readonly health: ClusterHealth;
+  /** The worst problem, if there is one, and `outlook`. */
+  readonly headline: string;
   /** What happens if the primary dies now, in words. */
   readonly outlook: string;
   /** Everything that is wrong, in words. */
@@ -83,6 +85,7 @@ export function summarize(scope: string, keys: ClusterKeys, configProblems: read
     ),
     missing_members: missing.map(missingToJson),
     health,
+    headline: headlineOf(assess(keys)).join(' '),
     outlook: sayOutlook(outlook),
     problems: [...configProblems.map(({ what }) => what), ...concerns.map(concernText)],
   };

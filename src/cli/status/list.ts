@@ -41,7 +41,7 @@ export function list(options: ListOptions, terminal: Terminal): Promise<ExitCode
         if (format !== 'pretty') warnIfNoKeys(reading, screen);
         const repeats = new Set(
           assess(keys)
-            .concerns.filter((it) => !json && repeatsLoss(keys, it))
+            .concerns.filter((it, at) => !json && (at === 0 || repeatsLoss(keys, it)))
             .map(concernText),
         );
         const problems = all.problems.filter((text) => !repeats.has(text));
@@ -66,7 +66,7 @@ export function listLines(summary: ClusterSummary, fitting: Fitting, isExtended 
     ...(summary.pause ? [' Maintenance mode: on'] : []),
     ...(summary.progress ?? []).flatMap(({ summary: text }) => noteLines(' ', text, fitting)),
     ...laterIn(summary).flatMap((text) => noteLines(' ', text, fitting)),
-    ...(summary.health === 'ok' ? [] : adviceLines(' ', `${healthWord(summary)}: ${summary.outlook}`, fitting)),
+    ...(summary.health === 'ok' ? [] : adviceLines(' ', `${healthWord(summary)}: ${summary.headline}`, fitting)),
     ...summary.problems.flatMap((problem) => noteLines(' ! ', problem, fitting, 'red')),
   ];
 }

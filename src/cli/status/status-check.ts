@@ -1,12 +1,11 @@
 import { describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable.ts';
-import { assess, type ClusterHealth, concernsBesideOutlook, healthCodes } from '../../cluster/assessment.ts';
+import { assess, type ClusterHealth, healthCodes } from '../../cluster/assessment.ts';
 import { isHarmless } from '../../cluster/outlook.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
-import { alertText, healthWord } from '../../plan/assessment-words.ts';
-import { sayOutlook } from '../../plan/outlook-words.ts';
+import { alertText, furtherConcerns, headlineOf, healthWord } from '../../plan/assessment-words.ts';
 import { redact } from '../../base/redact.ts';
 import { withCluster } from '../cluster.ts';
 import type { ExitCode } from '../exit-code.ts';
@@ -37,11 +36,11 @@ function failureText(error: unknown): string {
 }
 
 /** Monitoring systems cut long lines. */
-const mostConcerns = 3;
+const mostConcerns = 2;
 
 export function checkResult(keys: ClusterKeys): PluginResult {
   const { health, outlook, missing } = assess(keys);
-  const concerns = concernsBesideOutlook(assess(keys));
+  const concerns = furtherConcerns(assess(keys));
   const { slots } = outlook;
   const figures = [
     `slots=${slots.length}`,
@@ -51,6 +50,6 @@ export function checkResult(keys: ClusterKeys): PluginResult {
   ];
   const more = concerns.length > mostConcerns ? [`and ${concerns.length - mostConcerns} more`] : [];
   const problems = [...concerns.slice(0, mostConcerns).map(alertText), ...more].join('; ');
-  const text = `${sayOutlook(outlook)}${problems === '' ? '' : ` Problems: ${redact(printable(problems))}.`}`;
+  const text = `${headlineOf(assess(keys)).join(' ')}${problems === '' ? '' : ` Other problems: ${redact(printable(problems))}.`}`;
   return { health, text, figures: health === 'unknown' ? [] : figures };
 }

@@ -9,7 +9,7 @@ import { sentenceOf } from '../../domain/reason.ts';
 import { askMember } from '../../peer/member-rest.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
 import { restartAdvice, sayRestart } from '../../plan/restart-advice.ts';
-import { healthWord } from '../../plan/assessment-words.ts';
+import { headlineOf, healthWord } from '../../plan/assessment-words.ts';
 import { failoverText, failoverToJson } from '../../report/summaries/failover-words.ts';
 import { failoversOf } from '../../report/summaries/failovers.ts';
 import { outlookToJson } from '../../report/summaries/outlook-json.ts';
@@ -28,7 +28,7 @@ import type { Terminal } from '../terminal/terminal.ts';
 /** If there are more slots than this, those without trouble are only counted. */
 const mostSlots = 20;
 
-/** `slotkeeper status`: what happens if the primary dies now, the problems and how to solve them, the members, and the slots in short. */
+/** `slotkeeper status`: the worst problem, what happens if the primary dies now, all problems with their fixes, the members and the slots. */
 export async function status(
   options: AccessOptions & { readonly json: boolean },
   terminal: Terminal,
@@ -90,7 +90,7 @@ export function statusLines({ keys, wrong, members }: Status, fitting: Fitting):
   const { health, outlook } = assess(keys);
   const headline = sayOutlook(outlook);
   return [
-    ...adviceLines('', headline, fitting),
+    ...headlineOf(assess(keys)).flatMap((line) => adviceLines('', line, fitting)),
     `Health: ${paint(healthWord({ health }), healthColours[health], fitting)}`,
     ...wrong.flatMap((finding) => findingLines({ ...finding, fix: fixBelow(headline, finding.fix) }, fitting)),
     ...(health === 'unknown' ? [] : memberTable(keys, members, outlook, fitting)),

@@ -2,7 +2,7 @@ import { listed } from '../../base/listed.ts';
 import { isPausedIn } from '../../cluster/config.ts';
 import { splitIn } from '../../cluster/split.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
-import { sayOutlook } from '../../plan/outlook-words.ts';
+import { headlineOf } from '../../plan/assessment-words.ts';
 import { assessmentFrom } from '../../plan/outlook.ts';
 import { actionsSection } from './actions.ts';
 import { chartsSection } from './charts.ts';
@@ -56,10 +56,12 @@ export function sectionsOf(shown: Shown): readonly Section[] {
     actions: actionsSection(seen),
   };
   // The leader that was known last may have been replaced since.
-  const sentence = sayOutlook(currentKeys(seen) === null ? { ...outlook, leader: null } : outlook);
+  const headline = headlineOf(
+    health === 'unknown' ? { ...assessment, outlook: { ...outlook, leader: null } } : assessment,
+  );
   return [
     { id: 'top', content: topOf(shown) },
-    { id: 'outlook', content: html`<p class="${look}">${prose(sentence)}</p>` },
+    { id: 'outlook', content: html`<p class="${look}">${prose(headline.join(' '))}</p>` },
     { id: 'progress', content: progressSection(seen) },
     ...Object.entries(parts).map(([id, content]) => ({ id, content })),
   ];

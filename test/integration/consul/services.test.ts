@@ -78,7 +78,7 @@ test.each(['warning', 'critical'] as const)('slots that are %s do not hide the d
   await untilCheckIs('demo-slots', status);
   await expect
     .poll(() => serviceChecks(server, 'demo'), waiting)
-    .toContainEqual(expect.objectContaining({ Output: `Alert on the service demo-slots.\n${lost.output}` }));
+    .toContainEqual(expect.objectContaining({ Output: `${lost.output}\nAlert on the service demo-slots.` }));
   await untilRouted();
 });
 

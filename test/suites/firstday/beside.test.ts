@@ -113,7 +113,7 @@ describe.each(isCiSelection ? [15] : [15, 18])('the first day beside Patroni on 
     const ownText = async () => (await checks()).find(({ CheckID }) => CheckID.includes('beta'))?.Output;
     await expect
       .poll(ownText, waiting)
-      .toMatch(/If the primary \(beta\) died now[^]*alpha: its agent is not in Consul/);
+      .toMatch(/^(?=[^]*If the primary \(beta\) died now)[^]*alpha: its agent is not in Consul/);
     await traffic?.untilMore(40);
     await traffic?.untilAllArrived();
     refereeOf(cluster()).expect({

@@ -31,7 +31,7 @@ test.for<[string, ClusterKeys, string, string]>([
     'a slot is lost already',
     keysWith({ kind: 'ready' }, { status: aKey({ ...status, extras: { ...status.extras!, lost } }) }),
     'critical',
-    'Problems: audit: its consumer cannot get the changes since 0/1 (it was dropped)',
+    'audit: its consumer cannot get the changes since 0/1 (it was dropped)',
   ],
 ])('status --check: %s', ([, keys, health, text]) => {
   expect(checkResult(keys)).toMatchObject({ health, text: expect.stringContaining(text) as string });
@@ -46,8 +46,9 @@ describe('status', () => {
     { member: null, subject: 'slot', state: 'warning', found: 'is not protected', fix: `\`${fix}\`` },
   ] as const;
 
-  test('begins with the sentence, then tells what is wrong with what mends it, then members and slots', () => {
-    const lines = statusLines({ keys, wrong, members }, { columns: null, colour: false });
+  test('begins with the worst problem and the sentence, then has all problems with their fixes, then members and slots', () => {
+    const [worst, ...lines] = statusLines({ keys, wrong, members }, { columns: null, colour: false });
+    expect(worst).toBe('orders might miss changes in a failover to beta: it | waits.');
     expect(lines[0]).toMatch(/^If the primary \(alpha\) died now: beta takes over/);
     expect(lines[1]).toBe('Health: WARNING');
     expect(lines[2]).toMatch(/^! beta: server: long long/);

@@ -86,12 +86,12 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
   ],
   ['there is no leader', someKeys({ leader: null }), 'critical', 'no member holds the leader lock'],
   ['there is no standby', someKeys({ members: membersOf({ alpha: aMember('alpha') }) }), 'critical', null],
-])('every report agrees when %s', async ([, keys, health, problem]) => {
+])('every report agrees when %s', async ([name, keys, health, problem]) => {
   const summary = summarize('demo', keys, []);
   expect(summary).toMatchObject({ health, problems: problem === null ? [] : [problem] });
   expect(checkResult(keys)).toMatchObject({
     health,
-    text: expect.stringContaining(problem ?? 'If the primary (alpha) died now') as string,
+    text: expect.stringContaining(summary.outlook) as string,
   });
   expect(statusLines({ keys, wrong: [], members: summary.members }, plain)).toContain(
     `Health: ${health.toUpperCase()}`,
@@ -114,7 +114,21 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
   expect(check.status).toBe(health === 'ok' ? 'passing' : health);
   expect(check.slotsStatus).toBe(checkStatusOf(turn.view.verdicts));
   expect(check.output).toContain(summary.outlook);
-  expect(check.output).toContain(problem ?? '');
+
+  const beginning = {
+    'there is no leader': 'There is no leader',
+    'there is no standby': 'no standby can take over from alpha',
+  }[name];
+  for (const text of [
+    statusLines({ keys, wrong: [], members: summary.members }, plain).join('\n'),
+    checkResult(keys).text,
+    summary.headline,
+    check.output,
+    textOf('outlook').replace(/<[^>]*>/, ''),
+  ]) {
+    const expected = beginning ?? problem ?? 'If the primary (alpha) died now';
+    expect(text.slice(0, expected.length)).toBe(expected);
+  }
 
   const findings = (await examine(turn, new AbortController().signal)).filter(({ state }) => state !== 'ok');
   const subjectsOf = (all: readonly Pick<Finding, 'member' | 'subject'>[]) =>

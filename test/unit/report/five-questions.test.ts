@@ -70,7 +70,7 @@ test('the terminal has all of them on one screen', () => {
   const lines = statusLines({ keys, wrong: [], members }, { columns: 80, colour: false });
   const text = lines.join('\n');
   expect(lines.length).toBeLessThan(50);
-  expect(text).toMatch(/^If the primary \(node1\) died now/);
+  expect(text).toMatch(/^billing and search would be lost[^]*\nIf the primary \(node1\) died now/);
   expect(text).toMatch(/billing +\| is lost +\| node2: not on this standby yet/);
   expect(text).toContain('2026-01-02 02:23 UTC: node1 took over from node3. Cause: crash of PostgreSQL.');
   expect(text).toContain('All 4 slots were ready');
