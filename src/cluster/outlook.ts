@@ -20,6 +20,7 @@ import { slotFix } from './outlook-fixes.ts';
 import { patroniRefuses } from './patroni-election.ts';
 import { hidesStream, replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
 import { slotRiskOf } from './slot-risk.ts';
+import { columnOf, lastSlotsOf } from './slot-table.ts';
 import { splitIn, type Split } from './split.ts';
 import { isSyncStandby, mayLackCommits } from './sync.ts';
 import { hasTableSync, runningTableSyncs } from './table-syncs.ts';
@@ -339,17 +340,19 @@ function slotsOn(keys: ClusterKeys, name: string): readonly SlotOutlook[] {
   if (member?.state !== 'running') return [];
   const last = lastSlotsOf(keys, member);
   const status = last === null ? currentStatus(keys) : (keys.status?.value ?? null);
-  const verdicts = last ?? member.slots;
+  const { verdictOn } = columnOf(keys, name);
   const primary = keys.members.get(leaderName(keys) ?? '')?.value ?? null;
   const unprotected = [...(status?.extras?.unprotected.keys() ?? [])].map((slot) =>
-    outlookFor(slot, name, primary?.slots.get(slot), null),
+    outlookFor(slot, name, primary?.slots.get(slot) ?? null, null),
   );
   // A standby cannot resend WAL that it lacks.
   const received = receivedBy(keys, name, member);
   // A slot that PostgreSQL has invalidated is already lost.
   const followed = [...(status?.extras?.logical ?? [])]
     .filter(([, { invalidation }]) => invalidation === null)
-    .map(([slot]) => outlookFor(slot, name, verdicts.get(slot), minLsn(status?.slots.get(slot) ?? 0n, received)));
+    .map(([slot]) =>
+      outlookFor(slot, name, verdictOn(slot, 'logical'), minLsn(status?.slots.get(slot) ?? 0n, received)),
+    );
   const tableSyncs = runningTableSyncs(status).map(([slot, sync]) => tableSyncOutlook(slot, name, sync, member));
   const problems = member.extras?.problems ?? [];
   return [...unprotected, ...followed, ...tableSyncs]
@@ -365,15 +368,10 @@ function tableSyncOutlook(slot: string, on: string, { stage }: TableSync, member
   return { ...known, outcome: 'lost', reason, ...(stage === 'overdue' ? {} : { isBrief: true }) };
 }
 
-/** The member's verdicts from before the leader was lost; null = there is a leader, or the member has published none. */
-function lastSlotsOf(keys: ClusterKeys, { lastSlots }: Member): Member['slots'] | null {
-  return leaderName(keys) === null ? (lastSlots ?? null) : null;
-}
-
 /** `confirmed`: the consumer's position on the primary, as far as the standby has that WAL. */
-function outlookFor(slot: string, on: string, found: SlotVerdict | undefined, confirmed: Lsn | null): SlotOutlook {
+function outlookFor(slot: string, on: string, found: SlotVerdict | null, confirmed: Lsn | null): SlotOutlook {
   const as = (outcome: SlotOutcome, reason: Reason | null): SlotOutlook => ({ slot, outcome, on, reason, fix: null });
-  if (found === undefined) return as('lost', { code: 'not_here', cause: null });
+  if (found === null) return as('lost', { code: 'not_here', cause: null });
   const { verdict, position } = found;
   switch (verdict.kind) {
     case 'ready': {

@@ -75,7 +75,13 @@ export function checkStateOf(verdicts: readonly SlotVerdict[], heading: readonly
   const named = (['critical', 'warning', 'passing'] as const).flatMap((severity) =>
     unready.filter((found) => severityOf(found) === severity),
   );
-  const summary = `${verdicts.length - unready.length} of ${verdicts.length} slots ready`;
+  const summary = (['logical', 'physical'] as const)
+    .flatMap((type) => {
+      const count = (among: readonly SlotVerdict[]): number => among.filter((found) => found.type === type).length;
+      const noun = type === 'logical' ? 'slots' : 'physical slots';
+      return count(verdicts) === 0 ? [] : [`${count(verdicts) - count(unready)} of ${count(verdicts)} ${noun} ready`];
+    })
+    .join('; ');
   return { status, output: outputOf([...heading, summary, ...named.map(describeVerdict)]) };
 }
 

@@ -4,6 +4,7 @@ import { redact } from '../base/redact.ts';
 import type { Assessment, ClusterHealth } from '../cluster/assessment.ts';
 import { verdictConcerns } from '../cluster/member-concerns.ts';
 import type { Outlook } from '../cluster/outlook.ts';
+import { ownVerdictsIn } from '../cluster/slot-table.ts';
 import { checkStateOf, checkStatusOf, fitted, worstStatus } from '../domain/check.ts';
 import type { Problem } from '../domain/problem.ts';
 import { codeOf, type Reason } from '../domain/reason.ts';
@@ -56,9 +57,10 @@ export function wantedCheck(view: View, problems: readonly Problem[]): CheckStat
     longestProblems,
   );
   const heading = health === 'ok' ? [...lines, ...headline] : [...headline, ...lines];
-  // Without a leader a standby has no verdicts, which does not mean that it has no slots.
-  const isSilentOnSlots = view.verdicts.length === 0 && outlook.leader === null;
-  const output = isSilentOnSlots ? heading.join('\n') : checkStateOf(view.verdicts, heading).output;
+  // Without a leader a standby may have no verdicts, which does not mean that it has no slots.
+  const verdicts = ownVerdictsIn(view.consul.keys, name, view.verdicts);
+  const isSilentOnSlots = verdicts.length === 0 && outlook.leader === null;
+  const output = isSilentOnSlots ? heading.join('\n') : checkStateOf(verdicts, heading).output;
   return {
     status: checkStatus(view, problems),
     slotsStatus: checkStatusOf(view.verdicts),

@@ -99,6 +99,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     expect(advice).toMatch(
       /^There is no leader: (\w+) is the best .*; slot orders is ready there\..* `slotkeeper promote` on \1\./,
     );
+    await untilPrinted('slots', /orders +\| logical +\| beta +\| ready /);
     const [at, printed] = await Promise.all([firstWrite('beta'), slotkeeper(member('beta'), 'promote')]);
     expect(at).toBeGreaterThan(ceiling);
     expect(printed).toContain('nothing committed');

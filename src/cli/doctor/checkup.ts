@@ -3,6 +3,7 @@ import type { Concern } from '../../cluster/concern.ts';
 import { clusterConfigOf } from '../../cluster/config.ts';
 import { verdictConcerns } from '../../cluster/member-concerns.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
+import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
 import { checkStateOf } from '../../domain/check.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
@@ -99,6 +100,10 @@ export function localFindings({ view, plan }: Turn): readonly Finding[] {
   const look = freshLook(view.local);
   const wrong = plan.problems.map((problem) => findingOf(member, problem));
   const codes = new Set(plan.problems.map(({ code }) => code));
+  // A verdict that the keys only imply is no finding of this member, so the table fills in only without a leader.
+  const { keys } = view.consul;
+  const verdicts =
+    keys !== null && leaderName(keys) === null ? ownVerdictsIn(keys, member, view.verdicts) : view.verdicts;
   const isUnchecked = look !== null && !look.privileges.checkFiles && mayRestartFor(view, look);
   const met = (look === null ? [] : prerequisites(look))
     .filter(({ unless }) => ![...codes].some((code) => unless.test(code)))
@@ -119,7 +124,7 @@ export function localFindings({ view, plan }: Turn): readonly Finding[] {
     ...(look?.role === 'standby' && look.settings.conninfoHasPassword && modeOf(view) === 'observe'
       ? [passwordFinding(member)]
       : []),
-    ...(look === null ? [] : [slotFinding(member, view.verdicts, [...codes])]),
+    ...(look === null ? [] : [slotFinding(member, verdicts, [...codes])]),
   ];
 }
 

@@ -1,6 +1,7 @@
 import { describeError } from '../../base/errors.ts';
 import { fixInRunbook } from '../../cluster/outlook-fixes.ts';
 import { replicationStateIn } from '../../cluster/silent-standbys.ts';
+import { verdictsOn } from '../../cluster/slot-table.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import type { ClusterKeys, Member } from '../../domain/cluster.ts';
 import type { Problem } from '../../domain/problem.ts';
@@ -31,7 +32,7 @@ export function memberFindings(keys: ClusterKeys, name: string): readonly Findin
     serverVersionNum === null ? 'PostgreSQL of unknown version' : `PostgreSQL ${versionText(serverVersionNum)}`;
   const through = primarySlotName === null ? 'without a physical slot' : `through the slot ${primarySlotName}`;
   const streams = upstream !== null && replicationStateIn(keys, name) === 'streaming';
-  const slots = slotFinding(name, [...member.slots.values()], problems);
+  const slots = slotFinding(name, verdictsOn(keys, name), problems);
   return [
     ok('agent', `slotkeeper ${agentVersion}`),
     ok('server', `${version}, ${member.role}, ${member.state}`),

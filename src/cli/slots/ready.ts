@@ -1,6 +1,7 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { timesIn } from '../../cluster/config.ts';
+import { verdictsOn } from '../../cluster/slot-table.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import { isUnready } from '../../domain/slot.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
@@ -61,12 +62,15 @@ async function checkReadiness(options: AgentFileOptions, terminal: Terminal): Pr
 }
 
 /** If no agent reports any slots, the member counts as ready. */
-export function readinessOf({ members, ...keys }: ClusterKeys, name: string): Readiness {
+export function readinessOf(keys: ClusterKeys, name: string): Readiness {
+  const { members } = keys;
   const missingOn = (member: string): readonly string[] =>
-    [...(members.get(member)?.value?.slots.values() ?? [])].filter(isUnready).map(({ slot }) => slot);
+    verdictsOn(keys, member)
+      .filter(isUnready)
+      .map(({ slot }) => slot);
   const missing = missingOn(name);
   const position = members.get(name)?.value?.receiveLsn ?? 0n;
-  const leader = leaderName({ members, ...keys });
+  const leader = leaderName(keys);
   const better = [...members].find(([other, { session, value }]) => {
     const isStandby = other !== name && other !== leader && session !== null && value?.role === 'replica';
     const hasAll = (value?.receiveLsn ?? -1n) >= position;

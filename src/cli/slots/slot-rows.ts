@@ -1,12 +1,9 @@
-import { configIn } from '../../cluster/config.ts';
-import { impliedVerdict } from '../../cluster/implied-verdict.ts';
-import { memberSlotIn } from '../../cluster/names.ts';
+import { slotTableOf } from '../../cluster/slot-table.ts';
 import { adviceOn, codeOf } from '../../domain/reason.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
 import type { LastDrill } from '../../domain/last-drill.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import { type Method, type SlotVerdict, type VerdictKind } from '../../domain/slot.ts';
-import { lagBytes } from '../status/cluster-summary.ts';
+import type { Method, VerdictKind } from '../../domain/slot.ts';
 import type { Colour } from '../terminal/table.ts';
 
 /** One slot on one member. */
@@ -29,68 +26,32 @@ export interface SlotRow {
   readonly drill?: LastDrill;
 }
 
-/** Every slot that the leader publishes, a member reports or the configuration declares, by slot and member. */
+/** The slot table, by slot and member. */
 export function slotRows(keys: ClusterKeys): readonly SlotRow[] {
-  const status = keys.status?.value ?? null;
-  const declared = configIn(keys)?.slots ?? new Map<string, { readonly type: 'logical' | 'physical' }>();
-  const names = new Set([...declared.keys(), ...(status?.slots.keys() ?? []), ...(status?.extras?.lost.keys() ?? [])]);
-  for (const { value } of keys.members.values()) for (const name of value?.slots.keys() ?? []) names.add(name);
   const leader = leaderName(keys);
-  const members = [...keys.members.keys()].sort(
-    (a, b) => Number(b === leader) - Number(a === leader) || (a < b ? -1 : 1),
-  );
-  return [...names].sort().flatMap((slot) => {
-    const published = status?.slots.get(slot) ?? null;
-    const types = [...keys.members.values()].flatMap(({ value }) => value?.slots.get(slot)?.type ?? []);
-    // An agent that leads says which of the published slots are logical.
-    const isLogical = published === null ? undefined : status?.extras?.logical.has(slot);
-    const said = isLogical === undefined ? null : isLogical ? 'logical' : 'physical';
-    const type = declared.get(slot)?.type ?? types[0] ?? said;
-    const lost = status?.extras?.lost.get(slot) ?? null;
-    // A member's own physical slot is on the servers that it may stream from, never on itself.
-    const isOnOne = [...keys.members.values()].some(
-      ({ value }) => value?.slots.get(slot)?.verdict.kind === 'unprotected',
-    );
-    const concerned = members.filter((member) =>
-      isOnOne
-        ? keys.members.get(member)?.value?.slots.has(slot)
-        : type !== 'physical' || memberSlotIn(keys, member) !== slot,
-    );
-    return concerned.map((member): SlotRow => {
-      const told = keys.members.get(member)?.value?.slots.get(slot) ?? null;
+  const isUnreadable = keys.status !== null && keys.status.value === null;
+  return slotTableOf(keys).flatMap(({ slot, type, cells }) =>
+    cells.map(({ member, found, away, lagBytes }): SlotRow => {
       const role = member === leader ? 'leader' : 'replica';
-      if (role === 'leader' && (told === null || told.verdict.kind === 'ready')) {
-        if (keys.status !== null && status === null)
-          return { slot, type, member, role, ...nothing, verdict: 'unknown', reason: 'the key status cannot be read' };
-        const reason = lost !== null ? lost.why : published === null ? 'not on the primary yet' : '';
-        const verdict = lost !== null ? 'lost' : published === null ? 'not_ready' : 'primary';
-        return { slot, type, member, role, ...nothing, verdict, position: published, reason };
-      }
-      const implied = told === null ? impliedVerdict(keys, member, slot) : null;
-      const known = implied === null ? told : { verdict: implied, position: null };
-      const drill = told?.drill === undefined ? {} : { drill: told.drill };
-      return { slot, type, member, role, ...toldOf(known, published), ...drill };
-    });
-  });
-}
-
-const nothing = { position: null, lag_bytes: null, method: null, code: null };
-
-function toldOf(
-  told: Pick<SlotVerdict, 'verdict' | 'position' | 'method'> | null,
-  published: Lsn | null,
-): Pick<SlotRow, 'verdict' | 'position' | 'lag_bytes' | 'method' | 'code' | 'reason'> {
-  if (told === null) return { ...nothing, verdict: 'unknown', reason: 'the member does not report it' };
-  const { verdict, position, method = null } = told;
-  const lag = lagBytes(position, published);
-  return {
-    verdict: verdict.kind,
-    position,
-    lag_bytes: lag === 'unknown' ? null : lag,
-    method,
-    code: verdict.kind === 'ready' ? null : codeOf(verdict.reason),
-    reason: verdict.kind === 'ready' ? '' : adviceOn(verdict.reason),
-  };
+      const { verdict, position = null, method = null, drill } = found ?? {};
+      const why = verdict?.kind === 'ready' ? undefined : verdict?.reason;
+      const silence =
+        role === 'leader' && isUnreadable ? 'the key status cannot be read' : 'the member does not report it';
+      return {
+        slot,
+        type,
+        member,
+        role,
+        verdict: role === 'leader' && verdict?.kind === 'ready' ? 'primary' : (verdict?.kind ?? 'unknown'),
+        position,
+        lag_bytes: role === 'leader' ? null : lagBytes,
+        method,
+        code: why === undefined ? null : codeOf(why),
+        reason: found === null ? (away ?? silence) : why === undefined ? '' : adviceOn(why),
+        ...(drill === undefined ? {} : { drill }),
+      };
+    }),
+  );
 }
 
 /** How good or bad each verdict is to a person who looks at it. */

@@ -10,7 +10,7 @@ import { NewerFormatError } from '../../domain/stored-format.ts';
 import { consumersIn } from '../../cluster/consumers.ts';
 import { consumerToJson } from '../../report/summaries/consumers.ts';
 import { describeDrill, drillToJson } from '../../report/summaries/drills.ts';
-import { describeGate, templateRows, type TemplateRow } from '../../report/summaries/explain.ts';
+import { describeGate, slotsUnknownBecause, templateRows, type TemplateRow } from '../../report/summaries/explain.ts';
 import { gateToJson, historyToJson, lostToJson, templateToJson } from '../../report/summaries/slots-json.ts';
 import { noKeysText, warnIfNoKeys, withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';
@@ -66,8 +66,10 @@ function historyOf(keys: ClusterKeys, { json, format }: Form, fitting: Fitting):
 function slotsOf(keys: ClusterKeys, { json, format }: Form, fitting: Fitting): readonly string[] {
   if (json) return [toJson(slotsDocument(keys))];
   if (format !== 'pretty') return formatted(slotTable(slotRows(keys), Date.now()), format, fitting);
+  const unknown = slotsUnknownBecause(keys);
   return [
     ...slotLines(slotRows(keys), fitting),
+    ...(unknown === null ? [] : noteLines(' ! ', `This is the last reported state: ${unknown}.`, fitting, 'red')),
     ...consumerLines(consumersIn(keys), fitting),
     ...lostLines(keys, fitting),
     ...lostTableSyncs(keys).flatMap(({ found }) =>

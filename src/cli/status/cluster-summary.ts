@@ -2,11 +2,12 @@ import { assess, type ClusterHealth, concernsBesideOutlook } from '../../cluster
 import { configIn, isPausedIn } from '../../cluster/config.ts';
 import { type ShownRole, shownRoleIn } from '../../cluster/members.ts';
 import { replicationStateIn } from '../../cluster/silent-standbys.ts';
+import { verdictsOn } from '../../cluster/slot-table.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
-import type { VerdictKind } from '../../domain/slot.ts';
+import type { SlotVerdict, VerdictKind } from '../../domain/slot.ts';
 import { progressSummary, type ProgressSummary } from '../../report/words/progress.ts';
 import { concernText, headlineOf } from '../../plan/assessment-words.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
@@ -40,6 +41,8 @@ export interface MemberSummary {
   readonly scheduled_restart?: string;
   /** How many slots have which verdict. */
   readonly slots: Readonly<Partial<Record<VerdictKind, number>>>;
+  /** The same without the physical slots. */
+  readonly logical_slots: MemberSummary['slots'];
 }
 
 export interface ClusterSummary {
@@ -104,8 +107,7 @@ function summarizeMember(
 ): MemberSummary {
   const member = keys.members.get(name)?.value ?? null;
   const address = member?.connUrl == null ? undefined : parseUrl(member.connUrl);
-  const slots: Partial<Record<VerdictKind, number>> = {};
-  for (const { verdict } of member?.slots.values() ?? []) slots[verdict.kind] = (slots[verdict.kind] ?? 0) + 1;
+  const verdicts = verdictsOn(keys, name);
   return {
     name,
     role,
@@ -126,12 +128,19 @@ function summarizeMember(
     ...(member?.scheduledRestart?.scheduledAt == null
       ? {}
       : { scheduled_restart: member.scheduledRestart.scheduledAt }),
-    slots,
+    slots: countsOf(verdicts),
+    logical_slots: countsOf(verdicts.filter(({ type }) => type === 'logical')),
   };
 }
 
+function countsOf(verdicts: readonly SlotVerdict[]): MemberSummary['slots'] {
+  const counts: Partial<Record<VerdictKind, number>> = {};
+  for (const { verdict } of verdicts) counts[verdict.kind] = (counts[verdict.kind] ?? 0) + 1;
+  return counts;
+}
+
 /** How far `position` is behind; 0 if it is beyond the last published position. */
-export function lagBytes(position: Lsn | null, published: Lsn | null): number | 'unknown' {
+function lagBytes(position: Lsn | null, published: Lsn | null): number | 'unknown' {
   if (position === null || published === null) return 'unknown';
   return position >= published ? 0 : Number(published - position);
 }

@@ -18,7 +18,7 @@ export function memberTable(summary: ClusterSummary, isExtended: boolean): Table
       ...members.map((member) => [
         ...(hasSites ? [member.site ?? ''] : []),
         ...cellsOf(member, withPorts),
-        slotsCell(member.slots),
+        slotsCell(member),
         ...(isExtended ? [tagsCell(member.tags)] : []),
       ]),
       ...missing.map((member) => {
@@ -50,7 +50,7 @@ export function memberRecords(summaries: readonly ClusterSummary[], isExtended: 
         member.scheduled_restart ?? '',
         tagsCell(member.tags),
       ],
-      slots: slotsCell(member.slots),
+      slots: slotsCell(member),
     })),
   );
   const names = ['Pending restart', 'Pending restart reason', 'Scheduled restart', 'Tags'];
@@ -111,13 +111,19 @@ export function lagCell({ lag }: MemberSummary): Cell {
 
 const worstFirst: readonly VerdictKind[] = ['lost', 'unprotected', 'not_ready', 'ahead', 'orphan', 'ready'];
 
-function slotsCell(slots: MemberSummary['slots']): Cell {
+/** The logical slots, and the physical ones that are not ready. */
+function slotsCell({ slots, logical_slots }: MemberSummary): Cell {
   const counts = worstFirst.flatMap((kind) => {
-    const count = slots[kind] ?? 0;
-    return count === 0 ? [] : [`${count} ${verdictWords[kind]}`];
+    const logical = logical_slots[kind] ?? 0;
+    const physical = kind === 'ready' ? 0 : (slots[kind] ?? 0) - logical;
+    return [
+      ...(logical === 0 ? [] : [`${logical} ${verdictWords[kind]}`]),
+      ...(physical === 0 ? [] : [`${physical} physical ${verdictWords[kind]}`]),
+    ];
   });
   if (counts.length === 0) return '';
-  const colour = slots.lost !== undefined ? 'red' : counts.length > 1 || slots.ready === undefined ? 'yellow' : 'green';
+  const colour =
+    slots.lost !== undefined ? 'red' : counts.length > 1 || logical_slots.ready === undefined ? 'yellow' : 'green';
   return { text: counts.join(', '), colour };
 }
 

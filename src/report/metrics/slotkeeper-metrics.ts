@@ -1,4 +1,5 @@
 import { currentStatus } from '../../cluster/members.ts';
+import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import { saidVerdict } from '../../domain/check.ts';
 import type { Gap, SlotVerdict, VerdictKind } from '../../domain/slot.ts';
 import { ongoingFailures } from '../../plan/may-start.ts';
@@ -169,7 +170,7 @@ export const slotkeeperMetrics: readonly Metric[] = [
 
 function perSlot(samples: (verdict: SlotVerdict, view: View) => readonly Sample[]): Metric['samples'] {
   return ({ view }) =>
-    view.verdicts.flatMap((verdict) => {
+    ownVerdictsIn(view.consul.keys, view.self.name, view.verdicts).flatMap((verdict) => {
       const { slot, type } = verdict;
       return samples(verdict, view).map(({ labels, value }) => ({ labels: { slot, type, ...labels }, value }));
     });

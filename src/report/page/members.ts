@@ -3,6 +3,7 @@ import { configIn } from '../../cluster/config.ts';
 import { type ShownRole, shownRoleIn } from '../../cluster/members.ts';
 import { isRebuilding } from '../../cluster/progress.ts';
 import { hidesStream, silentStandbysIn } from '../../cluster/silent-standbys.ts';
+import { awayBecause } from '../../cluster/slot-table.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
 import { versionText } from '../../domain/version.ts';
 import { restartAdviceNow, sayRestart, type RestartAdvice } from '../../plan/restart-advice.ts';
@@ -39,13 +40,6 @@ function upstreamOf(keys: ClusterKeys, name: string): string | null {
   if (member?.role === 'primary') return null;
   const upstream = member?.extras?.upstream ?? member?.tags.replicatefrom ?? leaderName(keys);
   return upstream !== null && upstream !== name && keys.members.has(upstream) ? upstream : null;
-}
-
-/** Why the present state of a member's server is not known, or why it does not run; null = it runs. */
-export function awayBecause({ session, value }: Pick<Key<Member>, 'session' | 'value'>): string | null {
-  if (value === null) return 'its key cannot be read';
-  if (session === null) return 'its agent is gone';
-  return value.state === 'running' ? null : `PostgreSQL: ${value.state}`;
 }
 
 /** What is wrong with a member; null = nothing. `isGrave`: its server serves nobody, or is a second primary. */

@@ -1,24 +1,17 @@
 import { sizeText } from '../../base/size.ts';
-import { impliedVerdict } from '../../cluster/implied-verdict.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { outlookOf, type SlotOutlook } from '../../cluster/outlook.ts';
+import { membersInTable, type SlotCell, slotTableOf } from '../../cluster/slot-table.ts';
 import { verdictWords } from '../../domain/check.ts';
-import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { leaderName } from '../../domain/cluster.ts';
 import type { LastDrill } from '../../domain/last-drill.ts';
 import { codeOf, sentenceOf, type Reason } from '../../domain/reason.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
 import { consumersIn, isNearInvalidation } from '../../cluster/consumers.ts';
 import { describeDrill } from '../summaries/drills.ts';
-import {
-  describeGate,
-  slotsUnknownBecause,
-  slotSummaries,
-  type SlotRow,
-  type SlotSummary,
-} from '../summaries/explain.ts';
+import { describeGate, slotsUnknownBecause } from '../summaries/explain.ts';
 import { consumerColumns } from './consumers.ts';
 import { html, idOf, type Html } from './html.ts';
-import { awayBecause } from './members.ts';
 import { entryOn, remedy } from './runbook.ts';
 import { retainedBySlot, type Shown } from './seen.ts';
 
@@ -34,7 +27,7 @@ interface Cell {
 }
 
 interface Row {
-  readonly summary: SlotSummary;
+  readonly slot: string;
   readonly cells: readonly Cell[];
 }
 
@@ -53,51 +46,29 @@ const severity: Readonly<Record<Cell['kind'], number>> = {
 /** Every logical slot with its state on each member, the worst first. */
 export function matrixOf({ consul: { keys }, self, verdicts }: Shown['seen']): readonly Row[] {
   if (keys === null) return [];
-  const { standbys } = outlookOf(keys);
-  const fixes = new Map(
+  const { leader, standbys } = outlookOf(keys);
+  const outlooks = new Map(
     standbys.map(({ member, slots }) => [member, new Map(slots.map((outlook) => [outlook.slot, outlook]))]),
   );
-  const members = columnsOf(keys);
-  const rows = slotSummaries(keys, { member: self.name, verdicts })
+  const rows = slotTableOf(keys, { member: self.name, verdicts })
     .filter(({ type }) => type === 'logical')
-    .map((summary): Row => {
-      const cells = members.map((member) =>
-        cellOf(keys, member, summary, fixes.get(member)?.get(summary.slot) ?? null),
-      );
-      return { summary, cells };
-    });
+    .map(({ slot, cells }): Row => ({
+      slot,
+      cells: cells.map((cell) => cellOf(cell, leader, outlooks.get(cell.member)?.get(slot))),
+    }));
   const worst = ({ cells }: Row): number => Math.max(0, ...cells.map(({ kind }) => severity[kind]));
-  return rows.toSorted((a, b) => worst(b) - worst(a) || (a.summary.slot < b.summary.slot ? -1 : 1));
+  return rows.toSorted((a, b) => worst(b) - worst(a));
 }
 
-/** The leader first. */
-function columnsOf(keys: ClusterKeys): readonly string[] {
-  const leader = leaderName(keys);
-  return [...keys.members.keys()].sort((a, b) => Number(b === leader) - Number(a === leader) || (a < b ? -1 : 1));
-}
-
-function cellOf(keys: ClusterKeys, member: string, { slot, members }: SlotSummary, expected: SlotOutlook | null): Cell {
-  const row: SlotRow | undefined = members.find((one) => one.member === member);
-  const lost = member === leaderName(keys) ? (currentStatus(keys)?.extras?.lost.get(slot) ?? null) : null;
-  const key = keys.members.get(member);
-  const away = key === undefined ? null : awayBecause(key);
-  // Its last report does not prove what is there now.
-  if (away !== null)
-    return { member, lagBytes: null, fix: null, kind: 'away', reason: { code: 'told', as: null, text: away } };
-  const nothing = { member, lagBytes: null, fix: expected?.fix ?? null };
-  if (key?.value?.role === 'primary' && member !== leaderName(keys)) {
-    const text = `${member} is also a primary and does not receive the leader's changes`;
-    return { ...nothing, kind: 'away', reason: { code: 'told', as: null, text } };
-  }
-  if (lost !== null)
-    return { ...nothing, kind: 'lost', reason: { code: 'changes_lost', why: lost.why, from: lost.from } };
-  const verdict = row?.verdict ?? impliedVerdict(keys, member, slot);
-  if (verdict === null) return { ...nothing, kind: 'unknown', reason: expected?.reason ?? null };
-  const lagBytes = row?.lagBytes ?? null;
-  const kind = member === leaderName(keys) && verdict.kind === 'ready' ? 'primary' : verdict.kind;
+function cellOf({ member, found, away, lagBytes }: SlotCell, leader: string | null, expected?: SlotOutlook): Cell {
+  const known = { member, lagBytes, fix: expected?.fix ?? null };
+  if (away !== null) return { ...known, kind: 'away', reason: { code: 'told', as: null, text: away } };
+  if (found === null)
+    return { ...known, kind: expected === undefined ? 'away' : 'unknown', reason: expected?.reason ?? null };
+  const { verdict, drill } = found;
+  const kind = member === leader && verdict.kind === 'ready' ? 'primary' : verdict.kind;
   const reason = verdict.kind === 'ready' ? null : verdict.reason;
-  const drill = row?.drill === undefined ? {} : { drill: row.drill };
-  return { ...nothing, kind, reason, lagBytes: lagBytes === null ? null : Number(lagBytes), ...drill };
+  return { ...known, kind, reason, ...(drill === undefined ? {} : { drill }) };
 }
 
 /** A copy shows its lag if it is further behind than this. */
@@ -113,17 +84,26 @@ export function slotsSection({ seen }: Shown): Html {
     return html`${notice}
       <p class="quiet">${unknown === null ? 'There are no logical slots.' : 'No logical slots are known.'}</p>`;
   const leader = isCurrent ? leaderName(keys) : null;
+  const members = membersInTable(keys, { member: seen.self.name, verdicts: seen.verdicts });
   const reported = isCurrent ? consumersIn(keys) : [];
   const [columns, retained] = [consumerColumns(reported), retainedBySlot(keys)];
   const consumers = new Map(reported.map((consumer) => [consumer.slot, consumer]));
   const urgent = new Set(reported.filter(isNearInvalidation).map(({ slot }) => slot));
-  const sorted = rows.toSorted((a, b) => Number(urgent.has(b.summary.slot)) - Number(urgent.has(a.summary.slot)));
+  const sorted = rows.toSorted((a, b) => Number(urgent.has(b.slot)) - Number(urgent.has(a.slot)));
   // On a phone each row is a card, in which a cell shows its `data-label`.
-  const rowOf = ({ summary: { slot, database, plugin }, cells }: Row): Html => {
+  const rowOf = ({ slot, cells }: Row): Html => {
+    const described = keys.status?.value?.extras?.logical.get(slot);
     const bytes = retained.get(slot);
     return html`<tr id="${idOf('slot', slot)}">
-      <th scope="row">${slot} <small>${[database, plugin].filter((part) => part !== null).join(' · ')}</small></th>
-      ${cells.map((cell) => html`<td data-label="${cell.member}">${cellButton(slot, cell, isCurrent)}${drillNote(cell, seen.nowWallMs)}</td>`)}
+      <th scope="row">
+        ${slot} <small>${described === undefined ? null : `${described.database} · ${described.plugin}`}</small>
+      </th>
+      ${members.map((name) => {
+        const cell = cells.find(({ member }) => member === name);
+        return html`<td data-label="${name}">
+          ${cell === undefined ? null : [cellButton(slot, cell, isCurrent), drillNote(cell, seen.nowWallMs)]}
+        </td>`;
+      })}
       ${columns.map(
         ({ label, isWide, cell }) =>
           html`<td data-label="${label}" class="${isWide ? 'wide' : 'narrow'}">${cell(consumers.get(slot))}</td>`,
@@ -137,7 +117,7 @@ export function slotsSection({ seen }: Shown): Html {
         <thead>
           <tr>
             <th scope="col">Slot</th>
-            ${columnsOf(keys).map(
+            ${members.map(
               (name) => html`<th scope="col">${name}${name === leader ? html` <small>leader</small>` : null}</th>`,
             )}
             ${columns.map(({ label }) => html`<th scope="col">${label}</th>`)}
@@ -149,7 +129,7 @@ export function slotsSection({ seen }: Shown): Html {
         </tbody>
       </table>
     </div>
-    ${rows.flatMap(({ summary, cells }) => cells.map((cell) => cellCard(summary.slot, cell)))}
+    ${rows.flatMap(({ slot, cells }) => cells.map((cell) => cellCard(slot, cell)))}
     ${currentStatus(keys)?.extras?.gate == null ? null : html`<p class="quiet">Gate: ${describeGate(keys)}.</p>`}`;
 }
 

@@ -1,9 +1,10 @@
 import { leaderName } from '../../domain/cluster.ts';
 import { describeNewer } from '../../domain/stored-format.ts';
 import { consumersIn } from '../../cluster/consumers.ts';
+import { slotTableOf } from '../../cluster/slot-table.ts';
 import { consumerToJson } from '../summaries/consumers.ts';
-import { slotsUnknownBecause, slotSummaries, templateRows } from '../summaries/explain.ts';
-import { gateToJson, historyToJson, lostToJson, summaryToJson, templateToJson } from '../summaries/slots-json.ts';
+import { slotsUnknownBecause, templateRows } from '../summaries/explain.ts';
+import { gateToJson, historyToJson, lostToJson, slotToJson, templateToJson } from '../summaries/slots-json.ts';
 import { json, refusal, type Answer, type AnswerContext } from '../http/answer.ts';
 import { nothingRead } from './cluster.ts';
 import { contactStatus } from './member-status.ts';
@@ -23,9 +24,9 @@ export function answerSlots({ turn: { view, plan }, nowMs }: AnswerContext, quer
     scope: view.self.scope,
     leader: leaderName(keys),
     ...(unknown === null ? {} : { unknown }),
-    slots: slotSummaries(keys, { member, verdicts: view.verdicts }).map((summary) =>
-      summaryToJson(summary, view.nowWallMs),
-    ),
+    slots: slotTableOf(keys, { member, verdicts: view.verdicts })
+      .filter(({ type, cells }) => type === 'logical' || cells.some(({ found }) => found !== null))
+      .map((slot) => slotToJson(keys, slot, view.nowWallMs)),
     templates: templateRows(keys, { member, templates: plan.member.extras?.templates ?? new Map() }).map(
       templateToJson,
     ),

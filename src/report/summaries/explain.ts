@@ -1,90 +1,9 @@
 import { listed } from '../../base/listed.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import { leaderName, type ClusterKeys, type SlotHistoryEntry } from '../../domain/cluster.ts';
-import type { LastDrill } from '../../domain/last-drill.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { sentenceOf } from '../../domain/reason.ts';
-import type { Method, SlotVerdict, Verdict } from '../../domain/slot.ts';
 import { possibleGaps, unknownSlots } from './unverified.ts';
-
-/** One slot on one member. Lags in bytes. */
-export interface SlotRow {
-  readonly slot: string;
-  readonly type: 'logical' | 'physical';
-  readonly member: string;
-  readonly verdict: Verdict;
-  readonly position: Lsn | null;
-  /** How far the slot here is behind the same slot on the primary; null = not known. */
-  readonly lagBytes: bigint | null;
-  /** How the slot gets onto this standby; null = on the primary, or the member does not publish it. */
-  readonly method: Method | null;
-  /** Absent = this copy has not been drilled. */
-  readonly drill?: LastDrill;
-}
-
-/** One slot of the cluster, as the leader describes it, with the state on every member. */
-export interface SlotSummary {
-  readonly slot: string;
-  readonly type: 'logical' | 'physical';
-  /** Null on physical slots, and on those that the leader does not describe. */
-  readonly database: string | null;
-  readonly plugin: string | null;
-  /** The consumer's position on the primary; null = not known. */
-  readonly position: Lsn | null;
-  readonly members: readonly SlotRow[];
-}
-
-/**
- * Every slot on every member, sorted by slot and member, from what the members and the leader have published. `own`
- * replaces the published state of this member with its present one.
- */
-export function slotSummaries(
-  keys: ClusterKeys,
-  own: { readonly member: string; readonly verdicts: readonly SlotVerdict[] } | null = null,
-): readonly SlotSummary[] {
-  const status = currentStatus(keys);
-  const rows = new Map<string, SlotRow[]>();
-  for (const [member, verdicts] of verdictsByMember(keys, own)) {
-    for (const { slot, type, verdict, position, method = null, drill } of verdicts) {
-      const published = type === 'logical' ? status?.slots.get(slot) : undefined;
-      const lagBytes = published === undefined || position === null ? null : atLeastZero(published - position);
-      const row = {
-        slot,
-        type,
-        member,
-        verdict,
-        position,
-        lagBytes,
-        method,
-        ...(drill === undefined ? {} : { drill }),
-      };
-      rows.set(slot, [...(rows.get(slot) ?? []), row]);
-    }
-  }
-  const names = new Set([...rows.keys(), ...(status?.extras?.logical.keys() ?? [])]);
-  return [...names].sort().map((slot) => {
-    const members = (rows.get(slot) ?? []).toSorted((a, b) => (a.member < b.member ? -1 : 1));
-    const described = status?.extras?.logical.get(slot);
-    return {
-      slot,
-      type: described === undefined ? (members[0]?.type ?? 'logical') : 'logical',
-      database: described?.database ?? null,
-      plugin: described?.plugin ?? null,
-      position: status?.slots.get(slot) ?? null,
-      members,
-    };
-  });
-}
-
-function verdictsByMember(
-  keys: ClusterKeys,
-  own: { readonly member: string; readonly verdicts: readonly SlotVerdict[] } | null,
-): ReadonlyMap<string, readonly SlotVerdict[]> {
-  const verdicts = new Map<string, readonly SlotVerdict[]>();
-  for (const [name, key] of keys.members) verdicts.set(name, [...(key.value?.slots.values() ?? [])]);
-  if (own !== null) verdicts.set(own.member, own.verdicts);
-  return verdicts;
-}
 
 function atLeastZero(bytes: bigint): bigint {
   return bytes < 0n ? 0n : bytes;

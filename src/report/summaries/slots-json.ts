@@ -1,4 +1,5 @@
 import { currentStatus } from '../../cluster/members.ts';
+import type { SlotCell, TableSlot } from '../../cluster/slot-table.ts';
 import { saidVerdict } from '../../domain/check.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Unverified } from '../../domain/former-primary.ts';
@@ -6,36 +7,42 @@ import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import type { FormerSite } from '../../domain/remote-slots.ts';
 import type { Gap, Undone, Verdict } from '../../domain/slot.ts';
 import { drillToJson } from './drills.ts';
-import { describeGate, describePromotion, type SlotRow, type SlotSummary, type TemplateRow } from './explain.ts';
+import { describeGate, describePromotion, type TemplateRow } from './explain.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
 import { describeDrop } from './slot-drops.ts';
 
 /** Slots as JSON, for `GET /slots` and `slotkeeper slots --json`. Positions are given as PostgreSQL prints them, and in bytes. */
 type JsonFields = Readonly<Record<string, unknown>>;
 
-export function summaryToJson(
-  { slot, type, database, plugin, position, members }: SlotSummary,
+/** A member on which the slot's state is unknown is left out. */
+export function slotToJson(
+  keys: ClusterKeys,
+  { slot, type, position, cells }: TableSlot,
   nowWallMs: number,
 ): JsonFields {
+  const described = currentStatus(keys)?.extras?.logical.get(slot);
   return {
     slot,
-    type,
-    ...(database === null ? {} : { database }),
-    ...(plugin === null ? {} : { plugin }),
+    type: type ?? 'logical',
+    ...(described === undefined ? {} : { database: described.database, plugin: described.plugin }),
     ...positionToJson(position),
-    members: members.map((row) => rowToJson(row, nowWallMs)),
+    members: cells.toSorted((a, b) => (a.member < b.member ? -1 : 1)).flatMap((cell) => cellToJson(cell, nowWallMs)),
   };
 }
 
-function rowToJson({ member, verdict, position, lagBytes, method, drill }: SlotRow, nowWallMs: number): JsonFields {
-  return {
-    member,
-    ...verdictToJson(verdict),
-    ...(method === null ? {} : { method }),
-    ...positionToJson(position),
-    lag_bytes: bytesToJson(lagBytes),
-    ...(drill === undefined ? {} : { drill: drillToJson(drill, nowWallMs) }),
-  };
+function cellToJson({ member, found, lagBytes }: SlotCell, nowWallMs: number): readonly JsonFields[] {
+  if (found === null) return [];
+  const { type, verdict, position, method, drill } = found;
+  return [
+    {
+      member,
+      ...verdictToJson(verdict),
+      ...(method === undefined ? {} : { method }),
+      ...positionToJson(position),
+      lag_bytes: type === 'logical' ? lagBytes : null,
+      ...(drill === undefined ? {} : { drill: drillToJson(drill, nowWallMs) }),
+    },
+  ];
 }
 
 function verdictToJson(verdict: Verdict): JsonFields {

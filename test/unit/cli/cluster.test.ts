@@ -10,21 +10,21 @@ import { key, keys, member, plain } from './some-cluster.ts';
 describe('list', () => {
   it("looks like patronictl's, with the slots and what is wrong", () => {
     expect(listLines(summarize('main', keys, []), plain)).toEqual([
-      '+ Cluster: main (7123) -------+-----------+----+-----------+----------------------+',
-      '| Member | Host     | Role    | State     | TL | Lag in MB | Slots                |',
-      '+--------+----------+---------+-----------+----+-----------+----------------------+',
-      '| pg1    | 10.0.0.1 | Leader  | running   |  3 |           |                      |',
-      '| pg2    | 10.0.0.2 | Replica | streaming |  3 |        12 | 1 not ready, 1 ready |',
-      '| pg3    |          | Replica | unknown   |    |   unknown |                      |',
-      '+--------+----------+---------+-----------+----+-----------+----------------------+',
+      '+ Cluster: main (7123) -------+-----------+----+-----------+------------------------------+',
+      '| Member | Host     | Role    | State     | TL | Lag in MB | Slots                        |',
+      '+--------+----------+---------+-----------+----+-----------+------------------------------+',
+      '| pg1    | 10.0.0.1 | Leader  | running   |  3 |           | 1 lost                       |',
+      '| pg2    | 10.0.0.2 | Replica | streaming |  3 |        12 | 1 lost, 1 not ready, 1 ready |',
+      '| pg3    |          | Replica | unknown   |    |   unknown |                              |',
+      '+--------+----------+---------+-----------+----+-----------+------------------------------+',
       ' Maintenance mode: on',
-      expect.stringMatching(/^ CRITICAL: If the primary \(pg1\) died now: no standby can be promoted/),
+      expect.stringMatching(/^ CRITICAL: gone: its consumer cannot .* If the primary \(pg1\) died now/),
       ' ! gone: its consumer cannot get the changes since 0/1 (it was dropped)',
+      ' ! service/main/members/pg3 is not JSON',
+      ' ! pg2: 1 of 2 slots ready; orders: not ready (waits for a restart)',
       ' ! declared but not created on the primary: orders',
       ' ! pg1: no slotkeeper agent: another tool wrote its key',
       ' ! pg2: no slotkeeper agent: another tool wrote its key',
-      ' ! pg2: 1 of 2 slots ready; orders: not ready (waits for a restart)',
-      ' ! service/main/members/pg3 is not JSON',
     ]);
   });
 

@@ -27,9 +27,8 @@ describe('before a switchover', () => {
       '| Member | State     | Lag in MB | Slots ready | Slots at risk                 |',
       '+--------+-----------+-----------+-------------+-------------------------------+',
       '| pg2    | streaming |        12 |      1 of 2 | orders (waits for a restart)  |',
-      '| pg3    | unknown   |   unknown |      0 of 2 | audit (the member does not    |',
-      '|        |           |           |             | report it), orders (the       |',
-      '|        |           |           |             | member does not report it)    |',
+      '| pg3    | unknown   |   unknown |      0 of 1 | orders (its key cannot be     |',
+      '|        |           |           |             | read)                         |',
       '+--------+-----------+-----------+-------------+-------------------------------+',
     ]);
   });

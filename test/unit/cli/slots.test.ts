@@ -27,15 +27,13 @@ describe('slots', () => {
       reason,
     ]);
     expect(rows).toEqual([
-      ['audit', 'pg1', 'not_ready', null, null, 'not on the primary yet'],
       ['audit', 'pg2', 'ready', 'template', null, ''],
-      ['audit', 'pg3', 'unknown', null, null, 'the member does not report it'],
-      ['gone', 'pg1', 'lost', null, null, 'it was dropped'],
+      ['gone', 'pg1', 'lost', null, null, expect.stringContaining('it was dropped')],
       ['gone', 'pg2', 'lost', null, null, expect.stringContaining('it was dropped')],
-      ['gone', 'pg3', 'unknown', null, null, 'the member does not report it'],
+      ['gone', 'pg3', 'unknown', null, null, 'its key cannot be read'],
       ['orders', 'pg1', 'primary', null, null, ''],
       ['orders', 'pg2', 'not_ready', 'template', 1_048_576, 'waits for a restart'],
-      ['orders', 'pg3', 'unknown', null, null, 'the member does not report it'],
+      ['orders', 'pg3', 'unknown', null, null, 'its key cannot be read'],
     ]);
   });
 
@@ -123,7 +121,12 @@ const withTemplates: ClusterKeys = {
       ['pg1', {}] as const,
     ].map(([name, templates]) => {
       const { extras } = aMember('beta');
-      return [name, key(aMember('beta', { extras: { ...extras!, templates: new Map(Object.entries(templates)) } }))];
+      return [
+        name,
+        key(aMember('beta', { extras: { ...extras!, templates: new Map(Object.entries(templates)) } }), {
+          session: name,
+        }),
+      ];
     }),
   ),
 };

@@ -82,7 +82,7 @@ export const keys: ClusterKeys = {
   }),
   members: new Map([
     ['pg3', key<Member>(null, { problem: 'service/main/members/pg3 is not JSON' })],
-    ['pg2', key(behind)],
-    ['pg1', key(member({ state: 'running', role: 'primary', xlogLocation: 30n * megabyte }))],
+    ['pg2', key(behind, { session: 't' })],
+    ['pg1', key(member({ state: 'running', role: 'primary', xlogLocation: 30n * megabyte }), { session: 's' })],
   ]),
 };

@@ -13,7 +13,9 @@ import { key, keys as some, member, plain } from './some-cluster.ts';
 const place = (name: string, host: string, more = {}) =>
   [
     name,
-    key(member({ ...some.members.get(name)?.value, connUrl: `postgres://${host}:5432/postgres`, ...more })),
+    key(member({ ...some.members.get(name)?.value, connUrl: `postgres://${host}:5432/postgres`, ...more }), {
+      session: name,
+    }),
   ] as const;
 const keys = { ...some, members: new Map([place('pg1', 'db1'), place('pg2', 'db2')]) };
 const isSame = (a: object, b: object): boolean => 'host' in a && 'host' in b && a.host === b.host;

@@ -198,7 +198,7 @@ describe('what to do first', () => {
 describe('slots on members', () => {
   test('the worst come first, each with its verdict on each member', () => {
     const rows = matrixOf(seenIn('at risk'));
-    expect(rows.map(({ summary, cells }) => [summary.slot, ...cells.map(({ kind }) => kind)])).toEqual([
+    expect(rows.map(({ slot, cells }) => [slot, ...cells.map(({ kind }) => kind)])).toEqual([
       ['audit', 'primary', 'ready', 'lost'],
       ['billing', 'primary', 'not_ready', 'not_ready'],
       ['search', 'primary', 'not_ready', 'ready'],

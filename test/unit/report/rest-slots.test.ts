@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { GateReport } from '../../../src/domain/cluster.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { startRest } from '../../support/rest.ts';
-import { aKey, aMember, aStatus, aTurn, nowMs, someKeys, because } from '../../support/turns.ts';
+import { aKey, aMember, aStatus, aTurn, nowMs, sessionOf, someKeys, because } from '../../support/turns.ts';
 
 const behind: SlotVerdict = {
   slot: 'orders',
@@ -20,12 +20,13 @@ test('every slot on every member, with verdict, reason, position and lag', async
   const rest = await startRest();
   const members = new Map(someKeys().members).set(
     'beta',
-    aKey(aMember('beta', { slots: new Map([['orders', behind]]) })),
+    aKey(aMember('beta', { slots: new Map([['orders', behind]]) }), { session: sessionOf('beta') }),
   );
   rest.server.show(turnWith(someKeys({ members })));
   const { body } = await rest.get('/slots');
   expect(body).toMatchObject({ scope: 'demo', leader: 'alpha', lost: [] });
   expect(body['slots']).toEqual([
+    expect.objectContaining({ slot: 'beta', type: 'physical', position: '0/4000' }),
     {
       slot: 'orders',
       type: 'logical',
