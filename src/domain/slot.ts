@@ -176,4 +176,6 @@ export interface Gap {
   readonly from: Lsn;
   readonly to: Lsn | null;
   readonly why: string;
+  /** Only the slot's name was reused. Its consumer may be a new one, or have read the range from another slot. */
+  readonly isGuess?: true;
 }

@@ -205,6 +205,7 @@ function readGap(value: Json, place: string, complain: Complain): Gap | null {
     from,
     to: lsnField(object, 'to', complain, place),
     why: textField(object, 'why', complain, place) ?? '',
+    ...(fieldOf(object, 'guess') === true ? { isGuess: true } : {}),
   };
 }
 
@@ -222,11 +223,12 @@ function readUndone(value: Json, place: string, complain: Complain): Undone | nu
 function promotionText(entry: SlotHistoryEntry, plainBytes: number = maxPlainEntryBytes): string {
   const { timeline, leader, timestamp } = entry;
   const slots = entry.slots.map((verdict): JsonObject => ({ slot: verdict.slot, ...slotVerdictToJson(verdict) }));
-  const gaps = entry.gaps.map(({ slot, from, to, why }) => ({
+  const gaps = entry.gaps.map(({ slot, from, to, why, isGuess }) => ({
     slot,
     from: lsnToJson(from),
     to: optionalLsnToJson(to),
     why,
+    ...(isGuess === true ? { guess: true } : {}),
   }));
   const undone = (entry.undone ?? []).map(({ slot, from, to }) => ({ slot, from: lsnToJson(from), to: lsnToJson(to) }));
   const site = entry.formerSite;
