@@ -67,6 +67,10 @@ describe.each(clusterMajors().slice(-1))('slots that disappear from the configur
       timeoutMs,
     });
     const drop = (await history()).flatMap(({ drops = [] }) => drops).find(({ slot }) => slot === 'bills');
-    expect((await history()).flatMap(({ gaps }) => gaps)).toMatchObject([{ slot: 'bills', from: drop?.from }]);
+    expect((await history()).flatMap(({ gaps }) => gaps)).toMatchObject([
+      { slot: 'bills', from: drop?.from, isGuess: true },
+    ]);
+    await untilLogged([beta()], /slot bills may have missed changes/);
+    expect(await slotkeeper(beta(), 'slots', '--history')).toMatch(/bills .* possibly 0\//);
   });
 });

@@ -3,7 +3,7 @@ import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { Gap, Undone } from '../../domain/slot.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
-import { withEachLossOnce } from '../../report/summaries/losses.ts';
+import { hasProvedGap, withEachLossOnce } from '../../report/summaries/losses.ts';
 import { mayHaveDiscarded } from '../../report/summaries/slot-drops.ts';
 import { possibleGaps, unverifiedText } from '../../report/summaries/unverified.ts';
 import { formerSiteText } from '../../report/words/slots.ts';
@@ -48,7 +48,12 @@ function slotRows(entry: SlotHistoryEntry): readonly (readonly Cell[])[] {
 function dropRow({ timeline, timestamp, leader }: SlotHistoryEntry, drop: SlotDrop): readonly Cell[] {
   const { slot, type, state, from, to, why } = drop;
   const range = from === null ? 'unknown' : describeRange({ from, to });
-  const lost: Cell = mayHaveDiscarded(drop) ? { text: range, colour: 'red' } : 'nothing';
+  // A consumer that drops its own slot has usually finished with it.
+  const discarded: Cell =
+    state === 'vanished' && from !== null
+      ? { text: `possibly ${range}`, colour: 'yellow' }
+      : { text: range, colour: 'red' };
+  const lost = mayHaveDiscarded(drop) ? discarded : 'nothing';
   const verdict: Cell = { text: state === 'planned' ? 'being dropped' : 'dropped', colour: 'yellow' };
   return [
     timeline,
@@ -91,6 +96,7 @@ function rowOf(
     );
   const text = possibleGap === undefined ? 'changes already read' : 'changes already read, unknown';
   const withoutGap: Cell = vain.length === 0 ? unread : { text, colour: 'red' };
+  const ranges = own.map((gap) => `${gap.isGuess === true ? 'possibly ' : ''}${describeRange(gap)}`);
   const reasons = new Set([
     ...(verdict?.reason === undefined ? [] : [verdict.reason]),
     ...own.map(({ why }) => why),
@@ -104,7 +110,7 @@ function rowOf(
     name,
     verdict === null ? '' : { text: verdictWords[verdict.kind], colour: verdictColours[verdict.kind] },
     found?.position == null ? '' : formatLsn(found.position),
-    own.length === 0 ? withoutGap : { text: own.map(describeRange).join(', '), colour: 'red' },
+    own.length === 0 ? withoutGap : { text: ranges.join(', '), colour: hasProvedGap(own) ? 'red' : 'yellow' },
     [...reasons].join('; '),
   ];
 }

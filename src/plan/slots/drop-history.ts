@@ -80,7 +80,7 @@ export const vanishedSlots = onceForEachPair((view: View, look: ServerLook): rea
     }));
 });
 
-/** The missing gap records of slots that exist again after a recorded drop. Their consumers skip everything in between. */
+/** The missing gap records of slots that exist again after a recorded drop. A consumer that just continues skips everything in between. */
 export function gapsAfterDrops(memory: Memory, look: ServerLook): readonly Gap[] {
   if (look.role !== 'primary') return [];
   const open = new Map<string, SlotDrop>();
@@ -94,6 +94,8 @@ export function gapsAfterDrops(memory: Memory, look: ServerLook): readonly Gap[]
     if (from === null || slot.confirmedFlushLsn === null || isTransient(slot)) return [];
     const to = incarnationOf(memory, slot);
     if (to <= from || to === open.get(slot.name)?.incarnation) return [];
-    return [{ slot: slot.name, from, to, why: 'it was dropped, and later recreated under the same name' }];
+    return [
+      { slot: slot.name, from, to, why: 'it was dropped, and later recreated under the same name', isGuess: true },
+    ];
   });
 }

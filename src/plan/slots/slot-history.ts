@@ -155,8 +155,12 @@ const remadeSince = onceForInputs(
       const known = before?.extras?.logical.get(slot)?.incarnation ?? before?.extras?.lost.get(slot)?.from;
       if (known === undefined || known === first || findSlot(look, slot) === undefined) continue;
       const from = before?.extras?.lost.get(slot)?.from ?? before?.slots.get(slot);
-      if (from !== undefined && from < first)
-        gaps.push({ slot, from, to: first, why: 'it was dropped and recreated on the primary' });
+      if (from === undefined || from >= first) continue;
+      // A consumer may replace its own working slot on purpose, but not one that is declared, lost, or from before a promotion.
+      const { timeline, declared = [], lost } = before?.extras ?? {};
+      const isGuess = timeline === look.timeline && !declared.includes(slot) && lost?.has(slot) === false;
+      const why = 'it was dropped and recreated on the primary';
+      gaps.push({ slot, from, to: first, why, ...(isGuess ? { isGuess } : {}) });
     }
     return gaps;
   },

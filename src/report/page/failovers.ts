@@ -3,6 +3,7 @@ import { causeText, changeText, groupedEffects } from '../summaries/failover-wor
 import { unknownSlots, unverifiedText } from '../summaries/unverified.ts';
 import { timeOf } from './figures.ts';
 import { failoversOf, type Failover } from '../summaries/failovers.ts';
+import { hasProvedGap } from '../summaries/losses.ts';
 import { type DatedDrop, describeDrop, dropsOf, mayHaveDiscarded } from '../summaries/slot-drops.ts';
 import { formerSiteText } from '../words/slots.ts';
 import { html, type Html } from './html.ts';
@@ -20,15 +21,15 @@ export function failoversSection(keys: ClusterKeys | null): Html {
 }
 
 function dropItem(drop: DatedDrop): Html {
-  return html`<li class="${mayHaveDiscarded(drop) ? 'bad' : 'good'}">
+  return html`<li class="${!mayHaveDiscarded(drop) ? 'good' : drop.state === 'vanished' ? 'poor' : 'bad'}">
     <p>${timeOf(drop.timestamp)} <strong>${drop.leader}</strong>: ${describeDrop(drop)}</p>
   </li>`;
 }
 
 function failoverItem(failover: Failover): Html {
   const { timeline, isPromotion, leader, timestamp, slots } = failover;
-  const isHarmless = slots === null || (slots.gaps.length === 0 && (slots.undone ?? []).length === 0);
-  const isCertain = slots === null || unknownSlots(slots).size === 0;
+  const isHarmless = slots === null || (!hasProvedGap(slots.gaps) && (slots.undone ?? []).length === 0);
+  const isCertain = slots === null || unknownSlots(slots).size + slots.gaps.length === 0;
   return html`<li class="${!isHarmless ? 'bad' : isCertain ? 'good' : 'poor'}">
     <p>
       ${timeOf(timestamp)} <strong>${leader ?? 'An unknown member'}</strong> ${changeText(failover)}

@@ -1,3 +1,4 @@
+import { grouped } from '../../base/grouped.ts';
 import { listed } from '../../base/listed.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import { leaderName, type ClusterKeys, type SlotHistoryEntry } from '../../domain/cluster.ts';
@@ -74,7 +75,9 @@ export function describePromotion(entry: SlotHistoryEntry): string {
   const doubt = unknown === 0 ? '' : `; the consumers of ${inDoubt} may hold changes that the cluster lost`;
   const noGap = unknown + possibleGaps(entry).length === 0 ? 'no gap' : 'no known gap';
   const none = unknown + undone.length === 0 ? 'nothing lost' : noGap;
-  const lost = gaps.length === 0 ? none : `${slotNames(gaps)} lost changes`;
+  const losses = [...grouped(gaps, ({ isGuess }) => (isGuess === true ? 'may have missed' : 'lost'))];
+  const lost =
+    gaps.length === 0 ? none : losses.map(([verb, group]) => `${slotNames(group)} ${verb} changes`).join('; ');
   const vain = undone.length === 0 ? '' : `; the consumers of ${slotNames(undone)} hold changes that the cluster lost`;
   const effects = `${lost}${vain}${doubt}`;
   // A slot that the new primary did not have at all has a gap, but no verdict.

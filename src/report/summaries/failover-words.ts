@@ -7,6 +7,7 @@ import { causeClasses, type ChangeCause } from '../../domain/records.ts';
 import { writeMinute } from '../../domain/timestamp.ts';
 import { describePromotion } from './explain.ts';
 import type { Failover } from './failovers.ts';
+import { hasProvedGap } from './losses.ts';
 import { possibleGaps, unknownSlots } from './unverified.ts';
 import { duration, listed } from '../words/said.ts';
 
@@ -27,8 +28,8 @@ const causeWords: Readonly<Record<ChangeCause, string>> = {
 };
 
 /** `took over from node1`, to follow the leader's name. */
-export function changeText({ isPromotion, leader, former, cause }: Failover): string {
-  if (!isPromotion) return 'recorded lost changes';
+export function changeText({ isPromotion, leader, former, cause, slots }: Failover): string {
+  if (!isPromotion) return hasProvedGap(slots?.gaps ?? []) ? 'recorded lost changes' : 'recorded a reused slot name';
   if (cause === 'upgrade') return 'was upgraded';
   return former === null || former === leader ? 'took over' : `took over from ${former}`;
 }
@@ -68,8 +69,10 @@ export function effectsOf(entry: SlotHistoryEntry): readonly SlotEffect[] {
     to === null || to < from ? 'all changes since its last position' : sizeText(Number(to - from));
   const mayLack = new Set(possibleGaps(entry).map(({ slot }) => slot));
   const harmed = [
-    ...gaps.map(({ slot, from, to, why }): SlotEffect => ({
-      ...{ slot, effect: 'gap', text: `lost ${sizeOf(from, to)}: ${why}` },
+    ...gaps.map(({ slot, from, to, why, isGuess }): SlotEffect => ({
+      slot,
+      effect: isGuess === true ? 'unknown' : 'gap',
+      text: `${isGuess === true ? 'may have missed' : 'lost'} ${sizeOf(from, to)}: ${why}`,
     })),
     ...undone.map(({ slot, from, to }): SlotEffect => ({
       ...{ slot, effect: 'undone' },

@@ -44,6 +44,11 @@ function merged(first: Gap, next: Gap): Gap {
   return { slot: first.slot, from: minLsn(first.from, next.from), to: next.to, why };
 }
 
+/** Whether a consumer is known to have lost changes. */
+export function hasProvedGap(gaps: readonly Gap[]): boolean {
+  return gaps.some(({ isGuess }) => isGuess !== true);
+}
+
 function hasOnlyGaps({ slots, gaps, drops, undone, unverified, writableFrom, formerSite }: SlotHistoryEntry): boolean {
   const others = drops ?? undone ?? unverified ?? writableFrom ?? formerSite;
   return gaps.length > 0 && slots.length === 0 && others === undefined;

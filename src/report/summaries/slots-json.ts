@@ -135,12 +135,13 @@ function undoneToJson({ slot, from, to }: Undone): JsonFields {
   return { slot, from: formatLsn(from), to: formatLsn(to), bytes: Number(to - from) };
 }
 
-function gapToJson({ slot, from, to, why }: Gap): JsonFields {
+function gapToJson({ slot, from, to, why, isGuess }: Gap): JsonFields {
   return {
     slot,
     from: formatLsn(from),
     to: to === null ? null : formatLsn(to),
     bytes: to === null || to < from ? null : Number(to - from),
     why,
+    ...(isGuess === true ? { guess: true } : {}),
   };
 }

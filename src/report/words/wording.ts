@@ -95,7 +95,7 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
 
   slot_verdict_changed: verdictWords,
   slot_lost: ({ gap, isEcho, isKnown }) =>
-    unless(isEcho, isKnown === true ? info(lossText(gap)) : error(lossText(gap))),
+    unless(isEcho, isKnown === true ? info(lossText(gap)) : (gap.isGuess === true ? warn : error)(lossText(gap))),
   site_taken_over: ({ site, isEcho }) => unless(isEcho, warn(formerSiteText(site))),
   slot_undone: ({ undone, isEcho }) => unless(isEcho, warn(undoneText(undone))),
   slots_copy_begun: copyBeginsWords,

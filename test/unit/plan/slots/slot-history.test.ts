@@ -217,7 +217,8 @@ describe('a slot that was made anew on the primary', () => {
   const gone = look({ slots: [aPhysicalSlot()] });
   const again = look({ slots: [aPhysicalSlot(), aLogicalSlot({ confirmedFlushLsn: 0x4800n, restartLsn: 0x4700n })] });
   const building = look({ slots: [aPhysicalSlot(), aLogicalSlot({ confirmedFlushLsn: null, active: true })] });
-  const gap = { slot: 'orders', from: 0x3000n, to: 0x4800n, why: 'it was dropped and recreated on the primary' };
+  const loss = { slot: 'orders', from: 0x3000n, to: 0x4800n, why: 'it was dropped and recreated on the primary' };
+  const gap = { ...loss, isGuess: true };
   const recorded = (view: View): View => {
     const keys = { ...view.consul.keys!, index: 130, slotHistory: aKey(wantedSlotHistory(view)) };
     return after(view, [{ kind: 'keys', keys }]);
@@ -225,6 +226,16 @@ describe('a slot that was made anew on the primary', () => {
 
   test('leaves a gap from the last position to the first new one', () => {
     expect(lastOf(wantedSlotHistory(after(leader(), [gone, again])))?.gaps).toEqual([gap]);
+  });
+
+  test.for([
+    ['declared', { declared: ['orders'] }],
+    ['lost', { lost: new Map([['orders', { from: 0x3000n, why: 'it was invalidated', atWallMs: 0 }]]) }],
+  ] as const)('is no guess if the slot was %s', ([, more]) => {
+    const view = after(leader(), [gone, again]);
+    const status = view.memory.lastStatus!;
+    const lastStatus = { ...status, extras: { ...status.extras!, ...more } };
+    expect(lastOf(wantedSlotHistory({ ...view, memory: { ...view.memory, lastStatus } }))?.gaps).toEqual([loss]);
   });
 
   test('leaves a gap also when making it takes longer than a look', () => {
@@ -268,9 +279,9 @@ describe('a slot that was made anew on the primary', () => {
 
   test('is a new one where the ledger lacks it, or has where it began: the cluster was never told', () => {
     const gapsOf = (ledger: Ledger) => lastOf(wantedSlotHistory(nextRun(ledger)))?.gaps;
-    expect(gapsOf(aLedger('alpha', { slots: new Map() }))).toEqual([gap]);
+    expect(gapsOf(aLedger('alpha', { slots: new Map() }))).toEqual([loss]);
     const noted = { ...aLedger('alpha').slots.get('orders')!, incarnation: 0x4800n, identity: 'orders#2' };
-    expect(gapsOf(aLedger('alpha', { slots: new Map([['orders', noted]]) }))).toEqual([gap]);
+    expect(gapsOf(aLedger('alpha', { slots: new Map([['orders', noted]]) }))).toEqual([loss]);
     // A ledger that has just been begun lacks everything.
     expect(gapsOf(emptyLedger('alpha', systemIdentifier))).toEqual([]);
   });
