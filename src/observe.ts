@@ -21,6 +21,7 @@ import { holdsLeader, reportsPromptly } from './view/select.ts';
 import { movedSlot } from './view/slots/moved-slots.ts';
 import type { View } from './view/view.ts';
 import { watchClockJumps } from './watch/clock-jumps.ts';
+import { watchFailedHosts } from './watch/failed-hosts.ts';
 import { keepLease } from './watch/lease.ts';
 import { watchLocal } from './watch/local.ts';
 import { watchPrefix } from './watch/prefix.ts';
@@ -107,6 +108,10 @@ export function observe(
       nudge$: outcomes$.pipe(filter((event) => touchesServer(event, latest()))),
     }),
     keepLease(views$, { consul, managed, lifeline: ports.lifeline, keys, clock, latest }),
+    // With `ha: manage` nobody has to be called, because a standby takes over.
+    self.ha === 'observe' && self.registerService
+      ? watchFailedHosts(consul, (settings.service.monitoring ?? settings.service).name, clock)
+      : NEVER,
     watchClockJumps(ports.lifeline, clock),
     watchProgress(views$, managed, clock),
     watchWatchdog(ports.lifeline, () => usualLeaseMs(latest()) - fenceMarginMs + lifelineGraceMs, clock),

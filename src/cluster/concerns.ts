@@ -36,7 +36,7 @@ export function concernsIn(keys: ClusterKeys): readonly Concern[] {
 /** What has happened comes before what a failover would do. What a member reports follows, because it may concern only a spare. */
 function rankOf({ subject, state, isCritical, isInOutlook, isReported }: Concern): number {
   if (isCritical === true) return isInOutlook === true ? 1 : 0;
-  if (subject === 'streams') return 2;
+  if (subject === 'streams' || subject === 'leader_host_failed') return 2;
   if (isReported === true || subject === 'slots') return 5;
   if (state === 'error') return 3;
   return isInOutlook === true && subject !== 'pause' ? 4 : 6;

@@ -42,6 +42,8 @@ export interface ConsulClient extends ConsulPort {
 const refreshEveryMs = 5_000;
 /** How long a request that Consul has denied waits for a replacement token. */
 const replacementMs = 1_000;
+/** Just below the time after which proxies cut a request. */
+const healthWaitMs = 55_000;
 
 /**
  * The real Consul, through the package `consul`: no other file imports it. Its types know neither blocking reads nor
@@ -234,6 +236,15 @@ export function createConsulClient(
         send('list the checks', timeoutMs, signal, (common) => client.agent.check.list({ ...common, filter: '' })),
       ]);
       return localServicesIn(services as wire.Answer, checks as wire.Answer);
+    },
+
+    async failedInstances(service, index, signal) {
+      const blocking = index === 0 ? {} : { index: String(index), wait: `${healthWaitMs}ms` };
+      const limitMs = healthWaitMs + healthWaitMs / 16 + timeoutMs;
+      const answer: unknown = await send("read the service's health", limitMs, signal, (common) =>
+        client.health.service(Object.assign({ service }, common, blocking)),
+      );
+      return wire.failedInstances(answer as wire.Answer);
     },
 
     credential: { ...combined([secrets, registrations]), refresh },

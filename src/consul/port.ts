@@ -3,6 +3,8 @@
  * call takes an AbortSignal and is over soon after it is aborted.
  */
 export interface ConsulPort {
+  /** A blocking read of a service's health. Consul omits the nodes that the token may not read. The simulator has none. */
+  readonly failedInstances?: (service: string, index: number, signal: AbortSignal) => Promise<FailedInstances>;
   /**
    * One blocking read of everything below `prefix`. `index` 0 answers at once; otherwise the answer comes when
    * something below the prefix is newer than `index`, or after `waitMs` (plus up to a sixteenth). A missing prefix is
@@ -164,4 +166,10 @@ export class TtlRefusedError extends ConsulError {
     this.minSeconds = minSeconds;
     this.maxSeconds = maxSeconds;
   }
+}
+
+/** The IDs of a service's instances on nodes that Consul's failure detector has given up. */
+export interface FailedInstances {
+  readonly index: number;
+  readonly ids: readonly string[];
 }

@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
+import { grouped } from '../base/grouped.ts';
 import {
   ConsulError,
   type CheckSpec,
+  type FailedInstances,
   type KvEntry,
   type PrefixRead,
   type ServiceSpec,
@@ -49,6 +51,20 @@ export function prefixRead([response, data]: Answer): PrefixRead {
   if (response.statusCode === 404) return { index, entries: [] };
   if (!Array.isArray(data)) throw new ConsulError('cannot read the keys: the response is not a list of keys', null);
   return { index, entries: (data as readonly KvItem[]).map(kvEntry) };
+}
+
+interface HealthItem {
+  readonly Service: { readonly ID: string };
+  readonly Checks: readonly { readonly CheckID: string; readonly Status: string }[];
+}
+
+/** A member that has moved leaves an instance with the same ID on its former node. */
+export function failedInstances([response, data]: Answer): FailedInstances {
+  const hasFailed = ({ Checks }: HealthItem): boolean =>
+    Checks.some(({ CheckID, Status }) => CheckID === 'serfHealth' && Status === 'critical');
+  const byId = grouped(data as readonly HealthItem[], ({ Service }) => Service.ID);
+  const ids = [...byId].filter(([, items]) => items.every(hasFailed)).map(([id]) => id);
+  return { index: Number(response.headers['x-consul-index']) || 0, ids };
 }
 
 /** What a Consul agent reports about itself, as far as slotkeeper needs it. */

@@ -73,6 +73,12 @@ export const clusterProblems = {
     toDo: 'Check the PostgreSQL log on this host. A standby with `recovery_min_apply_delay` reconnects only after that delay, so wait for it. Any other needs a new copy if the leader has removed the required WAL. With `ha: manage`, run `slotkeeper reinit <member>`. Beside Patroni, run `patronictl reinit <scope> <member>`. With `ha: observe`, rebuild it from a new base backup.',
     over: '`slotkeeper list` shows the member as streaming.',
   },
+  leader_host_failed: {
+    means:
+      "Consul cannot reach the host of the leader. The host is down or cut off, or only its Consul agent is. Consul's DNS no longer returns the primary.",
+    byItself: 'The leader key expires within `ttl`, and `slotkeeper status` then names the standby to promote.',
+    toDo: 'Check that host and its Consul agent. Do not promote a standby while the primary may be running.',
+  },
   foreign_standby: {
     means:
       "Another server, possibly a clone of this machine, streams under this member's name. In synchronous mode, commits may wait for the wrong server.",

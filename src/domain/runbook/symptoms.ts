@@ -18,6 +18,7 @@ export const symptoms: readonly Symptom[] = [
     check: '`slotkeeper status`',
     codes: [
       'no_leader',
+      'leader_host_failed',
       'cluster_unhealthy',
       'lacks_data',
       'lags',

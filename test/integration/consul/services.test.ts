@@ -6,10 +6,12 @@ import { serviceReporter, withdrawMonitoring, withdrawRouting, type ServiceConfi
 import { consulFindings } from '../../../src/cli/doctor/consul-checkup.ts';
 import type { ConsulClient } from '../../../src/consul/client.ts';
 import type { CheckState, ServiceState } from '../../../src/domain/service.ts';
+import { watchFailedHosts } from '../../../src/watch/failed-hosts.ts';
 import { clientConfig, clientOf } from '../../sandbox/consul-client.ts';
-import { startConsul, type ConsulAgent } from '../../sandbox/consul-server.ts';
+import { startConsul, startConsulClient, type ConsulAgent } from '../../sandbox/consul-server.ts';
 import { findConsul } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
+import { systemClock } from '../../support/system-clock.ts';
 import { passingInstances, serviceChecks } from '../../support/services.ts';
 import { never } from './fixtures.ts';
 
@@ -167,4 +169,27 @@ test('an agent that stops leaves the service to a Patroni that has registered it
   await withdrawMonitoring(consul, service, 'not_last', never);
   expect(await consul.localCheckIds(never)).toEqual(['service:demo/a']);
   await untilRouted();
+});
+
+test('a member whose Consul agent dies is reported, unless it runs on another host too', async () => {
+  const client = await startConsulClient(sandbox, { consul: await findConsul(), server, name: 'doomed' });
+  const register = (agent: ConsulAgent, member: string): Promise<string> =>
+    agent.request('PUT', '/v1/agent/service/register', JSON.stringify({ ID: `hosts/${member}`, Name: 'hosts' }));
+  await Promise.all([register(client, 'a'), register(client, 'moved'), register(server, 'moved')]);
+  const instances = async (): Promise<unknown> => JSON.parse(await server.request('GET', '/v1/health/service/hosts'));
+  await expect.poll(instances, waiting).toHaveLength(3);
+  const reader = clientOf(server.address, { token: server.token ?? null });
+  const changes: unknown[] = [];
+  const watch = watchFailedHosts(reader, 'hosts', systemClock).subscribe({
+    next: (change) => changes.push(change),
+    error: (error: unknown) => changes.push(error),
+  });
+  onTestFinished(() => {
+    watch.unsubscribe();
+    reader.close();
+  });
+  await client.kill();
+  await expect
+    .poll(() => changes, waiting)
+    .toMatchObject([{ present: true, problem: { code: 'leader_host_failed', subject: 'a' } }]);
 });

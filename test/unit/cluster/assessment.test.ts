@@ -195,6 +195,18 @@ test.for<[string | null, string, string]>([
   ]);
 });
 
+test.for([
+  ['alpha', 'warning', /^beta: leader_host_failed: .*\nIf the primary/],
+  ['gamma', 'passing', /^If the primary/],
+] as const)('a failed host counts only while it is that of the leader: %s', ([subject, status, text]) => {
+  const problem = { code: 'leader_host_failed', subject, severity: 'warning', what: 'it failed', fix: null } as const;
+  const view = after(aView('beta'), [{ kind: 'problem', problem, present: true }]);
+  expect(wantedCheck(view, plan(view).problems)).toMatchObject({
+    status,
+    output: expect.stringMatching(text) as string,
+  });
+});
+
 test('a managed member without data has no PostgreSQL log to check', () => {
   const { concerns } = assess(withGamma({ state: 'stopped', role: 'uninitialized' }));
   expect(concerns).toMatchObject([{ subject: 'server', fix: "check the agent's log on gamma" }]);
