@@ -5,8 +5,9 @@ import type { AgentConfig } from './config/agent.ts';
 import { decodeKeys } from './consul/codec.ts';
 import type { ServiceSpec } from './consul/port.ts';
 import { credentialProblems } from './credentials/problems.ts';
-import type { ClusterKeys } from './domain/cluster.ts';
+import type { ClusterKeys, Member } from './domain/cluster.ts';
 import type { Problem } from './domain/problem.ts';
+import { codeOf } from './domain/reason.ts';
 import type { ServerTrouble } from './domain/server.ts';
 import type { SlotVerdict } from './domain/slot.ts';
 import type { Turn } from './plan/plan.ts';
@@ -16,7 +17,9 @@ import { nullWhenNewer } from './postgres/files/stored-file.ts';
 import { ServerError } from './postgres/port.ts';
 import { fold, initialView } from './view/fold.ts';
 import type { Observation } from './view/observation.ts';
+import { publishedLogins } from './view/select.ts';
 import { publishedWithinMs } from './view/slots/native.ts';
+import { unknownSlot } from './view/slots/slot-memory.ts';
 import type { View } from './view/view.ts';
 import { notesObservation } from './watch/local-look.ts';
 import { newerFilesNews } from './watch/newer-files.ts';
@@ -49,7 +52,7 @@ export async function dryTurn(
   const now = (): { atMs: number; wallMs: number } => ({ atMs: clock.monotonicMs(), wallMs: clock.wallMs() });
   let view = initialView(self, clock.monotonicMs(), clock.wallMs());
   const learn = (learnt: Learnt): void => {
-    view = fold(view, { ...learnt, ...now() }, decodeConfig);
+    view = fold(withAgentsReads(view), { ...learnt, ...now() }, decodeConfig);
   };
   const readKeys = async (index: number, waitMs: number): Promise<ClusterKeys> => {
     const { keys } = decodeKeys(names, await consul.readPrefix(names.prefix, { index, waitMs, signal }), decodeConfig);
@@ -58,7 +61,7 @@ export async function dryTurn(
   };
   const lookAtServer = async (): Promise<void> => {
     const startedAtMs = clock.monotonicMs();
-    learn({ kind: 'look', startedAtMs, look: await server.look(signal) });
+    learn({ kind: 'look', startedAtMs, look: await server.look(signal, undefined, publishedLogins(view)) });
   };
   const readLedger = async (): Promise<void> => {
     const ledger = await server.readLedger().catch(nullWhenNewer);
@@ -103,6 +106,7 @@ export async function dryTurn(
     await credentials.refresh();
     for (const problem of credentialProblems(credentials.state(), clock.wallMs()))
       learn({ kind: 'problem', problem, present: true, key: problem.what });
+    view = { ...view, verdicts: view.verdicts.map((found) => asAgentHasRead(view, found)) };
     return { view, plan: plan(view) };
   } finally {
     await server.close();
@@ -120,10 +124,29 @@ function isPastPublished({ verdict }: SlotVerdict): boolean {
   return verdict.kind === 'ahead' || (verdict.kind === 'not_ready' && verdict.reason.code === 'published_behind');
 }
 
+/** This turn reads no copy. The running agent has read those that it reports, unless it says otherwise. */
+function withAgentsReads(view: View): View {
+  const lastAdvance = { endedAtMs: view.nowMs, tookMs: 0, target: 0n, reached: 0n };
+  const slots = new Map(view.memory.slots);
+  for (const { slot, type } of agentsVerdicts(view)?.values() ?? [])
+    if (type === 'logical') slots.set(slot, { ...(slots.get(slot) ?? unknownSlot), lastAdvance });
+  return { ...view, memory: { ...view.memory, slots } };
+}
+
+function asAgentHasRead(view: View, found: SlotVerdict): SlotVerdict {
+  const verdict = agentsVerdicts(view)?.get(found.slot)?.verdict;
+  if (found.verdict.kind !== 'ready' || verdict?.kind !== 'not_ready') return found;
+  return ['not_read', 'decoding_fails'].includes(codeOf(verdict.reason) ?? '') ? { ...found, verdict } : found;
+}
+
+function agentsVerdicts({ consul, self }: View): Member['slots'] | undefined {
+  return consul.keys?.members.get(self.name)?.value?.slots;
+}
+
 /** Whether a slot is not ready in this view, although the running agent reports that it is. */
-function lacksAgentsProof({ verdicts, consul, self }: View): boolean {
-  const reported = consul.keys?.members.get(self.name)?.value?.slots;
-  return verdicts.some(
+function lacksAgentsProof(view: View): boolean {
+  const reported = agentsVerdicts(view);
+  return view.verdicts.some(
     ({ slot, verdict }) => verdict.kind === 'not_ready' && reported?.get(slot)?.verdict.kind === 'ready',
   );
 }

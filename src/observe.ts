@@ -17,7 +17,7 @@ import {
   usualLeaseMs,
 } from './view/lead/lease.ts';
 import type { Observation } from './view/observation.ts';
-import { holdsLeader, reportsPromptly } from './view/select.ts';
+import { holdsLeader, publishedLogins, reportsPromptly } from './view/select.ts';
 import { movedSlot } from './view/slots/moved-slots.ts';
 import type { View } from './view/view.ts';
 import { watchClockJumps } from './watch/clock-jumps.ts';
@@ -104,6 +104,7 @@ export function observe(
       clock,
       decodeConfig: settings.decodeConfig,
       declaredSlots: () => latest().config?.slots,
+      consumerLogins: () => publishedLogins(latest()),
       pace$: news$.pipe(map((turn) => turn.plan.lookAgain)),
       nudge$: outcomes$.pipe(filter((event) => touchesServer(event, latest()))),
     }),
@@ -152,5 +153,7 @@ function touchesServer({ outcome }: Extract<Observation, { kind: 'outcome' }>, v
   // The advance stopped where replay ended, and replay may have gone on.
   if (moved !== null) return moved.now.position < moved.target || reportsPromptly(view);
   const action = outcome.kind === 'done' ? outcome.done.action : outcome.action;
-  return !laneOf(action).startsWith('consul:') && !['save_ledger', 'read_remote_slots'].includes(action.kind);
+  return (
+    !laneOf(action).startsWith('consul:') && !['save_ledger', 'read_remote_slots', 'probe_slot'].includes(action.kind)
+  );
 }

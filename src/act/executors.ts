@@ -202,6 +202,7 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
     advance_logical_slot: ({ slot, database, target }, signal) =>
       server.advanceLogicalSlot({ name: slot, database, target }, signal),
     advance_physical_slot: ({ slot, target }, signal) => server.advancePhysicalSlot({ name: slot, target }, signal),
+    probe_slot: ({ slot, database, target }, signal) => server.probeSlot({ name: slot, database, target }, signal),
     check_drained: ({ slot, database }, signal) => server.isDrained({ name: slot, database }, signal),
     drop_slot: async (
       { slot: name, type, role, ifDrainedIn: database, ifInvalidated = false, andRecreate = false },

@@ -143,6 +143,8 @@ export interface ActionKinds {
     };
     result: boolean;
   };
+  /** On a standby: reads the WAL of a slot that PostgreSQL synchronizes, up to `target`, without moving the slot. */
+  probe_slot: { fields: { slot: string; database: string; target: Lsn }; result: null };
   /** Checks an idle logical slot of a primary without moving it. True = it has no undelivered changes. */
   check_drained: { fields: { slot: string; database: string }; result: boolean };
   /** On a standby: ends the stream of a consumer that reads from this copy instead of from the primary. */
@@ -379,6 +381,7 @@ export function laneOf(action: Action): string {
     case 'create_physical_slot':
     case 'advance_logical_slot':
     case 'advance_physical_slot':
+    case 'probe_slot':
     case 'check_drained':
     case 'drop_slot':
     case 'end_reader':
@@ -431,6 +434,7 @@ export function letsWrite(action: Action): boolean {
     case 'create_physical_slot':
     case 'advance_logical_slot':
     case 'advance_physical_slot':
+    case 'probe_slot':
     case 'check_drained':
     case 'drop_slot':
     case 'end_reader':
@@ -479,6 +483,7 @@ export function mayLast({ kind }: Action): boolean {
     kind === 'create_logical_slot' ||
     kind === 'create_template' ||
     kind === 'advance_logical_slot' ||
+    kind === 'probe_slot' ||
     kind === 'archive_wal'
   );
 }

@@ -1,5 +1,6 @@
 import type { ConfigIssue, ConfigStatus } from './config-status.ts';
 import type { DynamicConfig, Tags } from './config.ts';
+import type { ConsumerLogin } from './consumer-login.ts';
 import type { ConsumerReport } from './consumer.ts';
 import type { FormerPrimaryReport, Unverified } from './former-primary.ts';
 import type { Bid, Candidacy, FailoverRequest, RestartRequest, SyncState, Term, Vote } from './lead.ts';
@@ -131,6 +132,8 @@ export interface StatusExtras {
   readonly declared?: readonly string[];
   /** The logical slots that slotkeeper made for a slot key, sorted. Absent = none. */
   readonly madeForKeys?: readonly string[];
+  /** The distinct logins with which consumers last connected. Absent = none is known. */
+  readonly consumerLogins?: readonly ConsumerLogin[];
   /** The slots in their grace period. Absent = none. */
   readonly retiring?: ReadonlyMap<string, RetiringSlot>;
 }

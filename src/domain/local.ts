@@ -80,6 +80,8 @@ export interface LedgerSlot {
    * transaction ran, or has moved its restart position here.
    */
   readonly decodable: boolean;
+  /** Its restart position had a serialized snapshot on this standby. PostgreSQL moves it only to other such positions. */
+  readonly usesSnapshot?: true;
   /** The restart position at which the slot's rewrite mappings were proved complete; absent = they were not. */
   readonly mappingsFrom?: Lsn;
   /** The consumer has every change below this position. Recorded only when the slot is ahead of the published position. */

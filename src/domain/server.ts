@@ -1,6 +1,8 @@
+import type { ConsumerLogin, LoginRefusal } from './consumer-login.ts';
 import type { DrillRecords } from './last-drill.ts';
 import type { SenderCounts } from './senders.ts';
 import type { Lsn } from './lsn.ts';
+import type { PromotionObstacle } from './promotion-obstacle.ts';
 import type { PublicationCheck } from './publications.ts';
 import type { Slot } from './slot.ts';
 import type { UnreadableFile } from './unreadable-file.ts';
@@ -195,6 +197,15 @@ export interface ServerLook {
   readonly slots: readonly Slot[];
   /** Output plugins of slots here whose library is missing on this server. A plugin that could not be checked is not listed. */
   readonly missingPlugins: readonly string[];
+  /** Standby: the plugins whose library does not load, each with the error; absent = none is known. */
+  readonly brokenPlugins?: ReadonlyMap<string, string>;
+  /** Standby: absent = not checked. */
+  readonly promotionObstacles?: readonly PromotionObstacle[];
+  /** Primary: of the consumers that stream now; absent = none is known. */
+  readonly consumerLogins?: readonly ConsumerLogin[];
+  /** Standby: of the logins that the primary has published, those that it would refuse, and those that could not be checked. */
+  readonly loginRefusals?: readonly LoginRefusal[];
+  readonly uncheckedLogins?: readonly ConsumerLogin[];
   /** Standby: what `slotkeeper drill` has stored, also about earlier copies; absent = nothing. */
   readonly drills?: DrillRecords;
   /** Standby: the newest file that its slots may need and that it cannot read; absent = none is known. */
@@ -202,6 +213,8 @@ export interface ServerLook {
   /** Primary: by slot, also for declared slots that do not exist yet. A slot without an entry was not checked, or has no finding. */
   readonly publications?: ReadonlyMap<string, PublicationCheck>;
   readonly replication: readonly ReplicationClient[];
+  /** Primary: a statement that began some seconds ago waits for synchronous standbys. */
+  readonly commitsWait?: true;
   /**
    * Whether the checkpointer reacts to a changed configuration now; it does not while it syncs files to disk. Commits wait for
    * new synchronous standbys only after it has reacted, but `pg_stat_replication` shows them as synchronous before.

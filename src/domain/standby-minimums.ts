@@ -1,6 +1,6 @@
 /**
  * Settings for which a standby needs at least the value that its primary had when it wrote the WAL. Otherwise it does
- * not start. Name → the name in pg_controldata's output. `max_wal_senders` is among them since PostgreSQL 12.
+ * not start. Name → the name in pg_controldata's output. `max_wal_senders` is among them since PostgreSQL 12. The order is that of `pg_control`.
  */
 export const standbyMinimumLabels: Readonly<Record<string, string>> = {
   max_connections: 'max_connections setting',

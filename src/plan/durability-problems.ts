@@ -1,11 +1,11 @@
 import { missingMembersIn } from '../cluster/roster.ts';
 import { syncSays } from '../cluster/sync.ts';
-import { parseCommitRule, requiredCount } from '../domain/commit-rule.ts';
+import { parseCommitRule } from '../domain/commit-rule.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServerLook } from '../domain/server.ts';
-import { confirmsCommits } from '../domain/service.ts';
+import { confirmationsOf, haveCommitsWaited } from '../view/commit-waits.ts';
 import { isOverruled } from '../view/lead/lead-memory.ts';
-import { configOf, findSlot, isUnconfirmed } from '../view/select.ts';
+import { configOf, isUnconfirmed } from '../view/select.ts';
 import type { View } from '../view/view.ts';
 import { resetParameter, restartCommand, setParameter } from './advice.ts';
 import { clusterPostgresOf } from './lead/cluster-postgres.ts';
@@ -15,7 +15,7 @@ import { clusterPostgresOf } from './lead/cluster-postgres.ts';
  * `ha: manage`; otherwise another manager is responsible for them.
  */
 export function durabilityProblems(view: View, look: ServerLook): readonly Problem[] {
-  if (view.self.ha !== 'manage') return unconfirmedProblems(look);
+  if (view.self.ha !== 'manage') return unconfirmedProblems(view, look);
   const { settings } = look;
   const problems: Problem[] = [];
   const config = configOf(view);
@@ -36,10 +36,13 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
     switchedOff('full_page_writes', 'an operating system crash may leave partially written pages');
   const isOwnList =
     config?.lead.synchronousMode !== false || view.memory.lead.configured.plan?.synchronousStandbyNames != null;
+  // The agent changes its own list within seconds, and `managedProblems` explains a list without any standby.
+  const isExplained = isOwnList && (!haveCommitsWaited(view) || (isLongAlone(view) && isStrict(view)));
   return [
     ...problems,
     ...managedProblems(view, look),
-    ...(isOwnList ? [] : [...unconfirmedProblems(look), ...ignoredListProblems(view, look)]),
+    ...(isExplained ? [] : unconfirmedProblems(view, look)),
+    ...(isOwnList ? [] : ignoredListProblems(view, look)),
   ];
 }
 
@@ -64,27 +67,30 @@ function ignoredListProblems({ consul }: View, { role, settings }: ServerLook): 
   ];
 }
 
-/** Too few standbys satisfy a `synchronous_standby_names` that an operator or Patroni has set. */
-function unconfirmedProblems(look: ServerLook): readonly Problem[] {
+/** Commits do not complete, by what the server shows (S2.30). */
+function unconfirmedProblems(view: View, look: ServerLook): readonly Problem[] {
   const { synchronousStandbyNames: setting, synchronousCommit } = look.settings;
-  if (look.role !== 'primary' || setting.trim() === '' || !look.privileges.monitor) return [];
-  const count = requiredCount(setting);
-  const confirming = look.replication.filter(({ syncState }) => confirmsCommits(syncState));
-  // `*` also matches a logical consumer, whose confirmation does not survive a failover.
-  const isAny = parseCommitRule(setting).names.length === 0;
-  const standbys = confirming.filter(({ slotName }) => !isAny || findSlot(look, slotName ?? '')?.type !== 'logical');
-  if (standbys.length >= count) return [];
+  const { required, confirming, standbys } = confirmationsOf(look);
+  if (standbys >= required && !haveCommitsWaited(view)) return [];
   const which =
     synchronousCommit === 'off' || synchronousCommit === 'local' ? 'every synchronous commit' : 'every commit';
-  const consequence = confirming.length < count ? `${which} waits` : 'a logical consumer confirms commits instead';
+  const consequence = confirming < required ? `${which} waits` : 'a logical consumer confirms commits instead';
+  const found =
+    standbys >= required
+      ? 'its standbys are connected but do not confirm: commits wait'
+      : `${standbys} of ${required} standbys confirm: ${consequence}`;
   return [
     {
       code: 'no_synchronous_standby',
       severity: 'warning',
-      what: `synchronous_standby_names is '${setting}', and ${standbys.length} of ${count} standbys confirm: ${consequence}`,
+      what: `synchronous_standby_names is '${setting}', and ${found}`,
       fix: 'start a standby or repair its replication, and check that the setting lists its application_name',
     },
   ];
+}
+
+function isStrict(view: View): boolean {
+  return configOf(view)?.lead.synchronousModeStrict === true;
 }
 
 function managedProblems(view: View, look: ServerLook): readonly Problem[] {
@@ -111,8 +117,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
     });
   }
   if (isLongAlone(view)) {
-    const synchronousModeStrict = configOf(view)?.lead.synchronousModeStrict === true;
-    const consequence = synchronousModeStrict
+    const consequence = isStrict(view)
       ? 'every commit waits for one'
       : 'commits are acknowledged without one, and no standby may take over until there is one';
     const nameless = [...(view.consul.keys?.members.keys() ?? [])].filter((name) => !isApplicationName(name));

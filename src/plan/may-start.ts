@@ -4,7 +4,7 @@ import type { Action, ActionKind } from '../domain/action.ts';
 import { keyOf, laneOf } from '../domain/action.ts';
 import type { Reason } from '../domain/reason.ts';
 import { isUnconfirmed } from '../view/select.ts';
-import { deniedFileOf } from '../view/slots/copy-obstacles.ts';
+import { deniedFileOf } from '../view/slots/evidence.ts';
 import type { Failure, View } from '../view/view.ts';
 import { heldByFormat } from './newer-formats.ts';
 
@@ -50,6 +50,7 @@ const backoffOf: Readonly<Record<ActionKind, BackoffPolicy>> = {
   create_physical_slot: slotBackoff,
   advance_logical_slot: slotBackoff,
   advance_physical_slot: slotBackoff,
+  probe_slot: slotBackoff,
   check_drained: slotBackoff,
   drop_slot: slotBackoff,
   end_reader: slotBackoff,

@@ -6,6 +6,7 @@ import { newerFormatProblem } from '../domain/stored-format.ts';
 import { hasTableWorker } from '../view/slots/table-syncs.ts';
 import { modeOf, setParameter } from './advice.ts';
 import { configProblems } from './config-problems.ts';
+import { failoverProblems } from './failover-problems.ts';
 import { healthProblems } from './health-problems.ts';
 import { patroniProblems } from './patroni-problems.ts';
 import { walLevelProblem } from './wal-level.ts';
@@ -36,6 +37,7 @@ import type { View, Memory } from '../view/view.ts';
 import { durabilityProblems } from './durability-problems.ts';
 import { leadProblems } from './lead/problems.ts';
 import { isTakenByAnother, severalPrimaries } from './leadership.ts';
+import { refusalProblems } from './refusal-problems.ts';
 import { replicationProblems } from './replication-problems.ts';
 import { reportedProblems } from './reported-problems.ts';
 import { hasRoom, retentionProblems, roomProblem } from './slots/budget.ts';
@@ -55,7 +57,7 @@ import { streamProblems } from './stream-problems.ts';
 /** Everything that is wrong and that an operator can fix, each with the command or setting that fixes it (S7). */
 export function problemsOf(view: View): readonly Problem[] {
   const look = freshLook(view.local);
-  return [
+  const known = [
     ...reportedProblems(view),
     ...healthProblems(view),
     ...clusterProblems(view),
@@ -69,6 +71,7 @@ export function problemsOf(view: View): readonly Problem[] {
     ...streamProblems(view),
     ...positionProblems(view),
   ];
+  return known.length > 0 ? known : refusalProblems(view);
 }
 
 /** A server that starts again within seconds is not reported. */
@@ -162,7 +165,7 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
   if (decodingOf(look) === 'off') problems.push(walLevelProblem(look, view));
   problems.push(...privilegeProblems(view, look), ...retentionProblems(look), ...pluginProblems(view, look));
   problems.push(...durabilityProblems(view, look), ...replicationProblems(view), ...retainedWalProblems(view, look));
-  problems.push(...waitProblems(view, look), ...unprotectedProblems(view, look));
+  problems.push(...waitProblems(view, look), ...unprotectedProblems(view, look), ...failoverProblems(view, look));
   if (look.role === 'standby')
     problems.push(...standbyProblems(view, look), ...idleSlotProblems(view, look), ...ownSlotProblems(view, look));
   return problems;

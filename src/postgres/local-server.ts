@@ -19,12 +19,15 @@ import { createLooker } from './look/looker.ts';
 import { watchTwoPhase } from './look/two-phase.ts';
 import { watchWalFiles } from './look/wal-facts.ts';
 import { createMappingCheck } from './mappings/mapping-check.ts';
+import { watchMappingFiles } from './mappings/mapping-files.ts';
 import { rebuildMappings } from './mappings/write-mappings.ts';
 import { createMonitor } from './monitor/monitor.ts';
 import { isHeldByBarrier } from './promotion/suspension.ts';
 import { createAdvancer } from './slots/advance.ts';
 import { nativeActions } from './slots/native-actions.ts';
 import { watchPlugins } from './look/plugin-watch.ts';
+import { watchPromotion } from './look/promotion-watch.ts';
+import { watchConsumerLogins } from './look/consumer-login-watch.ts';
 import { publicationAccess } from './look/publication-access.ts';
 import { watchPublications } from './look/publication-watch.ts';
 import { findServer } from './files/server-processes.ts';
@@ -51,6 +54,8 @@ import { passWithReserve, setReserve } from './wal/wal-reserve.ts';
 const poolLimits = { maxIdle: 4, idleMs: 15_000 };
 /** One connection for looks, and two for promotions, settings and the like, which must never wait for slots. */
 const connectionsOutsidePool = 3;
+/** For the first result of a check that continues in the background. */
+const agentAwaitsMs = 200;
 
 /**
  * The real server beside the agent. Nothing is connected before the first call. Without a data directory there is no
@@ -118,7 +123,12 @@ export function createLocalServer(
     ...{ pool, clock, timeoutMs: timeouts.advanceMs },
     connect: (database, statementTimeoutMs, signal) => open({ statementTimeoutMs }, signal, database),
   });
-  const missingAmong = watchPlugins(ask, clock);
+  const pluginFacts = watchPlugins(ask, (signal) => pool.admit('short', () => open({}, signal), signal), clock);
+  const closing = new AbortController();
+  const pace = { clock, firstAwaitedMs: settings.slotNotes === null ? timeouts.lookMs : agentAwaitsMs };
+  const loginFacts = watchConsumerLogins(ask, pace, closing.signal);
+  const obstaclesOf =
+    directory === null ? null : watchPromotion(directory, { ask, run: pool.run.bind(pool) }, pace, closing.signal);
   const publications = watchPublications({ clock, ...publicationAccess(patient) });
   const logins = watchLogins(clock, (signal) => patient(address.database, signal));
   const filesOnDisk = directory === null ? null : watchFilesOnDisk(directory);
@@ -149,6 +159,7 @@ export function createLocalServer(
       : createMappingCheck({
           clock,
           readLedger: (look) => readLedgerFile(directory, { member, systemIdentifier: look.systemIdentifier }),
+          newestHarmed: watchMappingFiles(directory, clock),
           rebuild: (starts, look, signal) => {
             const segmentBytes = look.settings.walSegmentBytes ?? defaultWalSegmentBytes;
             return rebuildMappings(directory, { starts, until: look.replayedLsn ?? 0n, segmentBytes }, signal);
@@ -184,16 +195,14 @@ export function createLocalServer(
     const format = { major: majorOf(row.versionNum), segmentBytes: row.walSegmentBytes };
     const replayedLsn = row.inRecovery ? parseLsn(row.replayedLsn ?? '') : null;
     const filesAt = (await filesOnDisk?.(format, restartPositions(row), replayedLsn)) ?? (() => unseenFiles);
-    const plugins = [...new Set(row.slots.map(({ plugin }) => plugin))].filter((plugin) => plugin !== null);
-    const lacking = await missingAmong(plugins, signal);
-    return { row, seen: { filesAt, identities, missingPlugins: lacking } };
+    return { row, seen: { filesAt, identities, ...(await pluginFacts(row, signal)) } };
   };
 
   return {
     ...(directory === null
       ? {}
       : { monitor: createMonitor(directory.root, settings), newerFiles: () => newerFilesOf(directory) }),
-    look: async (signal, declared) => {
+    look: async (signal, declared, consumerLogins) => {
       checkLog?.();
       const { row, seen } = await lookWithFiles(signal);
       systemIdentifier = row.systemIdentifier;
@@ -212,7 +221,13 @@ export function createLocalServer(
       const withControl = (await withRestartability?.(queried)) ?? queried;
       const withSlots = (await withTwoPhase?.(withControl)) ?? withControl;
       const withWal = (await withWalFacts?.(withSlots)) ?? withSlots;
-      const look = declared === undefined ? withWal : logins.annotate(publications.annotate(withWal, declared));
+      const promotionObstacles = row.inRecovery ? ((await obstaclesOf?.(withWal)) ?? null) : null;
+      const checked = {
+        ...withWal,
+        ...(promotionObstacles === null ? {} : { promotionObstacles }),
+        ...(consumerLogins === undefined ? {} : await loginFacts(withWal, consumerLogins)),
+      };
+      const look = declared === undefined ? checked : logins.annotate(publications.annotate(checked, declared));
       return mappings?.annotate(look) ?? look;
     },
     glance: (signal) => looker.glance(signal),
@@ -296,6 +311,7 @@ export function createLocalServer(
       else await afterOthers(() => writeLedgerFile(directory, ledger));
     },
     close: async () => {
+      closing.abort();
       await keeper?.idle();
       await mappings?.close();
       await Promise.all([publications.close(), logins.close()]);

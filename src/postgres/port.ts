@@ -1,3 +1,4 @@
+import type { ConsumerLogin } from '../domain/consumer-login.ts';
 import type { CopyRequest, CopyResult, Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { FeedbackMode, Glance, Role, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
@@ -17,9 +18,14 @@ export interface LocalServer {
   readonly newerFiles?: () => Promise<readonly NewerFormat[]>;
   /**
    * Reads the whole state of the server. Throws ServerError when the server does not answer. With `declared`, the publications
-   * of slots are checked in the background, and later looks have the results.
+   * of slots are checked in the background, and later looks have the results. With `consumerLogins`, the ones that the
+   * primary has published, so are the consumers' logins.
    */
-  look(signal: AbortSignal, declared?: ReadonlyMap<string, DeclaredSlot>): Promise<ServerLook>;
+  look(
+    signal: AbortSignal,
+    declared?: ReadonlyMap<string, DeclaredSlot>,
+    consumerLogins?: readonly ConsumerLogin[],
+  ): Promise<ServerLook>;
   /** The few values that cannot wait for the next look. Throws ServerError, on a standby always. */
   glance(signal: AbortSignal): Promise<Glance>;
   /**
@@ -72,6 +78,8 @@ export interface LocalServer {
   ): Promise<Lsn | null>;
   /** On a primary: whether an idle logical slot has no undelivered changes. False also if PostgreSQL cannot determine that. */
   isDrained(slot: { name: string; database: string }, signal: AbortSignal): Promise<boolean>;
+  /** On a standby (17+): reads the slot's WAL up to `target`, for a limited time. Throws what its consumer would get. */
+  probeSlot(slot: { name: string; database: string; target: Lsn }, signal: AbortSignal): Promise<null>;
   /** `pg_sync_replication_slots()` (17+), unless PostgreSQL's own slot sync worker is running. */
   syncSlots(signal: AbortSignal): Promise<void>;
   /** Creates the slot with WAL reserved at once, unless a slot of that name exists. */

@@ -294,7 +294,7 @@ function withLook(view: View, seen: ServerLook, startedAtMs: number): View {
     },
     memory,
     ledger: ledgerAfterLook(view.ledger, look, { isTouched, isUntold, reports, firstPositions: memory.firstPositions }),
-    failures: filtered(view.failures, ({ lastAtMs }, key) => startedAtMs < lastAtMs || !isOver(key, look)),
+    failures: filtered(view.failures, ({ lastAtMs }, key) => startedAtMs < lastAtMs || !isOver(view, key, look)),
     unconfirmed: filtered(view.unconfirmed, (entry) => !isConfirmed(entry)),
   };
 }
@@ -309,13 +309,13 @@ const doneByRunning: ReadonlySet<string> = new Set<ActionKind>([
   'start_server',
 ]);
 
-function isOver(key: string, look: ServerLook): boolean {
+function isOver(view: View, key: string, look: ServerLook): boolean {
   const follows = look.role === 'primary' || look.receiver?.status === 'streaming';
-  return doneByRunning.has(key) || (key === 'rewind' && follows) || isOverForSlot(key, look);
+  return doneByRunning.has(key) || (key === 'rewind' && follows) || isOverForSlot(view, key, look);
 }
 
-/** Whether the slot shows that the failed action is not needed any more: the slot exists, is gone, or is in use. */
-function isOverForSlot(key: string, look: ServerLook): boolean {
+/** Whether the slot shows that the failed action is not needed any more: the slot exists, is gone, or another uses it. */
+function isOverForSlot({ running }: View, key: string, look: ServerLook): boolean {
   const [kind, name = ''] = key.split(':');
   const slot = findSlot(look, name);
   switch (kind as ActionKind) {
@@ -323,11 +323,12 @@ function isOverForSlot(key: string, look: ServerLook): boolean {
     case 'copy_from_template':
       return slot !== undefined;
     case 'drop_slot':
+    case 'probe_slot':
       return slot === undefined;
     case 'advance_physical_slot':
     case 'advance_logical_slot':
     case 'move_idle_slot':
-      return slot?.active !== false;
+      return slot === undefined || (slot.active && !running.has(`slot:${name}`));
     default:
       return false;
   }
@@ -473,6 +474,7 @@ function failureAfter(view: View, outcome: Extract<Outcome, { kind: 'failed' }>)
 /** No observation here shows the effect of these actions, so there is nothing to wait for. */
 const leavesNoTrace: ReadonlySet<ActionKind> = new Set([
   'ask_failsafe',
+  'probe_slot',
   'read_remote_slots',
   'register_service',
   'report_check',

@@ -7,6 +7,7 @@ import type { Ledger } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { ServerLook } from '../domain/server.ts';
 import { furthestOf } from '../domain/server.ts';
+import { commitWaitAfter } from './commit-waits.ts';
 import { noLeadMemory } from './lead/lead-memory.ts';
 import { remoteReportOf } from './lead/remote-slots.ts';
 import { noRequests } from './lead/requests.ts';
@@ -23,7 +24,7 @@ import { noNativeMemory } from './slots/native-memory.ts';
 import { olderCopyAfterLook } from './slots/older-copy.ts';
 import { noPositions, positionsAfterLook, positionsAfterOutcome } from './slots/positions.ts';
 import { ledgerWithConsumed } from './slots/consumed.ts';
-import { slotMemoriesAfter } from './slots/slot-memory.ts';
+import { slotMemoriesAfter, unknownSlot } from './slots/slot-memory.ts';
 import { gateAfterChange, gateAfterLook } from './slots/standby-gate.ts';
 import { followedTableSyncs, readyTableSyncs } from './slots/table-syncs.ts';
 import { isTemplateWanted } from './slots/templates.ts';
@@ -64,6 +65,7 @@ export function noMemory(nowMs: number): Memory {
     movedAtMs: null,
     consumers: new Map(),
     walMovedAtMs: null,
+    commitsWaitSinceMs: null,
     snapshotLoggedAtMs: null,
     awaitingSnapshot: { members: '', sinceMs: nowMs },
     uncreated: new Map(),
@@ -131,7 +133,18 @@ export function memoryAfterLook(view: View, look: ServerLook, startedAtMs: numbe
   const positions = positionsAfterLook(view, before, look);
   const [arrivals, asPrimary] = [arrivalsAfterLook(view, look, startedAtMs), asPrimaryAfterLook(view, look)];
   const consumerWatch = consumerWatchAfterLook(view, look);
-  const memory = { ...view.memory, feedback, gate, membersIndex, positions, arrivals, asPrimary, consumerWatch };
+  const commitsWaitSinceMs = commitWaitAfter(view, look);
+  const memory = {
+    ...view.memory,
+    feedback,
+    gate,
+    membersIndex,
+    positions,
+    arrivals,
+    asPrimary,
+    consumerWatch,
+    commitsWaitSinceMs,
+  };
   if (before !== null && before.systemIdentifier !== look.systemIdentifier) return memory;
   if (look.role === 'standby') {
     const movedAtMs = before !== null && movedSlots(before, look) ? view.nowMs : memory.movedAtMs;
@@ -224,6 +237,12 @@ export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
       // A new copy may be older than what the last renewal of the feedback has protected.
       const hasCopied = typeof result === 'object' && result !== null && 'copied' in result && result.copied.length > 0;
       return { ...memory, copies, slots, feedbackRenewedAtMs: hasCopied ? null : memory.feedbackRenewedAtMs };
+    }
+    case 'probe_slot': {
+      const { endedAtMs, startedAtMs } = outcome;
+      const lastAdvance = { endedAtMs, tookMs: endedAtMs - startedAtMs, target: action.target, reached: action.target };
+      const slot = { ...(memory.slots.get(action.slot) ?? unknownSlot), lastAdvance };
+      return { ...memory, slots: new Map(memory.slots).set(action.slot, slot) };
     }
     case 'bring_slots': {
       const slots = new Map(memory.slots);

@@ -2,6 +2,7 @@ import { onceForEach, onceForEachPair, onceForLastTwo } from '../base/once.ts';
 import { isPausedUnder, timesUnder, type ClusterTimes } from '../cluster/config.ts';
 import { addressOf, currentStatus, isRunningPrimary } from '../cluster/members.ts';
 import { isSyncStandby } from '../cluster/sync.ts';
+import type { ConsumerLogin } from '../domain/consumer-login.ts';
 import type { LogicalSlotReport, Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
@@ -164,6 +165,11 @@ const publishedSlots = onceForEach((status: Status): readonly FollowedSlot[] => 
   }
   return followed.sort((a, b) => (a.name < b.name ? -1 : 1));
 });
+
+/** How the primary last admitted the consumers. */
+export function publishedLogins({ memory }: View): readonly ConsumerLogin[] {
+  return memory.lastStatus?.extras?.consumerLogins ?? [];
+}
 
 /** The followed slots by name; empty while they are not known. */
 export function followedByName(view: View): ReadonlyMap<string, FollowedSlot> {

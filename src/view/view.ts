@@ -134,7 +134,7 @@ export interface SlotMemory {
   readonly consumedTo: Lsn | null;
   /** The consumer that reads the slot on this standby. After it has left, it is remembered while the slot is ahead. */
   readonly reader: { readonly sinceMs: number; readonly isThere: boolean } | null;
-  /** The last advance. The longer it took, the longer the next one waits. */
+  /** The last advance or probe. The longer it took, the longer the next one waits. */
   readonly lastAdvance: {
     readonly endedAtMs: number;
     readonly tookMs: number;
@@ -271,6 +271,8 @@ export interface ReplayBacklog {
   readonly target: Lsn;
   readonly sinceMs: number;
   readonly isLate: boolean;
+  /** When replay was last seen to advance, or to be paused. */
+  readonly movedAtMs: number;
 }
 
 /** How this run of the agent last configured the server. */
@@ -403,6 +405,8 @@ export interface Memory {
   readonly consumers: ReadonlyMap<string, { readonly position: Lsn; readonly movedAtMs: number }>;
   /** Primary: when its WAL was last seen to grow: where there is load, new slots are likely. */
   readonly walMovedAtMs: number | null;
+  /** Primary: since when commits wait for synchronous standbys; null = they complete. */
+  readonly commitsWaitSinceMs: number | null;
   /** Primary: when the running transactions were last logged for others. */
   readonly snapshotLoggedAtMs: number | null;
   /** Primary: the members that wait for such a record, and since when they are the same. */

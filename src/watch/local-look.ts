@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.ts';
+import type { ConsumerLogin } from '../domain/consumer-login.ts';
 import { parseConfigDocument } from '../domain/config-document.ts';
 import type { ConfigDecoder } from '../domain/config.ts';
 import { equal } from '../base/equal.ts';
@@ -36,6 +37,8 @@ export interface LocalPlace {
   readonly decodeConfig: ConfigDecoder;
   /** The slots that the configuration declares now. Absent = publications are not checked. */
   readonly declaredSlots?: () => ReadonlyMap<string, DeclaredSlot> | undefined;
+  /** The logins that `status` lists now. Absent = logins are not checked. */
+  readonly consumerLogins?: () => readonly ConsumerLogin[];
 }
 
 export type Emit = (news: LocalNews) => void;
@@ -89,7 +92,9 @@ export async function lookOnce(
 ): Promise<ServerLook | null> {
   const { server, managed, clock } = place;
   const startedAtMs = clock.monotonicMs();
-  const seen = await answerOf(clock, stop, 'poll the server', (signal) => server.look(signal, place.declaredSlots?.()));
+  const seen = await answerOf(clock, stop, 'poll the server', (signal) =>
+    server.look(signal, place.declaredSlots?.(), place.consumerLogins?.()),
+  );
   if (!seen.ok) {
     const trouble = await troubleOf(server, clock, seen.error, stop);
     if (trouble.probed?.probe.identity != null) await readNotes(place, remembered, emit, stop);

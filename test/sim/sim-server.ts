@@ -127,6 +127,12 @@ export function simServer(
         if (server.role !== 'primary' || slot === undefined || slot.active || slot.invalidation !== null) return false;
         return !hasUndelivered(server, slot);
       }),
+    probeSlot: ({ name }, signal) =>
+      call(signal, () => {
+        requireLogical(server, name);
+        requireRoom(server);
+        return null;
+      }),
     syncSlots: (signal) =>
       call(signal, () => {
         requireMajor(17, 'function pg_sync_replication_slots() does not exist');

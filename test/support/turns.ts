@@ -334,7 +334,7 @@ export function aView(name: string, over: Partial<View> = {}): View {
             aheadSinceMs: null,
             consumedTo: null,
             reader: null,
-            lastAdvance: null,
+            lastAdvance: { endedAtMs: nowMs - 1_000, tookMs: 1, target: 0x3000n, reached: 0x3000n },
           },
         ],
       ]),

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
+import { obstacleText } from '../../domain/promotion-obstacle.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { dryTurn } from '../../dry-turn.ts';
 import { openPorts, systemClock as clock } from '../../ports.ts';
@@ -66,6 +67,12 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       await refuseRunningUpstream(look, login, stop);
       const keys = await keysOrWarning(readView(), warn, stop);
       if (keys !== null) await refuseOtherPrimary(keys, name, login, stop);
+    }
+    for (const obstacle of look.promotionObstacles ?? []) {
+      const isFatal = obstacle.kind === 'limit' || obstacle.kind === 'command';
+      if (isFatal && !options.force && !options.prepare)
+        throw new Error(`${name} was not promoted: ${obstacleText(obstacle)}; correct that first`);
+      warn(obstacleText(obstacle));
     }
     const target = await skipTarget(readView, look, options.beyond, warn, stop);
     const directory = dataDirectory(postgresql.dataDir);

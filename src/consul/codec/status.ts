@@ -22,6 +22,7 @@ import {
   type Json,
   type JsonObject,
 } from './reading.ts';
+import { consumerLoginToJson, readConsumerLogins } from './consumer-logins.ts';
 import { gateReportToJson, readGateReport } from './gate-report.ts';
 import { readRetiring, retiringToJson } from './slot-drops.ts';
 import { isSlotName, physicalReportToJson, readPhysicalReport } from './slot-reports.ts';
@@ -129,6 +130,7 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
   const bytes = lsnField(object, 'reserve_bytes', complain, place);
   const successors = readSuccessors(object, complain);
   const declared = readNames(object, 'declared', complain);
+  const consumerLogins = readConsumerLogins(object, complain);
   const retiring = readMap(section('retiring'), `${place}.retiring`, (value, name, at) =>
     readRetiring(value, name, complain, at),
   );
@@ -161,6 +163,7 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
     ...(declared.length === 0 ? {} : { declared }),
     ...(madeForKeys.length === 0 ? {} : { madeForKeys }),
     ...(retiring.size === 0 ? {} : { retiring }),
+    ...(consumerLogins.length === 0 ? {} : { consumerLogins }),
   };
 }
 
@@ -251,5 +254,6 @@ function extrasToJson(extras: StatusExtras): JsonObject {
     ...(extras.walSegmentBytes === undefined ? {} : { wal_segment_bytes: extras.walSegmentBytes }),
     ...(extras.declared === undefined ? {} : { declared: extras.declared }),
     ...(extras.retiring === undefined ? {} : { retiring: mapToJson(extras.retiring, retiringToJson) }),
+    ...(extras.consumerLogins === undefined ? {} : { consumer_logins: extras.consumerLogins.map(consumerLoginToJson) }),
   };
 }

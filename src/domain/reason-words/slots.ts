@@ -96,6 +96,21 @@ export const slotReasons = {
     readonly message: string;
   }) => `${drillFindings[outcome]}: ${message}`,
 
+  not_read: () => 'PostgreSQL has not read its WAL on this standby recently',
+  decoding_fails: ({ message }: { readonly message: string }) => `PostgreSQL cannot decode it here: ${message}`,
+  past_wal_limit: ({
+    start,
+    held,
+    allowed,
+  }: {
+    readonly start: Lsn;
+    readonly held: bigint;
+    readonly allowed: bigint;
+  }) =>
+    `the next checkpoint invalidates it: it retains ${sizeText(held)} of WAL from ${formatLsn(start)}, and max_slot_wal_keep_size allows ${sizeText(allowed)}`,
+  former_primary: ({ timeline, newest }: { readonly timeline: number; readonly newest: number }) =>
+    `this server is a former primary on timeline ${timeline}, and the cluster has continued on timeline ${newest}`,
+
   file_unreadable: ({ path }: { readonly path: string }) =>
     `it needs ${path}, for which the server's user lacks a permission`,
   /** `slots`: the names in `setting` that would never confirm a change. */

@@ -78,6 +78,27 @@ export const serverProblems = {
     toDo: 'Start a standby, or repair its replication. One that is tagged `nosync` does not count. If you set `synchronous_standby_names` yourself, it must list the `application_name` of that standby.',
     over: '`pg_stat_replication` on the primary shows enough synchronous standbys.',
   },
+  not_promotable: {
+    means:
+      "A promotion of this standby would fail or discard commits. Its limits are below the primary's, it has a recovery target, its disk is nearly full, a command of its recovery cannot be executed, or a file is missing or not accessible.",
+    toDo: 'Fix the cause that the message names before you need this standby. Raise limits such as `max_connections` on the standbys first.',
+  },
+  replay_stalled: {
+    means:
+      'This standby has received WAL that it has not replayed for a minute, although replay is neither paused nor delayed. Its slots cannot advance, and a promotion must replay that WAL first.',
+    toDo: 'End the query that replay waits for, or lower `max_standby_streaming_delay`. If there is none, see the PostgreSQL log.',
+  },
+  consumer_not_admitted: {
+    means:
+      'This standby would refuse the login with which a consumer last connected to the primary, or ask it for other credentials. The slot would survive a failover, but its consumer could not read it.',
+    toDo: 'Give this standby the same `pg_hba.conf` lines, `ssl` and `listen_addresses` as the primary, and reload it. If the consumer now uses another login, the problem ends when it connects.',
+  },
+  statement_refused: {
+    means:
+      'PostgreSQL keeps refusing a statement that the agent needs to maintain slots or settings, for a cause that the agent does not know.',
+    byItself: 'The agent retries at increasing intervals.',
+    toDo: 'Fix the error in the message.',
+  },
   standby_silent: {
     means:
       'A standby has WAL to confirm and has not replied for several seconds, even if PostgreSQL still shows it as `streaming`.',

@@ -142,10 +142,35 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   drill_failed: {
     means:
       'The last `slotkeeper drill` on this standby showed that the consumer could not continue from this copy after a promotion. Elections prefer another standby, but this one is promoted if there is no better one.',
-    byItself: 'The result applies until the copy passes a drill or is replaced.',
+    byItself:
+      'The result applies until the copy passes a drill or is replaced. A result for damaged WAL also ends when the copy no longer needs that WAL.',
     toDo: "Run `slotkeeper drill --slot <slot>` on that host, fix the cause that it names, and run it again. To replace a damaged copy, run `SELECT pg_drop_replication_slot('<slot>')` on that standby. PostgreSQL refuses that for the method `native`: run `slotkeeper pause --wait`, stop that server, delete `pg_replslot/<slot>` in its data directory, start it, and run `slotkeeper resume`. Beside Patroni, pause and resume with `patronictl`.",
     inShort: 'run `slotkeeper drill` there, fix the cause that it names, and run it again',
     over: '`slotkeeper slots` shows the slot as ready on that standby.',
+  },
+  not_read: {
+    means:
+      'A copy is ready only if PostgreSQL has recently read its WAL on this standby. That has not happened since the copy was made or the agent started, or the last read is too old.',
+    byItself: 'The agent reads it by advancing it, which usually takes milliseconds.',
+    toDo: 'If this persists, run `slotkeeper plan` on that host to see what the advance waits for.',
+  },
+  decoding_fails: {
+    means:
+      'PostgreSQL keeps failing to read the copy on this standby, and its consumer would get the same error after a promotion. The usual cause is a damaged file in `pg_wal` or `pg_logical`.',
+    byItself: 'The agent retries, and the copy is ready again after the first success.',
+    toDo: "Fix the cause that the message names, and check the standby's storage. Replace a damaged file with the primary's file of the same name, or rebuild the standby. Until then, promote another standby if there is one.",
+    inShort: 'fix that error there, or rebuild that standby',
+  },
+  past_wal_limit: {
+    means:
+      'The copy retains more WAL than `max_slot_wal_keep_size` allows on this standby. It still has every change, but a promotion causes a checkpoint, which invalidates it.',
+    toDo: 'Raise `max_slot_wal_keep_size` on every member; a reload is enough. Then let the consumer catch up.',
+    inShort: 'raise max_slot_wal_keep_size on every member, and let the consumer catch up',
+  },
+  former_primary: {
+    means:
+      'This server runs as a primary, but another one was promoted after it. Its slot lacks every change since that promotion.',
+    toDo: 'Keep consumers and clients away from this server, and see `two_primaries`.',
   },
   file_unreadable: {
     means:

@@ -19,6 +19,7 @@ import { notTakenOverBecause } from '../../view/lead/takeover.ts';
 import { isStatusLost } from '../../view/lost-status.ts';
 import { configOf, freshLook, holdsLeader, isPaused, logicalSlots, ownUpstream } from '../../view/select.ts';
 import { declaredUnderPatroni } from '../../view/slots/declared-under-patroni.ts';
+import { isSound } from '../../view/slots/evidence.ts';
 import { drillFailureOf } from '../../view/slots/last-drill.ts';
 import type { View, ConsulView } from '../../view/view.ts';
 import { isTakenByAnother } from '../leadership.ts';
@@ -75,7 +76,7 @@ export function furthest(look: ServerLook): Lsn {
  */
 export function unreadySlots(view: View): number {
   const blocked = unreadyVerdicts(view)
-    .filter((found) => hasReason(found, 'gate_blocks'))
+    .filter(({ verdict }) => isSound(verdict))
     .map(({ slot }) => slot);
   return new Set([...missingSlots(view), ...slotsThatFailedDrill(view), ...blocked]).size;
 }
@@ -97,13 +98,13 @@ function slotsThatFailedDrill({ local: { look }, memory: { lastStatus } }: View)
 }
 
 /**
- * The slots for which `promotion_guard: require` excludes this standby. A failed drill and a blocking standby list are not
+ * The slots for which `promotion_guard: require` excludes this standby. A failed drill and a sound copy's obstacles are not
  * among them: each stays until an operator acts, and can affect every standby, which would leave the cluster without a primary.
  */
 export function missingSlots(view: View): ReadonlySet<string> {
   const { lastStatus } = view.memory;
   const unready = unreadyVerdicts(view)
-    .filter((found) => !hasReason(found, 'drill_failed') && !hasReason(found, 'gate_blocks'))
+    .filter((found) => !hasReason(found, 'drill_failed') && !isSound(found.verdict))
     .map(({ slot }) => slot);
   const here = view.local.look === null ? [] : logicalSlots(view.local.look);
   const usable = new Set(

@@ -5,12 +5,22 @@ import type { LogicalSlot, Method } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { followsRemoteSlots, standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { type FollowedSlot, missingAmong, slotsBesides } from '../../view/select.ts';
-import { configOf, findSlot, followedSlots, freshLook, isIgnored, isTransient } from '../../view/select.ts';
+import {
+  configOf,
+  findSlot,
+  followedSlots,
+  freshLook,
+  isIgnored,
+  isTransient,
+  syncedSlots,
+} from '../../view/select.ts';
 import { consumersOwnSlots, isConsumersOwn } from '../../view/slots/cluster-slots.ts';
+import { lossOf } from '../../view/slots/decodable.ts';
 import { lastDropOf } from '../../view/slots/drop-records.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { belongsTo } from '../../view/slots/incarnation.ts';
 import { mayRestartFor, methodsOf } from '../../view/slots/method.ts';
+import { isReadDue } from '../../view/slots/reads.ts';
 import { invalidSlots, isConfigCurrent } from '../../view/slots/retirement.ts';
 import { consumerTimeoutMs, isConsumerIdle } from '../../view/slots/slot-memory.ts';
 import { isStalled, needsSecondAdvance, staysAhead } from '../../view/slots/stalled.ts';
@@ -20,6 +30,8 @@ import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
+import { mayStart } from '../may-start.ts';
+import { hasRoom } from './budget.ts';
 import { planCopy } from './copy.ts';
 import { dropUnused } from './drop-unused.ts';
 import { stuckNativeSlots } from './native-copies.ts';
@@ -82,6 +94,7 @@ export function planStandbySlots(view: View): readonly Intent[] {
   return [
     ...left.map(({ name }) => hold(`slot ${name}`, { code: 'name_taken_by_consumer' })),
     ...upkeep,
+    ...probe(view, look, followed),
     ...planCopy(view, look, toFileCopy.filter(isMissing), [
       ...toFileCopy.filter((slot) => damaged.has(slot)),
       ...stalled,
@@ -166,20 +179,35 @@ function advance(view: View, look: ServerLook, followed: FollowedSlot): readonly
   const local = localLogical(look, followed.name);
   if (local?.confirmedFlushLsn == null || local.synced || local.temporary) return [];
   if (local.confirmedFlushLsn > followed.position) return [];
-  if (local.confirmedFlushLsn === followed.position && !needsSecondAdvance(view, followed)) return [];
+  const needsRead = isReadDue(view, local);
+  if (local.confirmedFlushLsn === followed.position && !needsRead && !needsSecondAdvance(view, followed)) return [];
   if (damageOf(followed, local) !== null || followed.report.invalidation !== null) return [];
   if (local.active) return [hold(`slot ${followed.name}`, { code: 'decoded_here' })];
   const last = view.memory.slots.get(followed.name)?.lastAdvance ?? null;
   if (last !== null) {
     // The last advance stopped where replay ended. Only a newer look can show further replay.
     const isOutOfReach = minLsn(followed.position, look.replayedLsn ?? 0n) <= local.confirmedFlushLsn;
-    if (last.reached < last.target && isOutOfReach) return [hold(`slot ${followed.name}`, { code: 'replay_behind' })];
+    if (last.reached < last.target && isOutOfReach && !needsRead)
+      return [hold(`slot ${followed.name}`, { code: 'replay_behind' })];
     // Every advance decodes from restart_lsn again, even for a small step (FACTS 2). So advances take at most half of the time.
     if (view.nowMs < last.endedAtMs + Math.min(last.tookMs, longestPauseMs)) return [];
   }
   return [
     act({ kind: 'advance_logical_slot', slot: followed.name, database: local.database, target: followed.position }),
   ];
+}
+
+/** Probes run one at a time, and leave a slot free for PostgreSQL's synchronization. */
+function probe(view: View, look: ServerLook, followed: readonly FollowedSlot[]): readonly Intent[] {
+  if (syncedSlots(look).length === 0 || !hasRoom(look, 2)) return [];
+  if ([...view.running.values()].some(({ action }) => action.kind === 'probe_slot')) return [];
+  for (const { name, position: target } of followed) {
+    const local = localLogical(look, name);
+    if (local?.synced !== true || local.temporary || lossOf(local) !== null || !isReadDue(view, local)) continue;
+    const action = { kind: 'probe_slot', slot: name, database: local.database, target } as const;
+    if (mayStart(view, action).kind === 'pass') return [act(action)];
+  }
+  return [];
 }
 
 /**

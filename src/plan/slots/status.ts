@@ -34,6 +34,7 @@ import { wantedCeiling } from '../../view/slots/positions.ts';
 import { incarnationOf } from '../../view/slots/retirement.ts';
 import { unprotectedSlots } from '../../view/slots/unprotected.ts';
 import type { View } from '../../view/view.ts';
+import { loginsToPublish } from './consumer-logins.ts';
 import { isMade, isWanted, retirementReport, retiringSlots } from './retiring-slots.ts';
 import { gateReport } from './standby-gate.ts';
 import { lostShownMs, wantedTableSyncs } from './table-sync-status.ts';
@@ -74,6 +75,7 @@ export function wantedStatus(view: View): Status | null {
   const reserve = remote === null ? ownReserve : remoteReserve(view, look);
   const tableSyncs = wantedTableSyncs(view, look);
   const logical = remote?.logical ?? new Map(followed.map((slot) => [slot.name, reportOf(view, look, slot)]));
+  const logins = loginsToPublish(view.memory.lastStatus?.extras?.consumerLogins, look.consumerLogins, logical);
   const extras: StatusExtras = {
     term: leader.modifyIndex,
     timeline: look.timeline,
@@ -90,6 +92,7 @@ export function wantedStatus(view: View): Status | null {
     gate: gateReport(view),
     ...serviceNamesReport(view.self.scope, view.memory.lastStatus),
     ...retirementReport(view),
+    ...(logins.length === 0 || look.role === 'standby' ? {} : { consumerLogins: logins }),
     ...(remote === null ? {} : { remote: remote.remote }),
     ...(otherSite === null ? {} : { otherSite }),
     ...(look.settings.walSegmentBytes === undefined ? {} : { walSegmentBytes: look.settings.walSegmentBytes }),
@@ -310,6 +313,7 @@ export function statusChange(before: Status | null, wanted: Status): StatusChang
   for (const name of to.logical.keys()) if (before.slots.get(name) !== wanted.slots.get(name)) return 'positions';
   // A subscription with many small tables changes these all the time.
   if (!equal(from.tableSyncs, to.tableSyncs)) return 'positions';
+  if (!equal(from.consumerLogins, to.consumerLogins)) return 'positions';
   // A ceiling that is too high costs the next leader time.
   if (left > wantedAhead * 2n) return 'details';
   for (const [name, slot] of to.logical) {

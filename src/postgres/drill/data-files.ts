@@ -3,6 +3,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { namesIn } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
+import { isPermitted } from '../files/unreadable-files.ts';
 import type { FileCopier } from './file-copier.ts';
 import { giveToServer, StandbyFailure } from './limit.ts';
 
@@ -63,13 +64,12 @@ export async function logicalEntries(root: string): Promise<readonly Entry[]> {
   return entries;
 }
 
-/** Null = it is missing. By the mode, because this process may be root. `server`: its data directory; null = do not check. */
+/** Null = it is missing. `server`: its data directory; null = do not check. */
 async function permitted(root: string, path: string, server: Stats | null): Promise<Stats | null> {
   const found = await stat(join(root, path)).catch(nullWhenMissing);
   if (found === null || server === null) return found;
   const needs = found.isDirectory() ? 0o7 : /PG_VERSION$|\.map$/.test(path) ? 0o4 : 0o6;
-  if (((found.mode >> (found.uid === server.uid ? 6 : found.gid === server.gid ? 3 : 0)) & needs) === needs)
-    return found;
+  if (isPermitted(server, found, needs)) return found;
   throw new StandbyFailure(`the server's user lacks a permission for ${path}`, giveToServer(join(root, path)));
 }
 

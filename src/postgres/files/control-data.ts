@@ -3,6 +3,7 @@ import { endianness } from 'node:os';
 import { join } from 'node:path';
 import type { ClusterState, ControlData } from '../../domain/disk.ts';
 import { type Lsn, parseLsn } from '../../domain/lsn.ts';
+import { standbyMinimumLabels } from '../../domain/standby-minimums.ts';
 import type { DataDirectory } from './data-directory.ts';
 
 /** In the order of `DBState` in `pg_control.h`. */
@@ -76,6 +77,19 @@ const stateOffset = 16;
 /** The state in the bytes of a control file; null = an unknown one. */
 export function clusterStateIn(control: Buffer): ClusterState | null {
   return states[endianness() === 'LE' ? control.readInt32LE(stateOffset) : control.readInt32BE(stateOffset)] ?? null;
+}
+
+/**
+ * The lowest values with which a standby replays, from the bytes of a control file; empty = it has an unknown layout. They are
+ * followed by `track_commit_timestamp`, the alignment and a constant, which is easier to find than each version's offset.
+ */
+export function standbyMinimumsIn(control: Buffer, major: number): ReadonlyMap<string, number> {
+  const constantAt = control.indexOf(new Uint8Array(Float64Array.of(1_234_567).buffer));
+  const read = (at: number): number => (endianness() === 'LE' ? control.readInt32LE(at) : control.readInt32BE(at));
+  if (constantAt < 0) return new Map();
+  const alignmentAt = constantAt - (read(constantAt - 4) === 0 ? 8 : 4);
+  const names = Object.keys(standbyMinimumLabels).filter((name) => major >= 12 || name !== 'max_wal_senders');
+  return new Map(names.map((name, at) => [name, read(alignmentAt - 4 * (1 + names.length - at))]));
 }
 
 function wholeNumber(value: string): number | undefined {

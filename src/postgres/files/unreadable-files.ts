@@ -21,7 +21,7 @@ export async function newestUnreadable(
   const server = await stat(directory.root);
   const isDenied = async (path: string, needs: number): Promise<boolean> => {
     const found = await stat(path).catch(nullWhenMissing);
-    return found !== null && (permissionsOf(server, found) & needs) !== needs;
+    return found !== null && !isPermitted(server, found, needs);
   };
   for (const folder of [dirname(directory.snapshots), directory.snapshots, directory.mappings])
     if (await isDenied(folder, R_OK | W_OK | X_OK))
@@ -39,11 +39,15 @@ export async function newestUnreadable(
   for (const name of inWal.filter((each) => each.endsWith('.history')).slice(-1)) add(directory.wal, name, lastLsn);
   for (const name of await namesIn(directory.snapshots))
     add(directory.snapshots, name, positionIn(name, /^(\w+)-(\w+)\.snap$/));
-  for (const name of await namesIn(directory.mappings))
-    add(directory.mappings, name, positionIn(name, /^map-\w+-\w+-(\w+)_(\w+)-/));
+  for (const name of await namesIn(directory.mappings)) add(directory.mappings, name, mappingPosition(name));
   for (const { path, neededUpTo, needs } of files.sort((a, b) => Number(b.neededUpTo - a.neededUpTo)))
     if (await isDenied(path, needs)) return { path: relative(directory.root, path), neededUpTo };
   return null;
+}
+
+/** The position of the rewrite that a file in `pg_logical/mappings` describes. */
+export function mappingPosition(name: string): Lsn | undefined {
+  return positionIn(name, /^map-\w+-\w+-(\w+)_(\w+)-/);
 }
 
 function positionIn(name: string, pattern: RegExp): Lsn | undefined {
@@ -52,6 +56,6 @@ function positionIn(name: string, pattern: RegExp): Lsn | undefined {
 }
 
 /** By the file's mode, because this process may be root. The server runs as the owner of its data directory. */
-function permissionsOf(server: Stats, { uid, gid, mode }: Stats): number {
-  return (mode >> (uid === server.uid ? 6 : gid === server.gid ? 3 : 0)) & 0o7;
+export function isPermitted(server: Stats, { uid, gid, mode }: Stats, needs: number): boolean {
+  return ((mode >> (uid === server.uid ? 6 : gid === server.gid ? 3 : 0)) & needs) === needs;
 }

@@ -11,16 +11,15 @@ import {
 import type { LogicalSlot, PhysicalSlot, Slot } from '../../domain/slot.ts';
 import { databaseOf, hasPassword, settingsOf as wordsOf, upstreamOf } from '../connection/conninfo.ts';
 import { parseReserve } from '../sql/wal-reserve.ts';
+import type { PluginFacts } from './plugin-watch.ts';
 import type { FilesAt } from './slot-files-on-disk.ts';
 import type { LookRow, SlotRow } from '../sql/look.ts';
 
 /** The state of the slots on disk. */
-export interface SeenOnDisk {
+export interface SeenOnDisk extends PluginFacts {
   readonly filesAt: FilesAt;
   /** Slot name → identity; the identity of a missing slot could not be read. */
   readonly identities: ReadonlyMap<string, string>;
-  /** See `ServerLook`. */
-  readonly missingPlugins: readonly string[];
 }
 
 /**
@@ -50,7 +49,9 @@ export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): Se
     privileges: row.privileges,
     slots: row.slots.map((slot) => slotOf(slot, seen)),
     missingPlugins: seen.missingPlugins,
+    ...(seen.brokenPlugins === undefined ? {} : { brokenPlugins: seen.brokenPlugins }),
     replication: row.replication.map(clientOf),
+    ...(row.commitsWait === true ? { commitsWait: true } : {}),
     checkpointerListens: row.checkpointerListens,
     ...(row.replaysOwnWal === true ? { replaysOwnWal: true } : {}),
     oldestTransaction: openTransaction(row.oldestTransaction),

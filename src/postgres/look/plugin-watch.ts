@@ -1,24 +1,77 @@
 import type { Clock } from '../../base/clock.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import type { Connection } from '../connection/client.ts';
+import { ServerError } from '../port.ts';
 import type { Ask } from '../required-version.ts';
-import { missingPlugins } from '../sql/missing-plugins.ts';
+import type { LookRow } from '../sql/look.ts';
+import { loadLibrary, pluginLibraries, type PluginLibrary } from '../sql/plugins.ts';
+import { readBinaryFile } from '../sql/read-binary-file.ts';
+
+export type PluginFacts = Pick<ServerLook, 'missingPlugins' | 'brokenPlugins'>;
 
 /** How soon the agent notices that a plugin's package was installed or removed. */
 const lookAgainMs = 10_000;
 
-/** Tells which of the plugins have no library on the server. Asks the server again after a while, or when a plugin is new. */
+/** The last attempt to load a library. `error` null = it was loaded. */
+interface Load {
+  readonly file: string;
+  readonly error: string | null;
+  /** The server has not refused it but stopped answering, so the library may have crashed it. It is not loaded again. */
+  readonly isFinal: boolean;
+}
+
+/**
+ * Tells which plugins of the slots have no library on the server, and which libraries a standby cannot load. Asks the server again
+ * after a while, or when a plugin is new. A library that has loaded is loaded again only when its file has changed.
+ */
 export function watchPlugins(
   ask: Ask,
+  connect: (signal: AbortSignal) => Promise<Connection>,
   clock: Clock,
-): (plugins: readonly string[], signal: AbortSignal) => Promise<readonly string[]> {
-  let known: { readonly plugins: string; readonly atMs: number; readonly missing: readonly string[] } | null = null;
-  return async (plugins, signal) => {
-    const wanted = [...new Set(plugins)].sort();
-    if (wanted.length === 0) return [];
-    const key = wanted.join(' ');
-    if (known?.plugins === key && clock.monotonicMs() - known.atMs < lookAgainMs) return known.missing;
-    // If the agent's role may not look there, no plugin counts as missing.
-    const missing = await ask(missingPlugins(wanted), signal).catch(() => []);
-    known = { plugins: key, atMs: clock.monotonicMs(), missing };
-    return missing;
+): (row: Pick<LookRow, 'slots' | 'inRecovery' | 'privileges'>, signal: AbortSignal) => Promise<PluginFacts> {
+  let known: { readonly plugins: string; readonly atMs: number; readonly facts: PluginFacts } | null = null;
+  const loads = new Map<string, Load>();
+
+  const load = async ({ plugin, path, changed }: PluginLibrary, signal: AbortSignal): Promise<void> => {
+    const [file, last] = [`${path} ${changed}`, loads.get(plugin)];
+    if (last?.file === file && (last.error === null || last.isFinal)) return;
+    const connection = await connect(signal);
+    try {
+      const flaw = flawOf(await connection.run(readBinaryFile(path), signal));
+      if (flaw === null) await connection.run(loadLibrary(plugin), signal);
+      loads.set(plugin, { file, error: flaw === null ? null : `${path} ${flaw}`, isFinal: false });
+    } catch (error) {
+      if (!(error instanceof ServerError) || error.trouble === 'stopping' || error.trouble === 'timeout') return;
+      loads.set(plugin, { file, error: error.message, isFinal: error.sqlstate === null });
+    } finally {
+      await connection.close();
+    }
   };
+
+  return async ({ slots, inRecovery, privileges }, signal) => {
+    const wanted = [...new Set(slots.map(({ plugin }) => plugin))].filter((plugin) => plugin !== null).sort();
+    if (wanted.length === 0) return { missingPlugins: [] };
+    const key = wanted.join(' ');
+    if (known?.plugins === key && clock.monotonicMs() - known.atMs < lookAgainMs) return known.facts;
+    // If the agent's role may not look there, no plugin counts as missing.
+    const libraries = await ask(pluginLibraries(wanted), signal).catch(() => null);
+    const broken = new Map<string, string>();
+    for (const library of inRecovery && privileges.superuser ? (libraries ?? []) : []) {
+      await load(library, signal).catch(() => undefined);
+      const error = loads.get(library.plugin)?.error ?? null;
+      if (error !== null) broken.set(library.plugin, error);
+    }
+    const missingPlugins = wanted.filter((name) => libraries?.some(({ plugin }) => plugin === name) === false);
+    const facts = { missingPlugins, ...(broken.size === 0 ? {} : { brokenPlugins: broken }) };
+    known = { plugins: key, atMs: clock.monotonicMs(), facts };
+    return facts;
+  };
+}
+
+/** What `LOAD` does not show safely: a truncated library crashes the server. A 64-bit ELF file ends with its table of sections. */
+function flawOf(file: Buffer): string | null {
+  if (file.length < 64 || !file.subarray(0, 6).equals(Buffer.from('\x7fELF\x02\x01', 'latin1'))) return null;
+  const end = Number(file.readBigUInt64LE(40)) + file.readUInt16LE(58) * file.readUInt16LE(60);
+  if (end > file.length) return 'is truncated';
+  return file.includes('_PG_output_plugin_init') ? null : 'is not an output plugin';
 }

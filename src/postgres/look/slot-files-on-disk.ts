@@ -94,6 +94,8 @@ export async function walFiles(directory: DataDirectory, segmentBytes: number): 
   return files;
 }
 
+const clockTickMs = 20;
+
 /** What is in a directory, kept while the directory's time of change stays; null = it cannot be read. */
 function listing<Listing>(path: string): (read: () => Promise<Listing>) => Promise<Listing | null> {
   let kept: { readonly changedNs: bigint; readonly listing: Listing } | null = null;
@@ -101,8 +103,12 @@ function listing<Listing>(path: string): (read: () => Promise<Listing>) => Promi
     try {
       // Read before the directory itself: a file that appears meanwhile changes the time, and the next look reads again.
       const { mtimeNs } = await stat(path, { bigint: true });
-      if (kept?.changedNs !== mtimeNs) kept = { changedNs: mtimeNs, listing: await read() };
-      return kept.listing;
+      if (kept?.changedNs === mtimeNs) return kept.listing;
+      // Another change within the same tick of the kernel's clock would leave the time as it is.
+      const isSettled = Math.abs(Date.now() - Number(mtimeNs / 1_000_000n)) > clockTickMs;
+      const found = await read();
+      kept = isSettled ? { changedNs: mtimeNs, listing: found } : null;
+      return found;
     } catch {
       return null;
     }

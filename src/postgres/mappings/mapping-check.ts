@@ -16,6 +16,8 @@ export interface MappingCheck {
 export interface MappingAccess {
   readonly clock: Clock;
   readonly readLedger: (look: ServerLook) => Promise<Ledger>;
+  /** See `watchMappingFiles`. */
+  readonly newestHarmed: () => Promise<Lsn | null>;
   /** Completes the files for the WAL that the server has replayed. */
   readonly rebuild: (starts: readonly Lsn[], look: ServerLook, signal: AbortSignal) => Promise<Mappings['lackingFor']>;
 }
@@ -30,9 +32,9 @@ const retryMs = 5_000;
 
 /**
  * Proves once for each slot on a standby that its rewrite mappings are complete, and rebuilds missing ones (FACTS 2). This covers
- * slots that came from PostgreSQL's synchronisation, another tool or an earlier release. A proof lasts as long as its slot.
+ * slots that came from PostgreSQL's synchronisation, another tool or an earlier release. A proof ends when one of its files is harmed.
  */
-export function createMappingCheck({ clock, readLedger, rebuild }: MappingAccess): MappingCheck {
+export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }: MappingAccess): MappingCheck {
   const closing = new AbortController();
   let known = new Map<string, { readonly slot: Holder; state: MappingState }>();
   let running: Promise<void> | null = null;
@@ -85,7 +87,12 @@ export function createMappingCheck({ clock, readLedger, rebuild }: MappingAccess
       const firstState = (slot: Holder): MappingState =>
         !isStandby || isProvedBy(ledger, slot) ? complete : { kind: 'checking' };
       known = new Map(holders.map((slot) => [slot.name, entryOf(slot) ?? { slot, state: firstState(slot) }]));
-      if (!isStandby) return look;
+      if (!isStandby || holders.length === 0) return look;
+
+      const harmed = await newestHarmed();
+      // New entries, so that a check which is running does not complete them.
+      for (const slot of harmed === null ? [] : holders.filter(({ restartLsn }) => restartLsn <= harmed))
+        known.set(slot.name, { slot, state: { kind: 'checking' } });
 
       // A proved slot also keeps the mappings of every slot that restarts later.
       const proved = holders

@@ -8,12 +8,19 @@ import type { LocalServer } from '../port.ts';
 import { createPhysicalSlot } from '../sql/create-physical-slot.ts';
 import { dropSlot } from '../sql/drop-slot.ts';
 import { endReader } from '../sql/end-reader.ts';
+import { probeSlot } from '../sql/probe-slot.ts';
 import { slotDatabase } from '../sql/slot-database.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
 
 export type SlotActions = Pick<
   LocalServer,
-  'createLogicalSlot' | 'createPhysicalSlot' | 'advanceLogicalSlot' | 'advancePhysicalSlot' | 'dropSlot' | 'endReader'
+  | 'createLogicalSlot'
+  | 'createPhysicalSlot'
+  | 'advanceLogicalSlot'
+  | 'advancePhysicalSlot'
+  | 'probeSlot'
+  | 'dropSlot'
+  | 'endReader'
 >;
 
 export interface SlotConnections {
@@ -44,6 +51,11 @@ export function slotActions({ pool, advance, database, patient, connect }: SlotC
     },
     advanceLogicalSlot: (slot, signal) => advance({ ...slot, type: 'logical' }, signal),
     advancePhysicalSlot: (slot, signal) => advance({ ...slot, database, type: 'physical' }, signal),
+    probeSlot: ({ name, database: own, target }, signal) =>
+      pool
+        .decode(own, (connection) => connection.run(probeSlot(name, target), signal), signal)
+        // The timeout bounds the probe, which has read without an error until then.
+        .catch(unless(sqlstate.queryCanceled, null)),
     endReader: async ({ name }, signal) => {
       await pool.run(database, endReader(name), signal);
     },

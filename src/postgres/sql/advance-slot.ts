@@ -22,7 +22,7 @@ const grantSetSince = 15;
  * PostgreSQL logs every start of decoding at level LOG, with the whole statement. Only `fatal` and above hide that level. The
  * setting ends with the statement, whose errors the agent logs itself.
  */
-function quietly(major: number): string {
+export function quietly(major: number): string {
   const isAllowed =
     major >= grantSetSince
       ? `has_parameter_privilege('log_min_messages', 'SET')`

@@ -12,7 +12,7 @@ import { stopFast } from '../server/stop-server.ts';
 import { untilStarted } from '../server/until-started.ts';
 import { acceptedSettings } from '../conf/accepted-settings.ts';
 import { acceptsFile } from '../conf/configured-values.ts';
-import { missingPlugins } from '../sql/missing-plugins.ts';
+import { pluginLibraries } from '../sql/plugins.ts';
 import type { FileSetting, OldServer } from '../sql/upgrade-facts.ts';
 import { copyAuthenticationFile } from '../conf/authentication-file.ts';
 import { carriedSettings, settingsText } from './carried-settings.ts';
@@ -187,7 +187,8 @@ async function expectPlugins(target: ManagedContext, plugins: readonly string[],
   const look = async (server: PrivateServer): Promise<void> => {
     const connection = await server.connect(signal);
     try {
-      const missing = await connection.run(missingPlugins(plugins), signal);
+      const libraries = await connection.run(pluginLibraries(plugins), signal);
+      const missing = plugins.filter((name) => !libraries.some(({ plugin }) => plugin === name));
       if (missing.length === 0) return;
       throw new Error(`slots need the output plugins ${missing.join(', ')}, which the new version lacks; install them`);
     } finally {

@@ -55,6 +55,7 @@ const attempts: Readonly<Record<ActionKind, readonly [what: string, told: ToldCa
   move_idle_slot: ['advance the idle slot', 'postgresql'],
   advance_logical_slot: ['advance the slot', 'postgresql'],
   advance_physical_slot: ['advance the physical slot', 'postgresql'],
+  probe_slot: ['read the WAL of the slot', 'postgresql'],
   check_drained: ['check for undelivered changes in the slot', 'postgresql'],
   drop_slot: ['drop the slot', 'postgresql'],
   end_reader: ['disconnect the consumer on this standby from the slot', 'postgresql'],

@@ -8,14 +8,16 @@ const incompleteBytes = 8_192n;
 const behindAfterMs = 3_000;
 
 /** Times how long replay takes to reach what was received. Bytes alone would not tell a burst from a blocked replay. */
-export function backlogAfter({ memory, nowMs }: View, look: ServerLook): ReplayBacklog | null {
+export function backlogAfter({ memory, local, nowMs }: View, look: ServerLook): ReplayBacklog | null {
   const [received, replayed] = [look.receivedLsn ?? 0n, look.replayedLsn ?? 0n];
   if (received - replayed <= incompleteBytes) return null;
   const before = memory.lead.backlog ?? null;
-  if (before === null) return { target: received, sinceMs: nowMs, isLate: false };
+  const isStill = before !== null && local.look?.replayedLsn === replayed && !local.look.replayPaused;
+  const movedAtMs = isStill ? before.movedAtMs : nowMs;
+  if (before === null) return { target: received, sinceMs: nowMs, isLate: false, movedAtMs };
   const isLate = nowMs - before.sinceMs >= behindAfterMs;
-  if (replayed < before.target) return { ...before, isLate: before.isLate || isLate };
-  return { target: received, sinceMs: nowMs, isLate: before.isLate && isLate };
+  if (replayed < before.target) return { ...before, isLate: before.isLate || isLate, movedAtMs };
+  return { target: received, sinceMs: nowMs, isLate: before.isLate && isLate, movedAtMs };
 }
 
 /** What would delay this standby's promotion, as a part of its bid or candidacy. */

@@ -2,11 +2,12 @@ import { equal } from '../../base/equal.ts';
 import type { ConsumerReport, ConsumerWatch, RetentionSample, Stall } from '../../domain/consumer.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
 import { defaultWalSegmentBytes, positionOf, type ReplicationClient, type ServerLook } from '../../domain/server.ts';
-import { invalidationOf, type LogicalSlot } from '../../domain/slot.ts';
+import type { LogicalSlot } from '../../domain/slot.ts';
 import { isTransient, logicalSlots } from '../select.ts';
 import type { View } from '../view.ts';
 import { closedBecause } from './positions.ts';
 import { alarmsAfter } from './retention-alarms.ts';
+import { invalidationPoint } from './wal-limit.ts';
 
 const sampleEveryMs = 30_000;
 /** Rates are averages over this time. */
@@ -100,14 +101,6 @@ function connectionOf(
     clientAddress,
     applicationName: applicationName === '' ? null : applicationName,
   };
-}
-
-/** PostgreSQL's rule for `safe_wal_size`: it counts whole segments, and keeps at least `wal_keep_size`. */
-function invalidationPoint(slot: LogicalSlot, { settings }: ServerLook): Lsn | null {
-  if (settings.maxSlotWalKeepBytes === null || slot.restartLsn === null || invalidationOf(slot) !== null) return null;
-  const segment = BigInt(settings.walSegmentBytes ?? defaultWalSegmentBytes);
-  const kept = settings.walKeepBytes ?? settings.maxSlotWalKeepBytes;
-  return (slot.restartLsn / segment + kept / segment + 1n) * segment;
 }
 
 function samplesAfter(

@@ -1,7 +1,7 @@
 import type { Ledger } from '../../domain/local.ts';
 import { snapshotFileName } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
-import type { LogicalSlot } from '../../domain/slot.ts';
+import { invalidationOf, type LogicalSlot, type Verdict } from '../../domain/slot.ts';
 import { isOtherIdentity } from './first-positions.ts';
 
 /**
@@ -16,8 +16,25 @@ export function undecodableBecause(ledger: Ledger | null, slot: LogicalSlot): Re
   if (ledger === null || isOtherIdentity(known?.identity ?? null, slot.identity)) return { code: 'agent_started' };
   if (slot.mappings?.kind === 'checking') return { code: 'mappings_unchecked' };
   if (slot.mappings?.kind === 'failed') return { code: 'mappings_missing', message: slot.mappings.why };
-  if (known?.decodable === true) return null;
-  const snapshot = slot.restartLsn === null ? 'of its start' : snapshotFileName(slot.restartLsn);
   // A slot that starts where no transaction ran needs no snapshot; the ledger then says `decodable`.
-  return { code: 'snapshot_missing', snapshot };
+  return known?.decodable === true && !hasLostSnapshot(ledger, slot) ? null : missingSnapshot(slot);
+}
+
+/** Decoding does not fail without the snapshot, so no advance would show its loss. */
+export function hasLostSnapshot(ledger: Ledger | null, slot: LogicalSlot): boolean {
+  const isNeeded = slot.snapshotOnDisk === false && slot.startsWithoutSnapshot !== true;
+  return isNeeded && ledger?.slots.get(slot.name)?.usesSnapshot === true;
+}
+
+export function missingSnapshot({ restartLsn }: LogicalSlot): Reason {
+  return { code: 'snapshot_missing', snapshot: restartLsn === null ? 'of its start' : snapshotFileName(restartLsn) };
+}
+
+/** The verdict on a copy that can never decode again; null = it is not known to be lost. */
+export function lossOf(copy: LogicalSlot): Verdict | null {
+  const by = invalidationOf(copy);
+  if (by !== null) return { kind: 'lost', reason: { code: 'invalidated', on: 'here', by } };
+  return copy.walOnDisk === false
+    ? { kind: 'lost', reason: { code: 'wal_missing', restartLsn: copy.restartLsn } }
+    : null;
 }

@@ -2,7 +2,6 @@ import type { LogicalSlotReport } from '../../domain/cluster.ts';
 import type { Ledger } from '../../domain/local.ts';
 import { type Lsn, formatLsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
-import { type ServerLook, positionOf } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import type { FollowedSlot } from '../select.ts';
 
@@ -33,18 +32,6 @@ export function predatesBecause(ledger: Ledger | null, followed: FollowedSlot, l
   if (belongsTo(ledger, followed, local)) return null;
   const needs = incarnationStart(followed.report);
   return { code: 'older_than_source', of: 'restart position', at: local.restartLsn ?? 0n, needs };
-}
-
-/**
- * Why the checkpoint after a promotion may invalidate this slot, although the primary's needs less WAL; null = it will not. An
- * advance over much WAL leaves the restart position near where it was, and `wal_status` on a standby does not show that.
- */
-export function overLimitBecause(look: ServerLook, { report }: FollowedSlot, local: LogicalSlot): Reason | null {
-  const allowed = look.settings.walKeepBytes ?? look.settings.maxSlotWalKeepBytes;
-  const start = local.restartLsn;
-  if (allowed === null || start === null || start >= (report.restartLsn ?? start)) return null;
-  const held = (positionOf(look) ?? 0n) - start;
-  return held > allowed ? { code: 'too_much_wal', start, held, allowed } : null;
 }
 
 /** Why the slot decodes differently from the primary's; null = no difference is known. */

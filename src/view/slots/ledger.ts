@@ -46,8 +46,8 @@ export interface KnownOfSlots {
 /**
  * The ledger after a look, which may prove that decoding from a slot loses nothing (FACTS 2). On a primary every slot was created
  * or used there. On a standby the proof is a serialized snapshot on disk, a start where no transaction ran, or a restart position
- * that has moved here. A proof stays valid, since PostgreSQL's own decoding continues from there. A copy counts as `made` when
- * the slot on the primary does.
+ * that has moved here. A proof stays valid while the snapshot does, since PostgreSQL's own decoding continues from there. A copy
+ * counts as `made` when the slot on the primary does.
  */
 export function ledgerAfterLook(
   ledger: Ledger | null,
@@ -113,11 +113,13 @@ function provenBy(look: ServerLook, slot: LogicalSlot, before: LedgerSlot): Ledg
   const mappingsFrom = before.mappingsFrom ?? (slot.mappings?.kind === 'complete' ? slot.restartLsn : null);
   const identity = slot.identity ?? before.identity;
   const isKnown = decodable === before.decodable && first === before.firstRestartLsn && identity === before.identity;
-  if (isKnown && mappingsFrom === (before.mappingsFrom ?? null)) return before;
+  const isFirstSnapshot = look.role === 'standby' && slot.snapshotOnDisk === true && before.usesSnapshot !== true;
+  if (isKnown && !isFirstSnapshot && mappingsFrom === (before.mappingsFrom ?? null)) return before;
   return withFields(before, {
     decodable,
     firstRestartLsn: first,
     identity,
+    ...(isFirstSnapshot ? { usesSnapshot: true as const } : {}),
     ...(mappingsFrom === null ? {} : { mappingsFrom }),
   });
 }
@@ -251,6 +253,7 @@ function sameSlots(a: ReadonlyMap<string, LedgerSlot>, b: ReadonlyMap<string, Le
     if (
       other?.made !== slot.made ||
       other.decodable !== slot.decodable ||
+      other.usesSnapshot !== slot.usesSnapshot ||
       other.mappingsFrom !== slot.mappingsFrom ||
       other.consumedTo !== slot.consumedTo ||
       other.firstRestartLsn !== slot.firstRestartLsn ||

@@ -4,17 +4,16 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, Slot, Verdict } from '../../domain/slot.ts';
-import { invalidationOf } from '../../domain/slot.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
 import { followsRemoteSlots } from '../lead/standby-cluster.ts';
 import type { FollowedSlot } from '../select.ts';
 import { findSlot, followedSlots, freshLook, ownUpstream } from '../select.ts';
 import type { View, ConsulView } from '../view.ts';
-import { undecodableBecause } from './decodable.ts';
+import { lossOf, undecodableBecause } from './decodable.ts';
+import { unprovenBecause } from './evidence.ts';
 import { excludedBecause } from './exclusion.ts';
-import { otherSlotBecause, overLimitBecause, predatesBecause, twoPhaseBecause } from './incarnation.ts';
+import { otherSlotBecause, predatesBecause, twoPhaseBecause } from './incarnation.ts';
 import { methodsOf } from './method.ts';
-import { unprotectedBecause } from './protection.ts';
 
 /**
  * What PostgreSQL's own synchronisation needs on a standby, in the order in which it is set. The last setting starts the worker,
@@ -144,19 +143,10 @@ export function nativeVerdict(
   if (local?.synced !== true) {
     return notReady(stoppedBecause(view, look) ?? { code: 'not_synchronised' });
   }
-  const invalid = invalidationOf(local);
-  if (invalid !== null) return { kind: 'lost', reason: { code: 'invalidated', on: 'here', by: invalid } };
-  if (local.walOnDisk === false) return { kind: 'lost', reason: { code: 'wal_missing', restartLsn: local.restartLsn } };
+  const loss = lossOf(local);
+  if (loss !== null) return loss;
   if (local.temporary) return notReady(stoppedBecause(view, look) ?? temporaryBecause(followed, local));
-  const timeline = currentStatus(view.consul.keys)?.extras?.timeline;
-  if (timeline !== look.timeline)
-    return notReady({ code: 'other_timeline', timeline: look.timeline, primary: timeline ?? null });
-  const flaw =
-    undecodableBecause(view.ledger, local) ??
-    unprotectedBecause(view, look, local) ??
-    differsBecause(view, followed, local) ??
-    unknownTwoPhaseBecause(view, followed, local) ??
-    overLimitBecause(look, followed, local);
+  const flaw = unprovenBecause(view, look, followed, local) ?? unknownTwoPhaseBecause(view, followed, local);
   return flaw === null ? provenVerdict(view, followed, local) : notReady(flaw);
 }
 

@@ -12,5 +12,7 @@ export function pluginObstacle(look: ServerLook, plugin: string): PluginObstacle
 /** The same as a reason; null = this server can decode with it, as far as is known. */
 export function undecodableWith(look: ServerLook, plugin: string): Reason | null {
   const obstacle = pluginObstacle(look, plugin);
-  return obstacle === null ? null : { code: `plugin_${obstacle}`, plugin };
+  if (obstacle !== null) return { code: `plugin_${obstacle}`, plugin };
+  const message = look.brokenPlugins?.get(plugin);
+  return message === undefined ? null : { code: 'decoding_fails', message };
 }

@@ -25,16 +25,14 @@ import {
 } from '../select.ts';
 import type { View } from '../view.ts';
 import { isConsumersOwn } from './cluster-slots.ts';
-import { withForeignGate, withUnreadableFile } from './copy-obstacles.ts';
-import { undecodableBecause } from './decodable.ts';
+import { lossOf } from './decodable.ts';
+import { unprovenBecause, withEvidence } from './evidence.ts';
 import { excludedBecause } from './exclusion.ts';
-import { otherSlotBecause, overLimitBecause, predatesBecause, twoPhaseBecause } from './incarnation.ts';
-import { withLastDrill } from './last-drill.ts';
+import { otherSlotBecause } from './incarnation.ts';
 import { mayRestartFor, methodOf, whyNoRestart } from './method.ts';
 import { nativeVerdict } from './native.ts';
 import { undecodableWith } from './output-plugins.ts';
 import { wantedPhysicalSlots } from './physical-slots.ts';
-import { unprotectedBecause } from './protection.ts';
 import { awaitedPublications } from './publications.ts';
 import { templateFor } from './templates.ts';
 import { excludedBy, protectionOf, unfollowedSlots } from './unprotected.ts';
@@ -90,7 +88,10 @@ const onProtected = onceForInputs(
 
 function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
   const { names, found } = onProtected(look, configOf(view), currentStatus(view.consul.keys), holdsLeader(view));
-  const verdicts = [...found];
+  const superseded = supersededBecause(view, look);
+  const verdicts = found.map((each) =>
+    superseded !== null && each.verdict.kind === 'ready' ? { ...each, verdict: notReady(superseded) } : each,
+  );
   for (const slot of unfollowedSlots(view, look)) {
     // A lost slot that its consumer has created again has a verdict until the loss leaves `status`.
     if (names.has(slot.name)) continue;
@@ -102,6 +103,12 @@ function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
   // A logical slot can have the name of a declared physical one, which is reported as a conflict.
   const physical = declaredPhysical(view, look).filter(({ slot }) => !verdicts.some((other) => other.slot === slot));
   return [...verdicts, ...physical];
+}
+
+/** Why this primary's slots are not the consumers': the cluster's slots were last published from a later timeline. */
+function supersededBecause(view: View, { timeline }: ServerLook): Reason | null {
+  const newest = view.memory.lastStatus?.extras?.timeline ?? 0;
+  return newest > timeline && !holdsLeader(view) ? { code: 'former_primary', timeline, newest } : null;
 }
 
 /** PostgreSQL lists a slot while its creation waits for running transactions, which can take hours. */
@@ -127,8 +134,9 @@ function onStandby(view: View, look: ServerLook): SlotVerdict[] {
   const names = followedByName(view);
   const verdicts: SlotVerdict[] = [];
   if (excluded === null) {
-    // A drill from before this server's own term was about a copy, which has been the consumer's slot since.
-    const showsDrills = look.drills !== undefined && !isStillItsConsumers(view, look);
+    // Reads and drills from before this server's own term were about a copy, which has been the consumer's slot since.
+    const isCopy = !isStillItsConsumers(view, look);
+    const consulted = { reads: isCopy, drills: isCopy && look.drills !== undefined };
     for (const slot of followed) {
       const local = findSlot(look, slot.name);
       const found: SlotVerdict = {
@@ -144,9 +152,7 @@ function onStandby(view: View, look: ServerLook): SlotVerdict[] {
         position: local?.type === 'logical' ? local.confirmedFlushLsn : null,
         method: methodOf(view, look, slot),
       };
-      const read = withUnreadableFile(found, look);
-      const drilled = showsDrills ? withLastDrill(read, look, currentStatus(view.consul.keys)) : read;
-      verdicts.push(withForeignGate(drilled, view, look));
+      verdicts.push(withEvidence(found, view, look, consulted));
     }
   }
   for (const slot of excluded === null ? slotsBesides(followed, look) : logicalSlots(look)) {
@@ -219,18 +225,8 @@ function verdictOnStandby(
     return notReady({ code: 'no_position' });
   const replayed = look.replayedLsn ?? 0n;
   if (position > replayed) return notReady({ code: 'not_replayed', position, replayed });
-  const undecodable = undecodableBecause(view.ledger, local);
-  if (undecodable !== null) return notReady(undecodable);
-  const timeline = currentStatus(view.consul.keys)?.extras?.timeline;
-  if (timeline !== look.timeline)
-    return notReady({ code: 'other_timeline', timeline: look.timeline, primary: timeline ?? null });
-  const unprotected = unprotectedBecause(view, look, local);
-  if (unprotected !== null) return notReady(unprotected);
-  const flaw =
-    predatesBecause(view.ledger, followed, local) ??
-    twoPhaseBecause(local, followed.report.twoPhaseAt) ??
-    overLimitBecause(look, followed, local);
-  if (flaw !== null) return notReady(flaw);
+  const unproven = unprovenBecause(view, look, followed, local);
+  if (unproven !== null) return notReady(unproven);
   if (position <= followed.position) return ready;
   // This comes last, because a copy that is `ahead` is taken to lose at most the changes up to its position.
   const isRead = (view.memory.slots.get(followed.name)?.reader ?? null) !== null;
@@ -277,15 +273,9 @@ function failed(message: string | null): Reason | null {
 export function damageOf(followed: FollowedSlot, local: LogicalSlot): Verdict | null {
   const other = otherSlotBecause(followed, local);
   if (other !== null) return notReady(other);
-  const invalid = invalidationOf(local);
   // The primary dropped its last logical slot, so PostgreSQL invalidated this copy. Its original is gone as well, so nothing more
   // is lost.
-  if (invalid === 'wal_level_insufficient') return notReady({ code: 'primary_had_none' });
-  if (invalid !== null) return { kind: 'lost', reason: { code: 'invalidated', on: 'here', by: invalid } };
-  if (local.walOnDisk === false) {
-    return { kind: 'lost', reason: { code: 'wal_missing', restartLsn: local.restartLsn } };
-  }
-  return null;
+  return local.invalidation === 'wal_level_insufficient' ? notReady({ code: 'primary_had_none' }) : lossOf(local);
 }
 
 function notReady(reason: Reason): Verdict {

@@ -1,8 +1,17 @@
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { defaultWalSegmentBytes, furthestOf, type ServerLook } from '../../domain/server.ts';
+import { invalidationOf, type LogicalSlot } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { logicalSlots } from '../select.ts';
+
+/** PostgreSQL's rule for `safe_wal_size`: it counts whole segments, and keeps at least `wal_keep_size`. */
+export function invalidationPoint(slot: LogicalSlot, { settings }: ServerLook): Lsn | null {
+  if (settings.maxSlotWalKeepBytes === null || slot.restartLsn === null || invalidationOf(slot) !== null) return null;
+  const segment = BigInt(settings.walSegmentBytes ?? defaultWalSegmentBytes);
+  const kept = settings.walKeepBytes ?? settings.maxSlotWalKeepBytes;
+  return (slot.restartLsn / segment + kept / segment + 1n) * segment;
+}
 
 /** Whether the agent can exempt skipped WAL from `max_slot_wal_keep_size` on this server. */
 export function canReserveWal({ privileges, settings }: ServerLook): boolean {

@@ -5,7 +5,7 @@ import { plan } from '../../../src/plan/plan.ts';
 import { readSsl } from '../../../src/postgres/connection/ssl-options.ts';
 import type { View } from '../../../src/view/view.ts';
 import { leadConfig, managed, managedKeys, membersKey, withLead } from '../../support/lead.ts';
-import { withLook, withSettings } from '../../support/situations.ts';
+import { after, later, withLook, withSettings } from '../../support/situations.ts';
 import { aKey, aPrimaryLook, aStandbyLook, nowMs } from '../../support/turns.ts';
 
 const codesOf = (view: View): readonly string[] => plan(view).problems.map(({ code }) => code);
@@ -89,6 +89,25 @@ describe('a synchronous_standby_names that an operator has set', () => {
       const problem = plan(view).problems.find(({ code }) => code === 'no_synchronous_standby');
       expect(problem?.what.split("', and ")[1]).toBe(words);
     }
+  });
+
+  test.each([
+    ['its standby is gone', lookWith('beta'), '0 of 1 standbys confirm: every commit waits'],
+    [
+      'its standby hangs',
+      { ...lookWith('beta', stream('beta', 'sync')), commitsWait: true as const },
+      'its standbys are connected but do not confirm: commits wait',
+    ],
+  ])("commits that wait are reported after some seconds, also with slotkeeper's own list: %s", (_, look, words) => {
+    const keys = managedKeys({ sync: aKey({ leader: 'alpha', standbys: ['beta'] }) });
+    const seen = { kind: 'look', startedAtMs: nowMs, look: aPrimaryLook(look) } as const;
+    const wordsOf = (view: View) =>
+      plan(view)
+        .problems.find(({ code }) => code === 'no_synchronous_standby')
+        ?.what.split("', and ")[1];
+    const own = after(managed('alpha', { config: synchronous, keys, look }), [seen]);
+    expect(wordsOf(own)).toBeUndefined();
+    for (const view of [own, after(withLook('alpha', look), [seen])]) expect(wordsOf(later(view, 8_000))).toBe(words);
   });
 
   test.each([

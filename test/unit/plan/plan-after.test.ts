@@ -18,7 +18,7 @@ describe('the plan after an action that it asked for', () => {
   test('goes on without it where it has come to what was expected', () => {
     expect(plan(behind).actions).toContainEqual(advance);
     const before = begun(behind);
-    const { plan: then, view } = next(before, done(advance, aPosition(0x3000n)));
+    const { plan: then, view } = next(before, done(advance, aPosition(0x3000n), 0, before.view.nowMs));
     expect(then.actions).toEqual([]);
     expect(then.member).toBe(before.plan.member);
     expect(then.lookAgain).toEqual(plan(view).lookAgain);

@@ -19,12 +19,14 @@ const slot = (name: string, restartLsn: Lsn, identity = name): LogicalSlot =>
 function anAgent(ledger: Ledger = empty) {
   const world = {
     nowMs: 0,
+    harmed: [] as Lsn[],
     scans: [] as (readonly Lsn[])[],
     result: (): Promise<string | null> => Promise.resolve(null),
   };
   const check = createMappingCheck({
     clock: { ...systemClock, monotonicMs: () => world.nowMs },
     readLedger: () => Promise.resolve(decodeLedger(encodeLedger(ledger))),
+    newestHarmed: () => Promise.resolve(world.harmed.shift() ?? null),
     rebuild: async (starts) => {
       world.scans.push(starts);
       const why = await world.result();
@@ -64,6 +66,15 @@ test.each([
   world.nowMs = 5_000;
   expect(reasonsIn(await see(slot('a', 200n)))).toEqual([null]);
   expect(world.scans).toEqual([[100n], [200n]]);
+});
+
+test('a proof ends when a mapping that the slot needs is removed or overwritten', async () => {
+  const { world, see } = anAgent();
+  await see(slot('a', 100n), slot('b', 300n));
+  world.harmed = [50n, 200n];
+  world.result = () => Promise.resolve('the WAL is missing');
+  expect(reasonsIn(await see(slot('a', 100n), slot('b', 300n)))).toEqual([null, null]);
+  expect(reasonsIn(await see(slot('a', 100n), slot('b', 300n)))).toEqual(['mappings_missing', null]);
 });
 
 test('a proved slot covers later slots only, and only while it is valid', async () => {

@@ -38,6 +38,7 @@ function serverThat(answers: Partial<Asked>): LocalServer {
     logStandbySnapshot: unasked,
     passPositions: unasked,
     commitsIn: unasked,
+    probeSlot: unasked,
     reserveWal: unasked,
     setFailover: unasked,
     moveIdleSlot: unasked,

@@ -24,7 +24,7 @@ describe('what nobody has used for idle_replication_slot_timeout is invalidated'
   const ours = [aLogicalSlot(), template, archive];
 
   test('what is kept on a standby for a failover is used now and then, where it is', () => {
-    const view = standby(ours);
+    const view = later(standby(ours), 15_000);
     expect(used(view)).toEqual(['archive 4000', 'orders 3000', `${template.name} 5000`]);
     const action = { kind: 'advance_logical_slot', slot: 'orders', database: 'shop', target: 0x3000n } as const;
     const look = aStandbyLook({ versionNum: 180_004, slots: ours, settings });

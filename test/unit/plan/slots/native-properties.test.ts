@@ -19,6 +19,8 @@ const lookOf = (view: View) => view.local.look!;
 test('a slot that PostgreSQL made on a standby is touched by nobody else', () => {
   holds(mostly(nativeViews), { 'an action beside a synced slot': 20 }, (view) => {
     for (const action of plan(view).actions) {
+      // A probe reads a temporary copy.
+      if (action.kind === 'probe_slot') continue;
       if (!('slot' in action) || isTemplateName(action.slot) || lookOf(view).role === 'primary') continue;
       const slot = lookOf(view).slots.find((one) => one.name === action.slot);
       if (lookOf(view).slots.some((one) => one.type === 'logical' && one.synced)) met('an action beside a synced slot');

@@ -41,7 +41,7 @@ function advanced(view: View, catalogXmin: number): View {
 const asksForRestart = (view: View): boolean => problemsOf(view).some(({ code }) => code === 'restart_never');
 
 describe('a copy that starts too early while its consumer is idle', () => {
-  const limited = { ...aStandbyLook().settings, maxSlotWalKeepBytes: 0x3400n };
+  const limited = { ...aStandbyLook().settings, maxSlotWalKeepBytes: 0x3400n, walSegmentBytes: 0x400 };
   const unproven = { slot: { snapshotOnDisk: false }, view: { ledger: aLedger('beta', { slots: new Map() }) } };
   const starts: readonly (readonly [string, Start, number])[] = [
     ['catalog_rows_older', { slot: older }, 690],
@@ -51,9 +51,9 @@ describe('a copy that starts too early while its consumer is idle', () => {
   ];
 
   test.each(starts)('is advanced again to the same position, and then replaced: %s', (code, start, catalogXmin) => {
-    expect(started(start).verdicts).toMatchObject([{ verdict: { reason: { code } } }]);
     expect(actionsOf(started(start), advance.kind)).toEqual([advance]);
     const once = advanced(started(start), catalogXmin);
+    expect(once.verdicts).toMatchObject([{ verdict: { reason: { code } } }]);
     expect(actionsOf(once, advance.kind)).toEqual([advance]);
     const twice = advanced(once, catalogXmin);
     expect(kindsOf(twice)).not.toContain(advance.kind);

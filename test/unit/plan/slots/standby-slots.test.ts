@@ -119,7 +119,7 @@ describe('advancing a slot', () => {
   test('what was out of reach is tried again only when more is replayed', () => {
     const look = aStandbyLook({ ...behind, replayedLsn: 0x2800n });
     const tried = after(withLook('beta', { ...behind, replayedLsn: 0x2800n }), [
-      done(advance, aPosition(0x2800n)),
+      done(advance, aPosition(0x2800n), 0, nowMs),
       { kind: 'look', startedAtMs: nowMs + 200, look },
     ]);
     expect(kindsOf(tried)).not.toContain('advance_logical_slot');

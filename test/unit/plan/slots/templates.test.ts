@@ -257,7 +257,7 @@ describe('a slot made from a template', () => {
     expect(actionsOf(view, 'copy_from_template')).toEqual([{ ...copy, plugin: 'test_decoding' }]);
   });
 
-  test('is ready at the next look: PostgreSQL marks it if rows were removed that it needs', () => {
+  test('is ready once it is read: PostgreSQL marks it if rows were removed that it needs', () => {
     const view = standby({ slots: [aTemplate({ catalogXmin: 690 })] });
     const slots = [aTemplate({ catalogXmin: 690 }), aLogicalSlot({ catalogXmin: 690 })];
     const physical = new Map([['beta', { restartLsn: 0x4000n, xmin: 690, catalogXmin: 690, active: true }]]);
@@ -266,6 +266,12 @@ describe('a slot made from a template', () => {
       { kind: 'started', action: copy },
       done(copy, 0x3000n, 20, nowMs + 300),
       { kind: 'look', startedAtMs: nowMs + 500, look: aStandbyLook({ versionNum: 160_014, slots }) },
+      done(
+        { kind: 'advance_logical_slot', slot: 'orders', database: 'shop', target: 0x3000n },
+        { position: 0x3000n, restartLsn: 0x2000n, catalogXmin: 690 },
+        0,
+        nowMs + 500,
+      ),
     ]);
     expect(made.verdicts).toMatchObject([{ slot: 'orders', verdict: { kind: 'ready' }, method: 'template' }]);
     expect(made.ledger?.slots.get('orders')).toMatchObject({ decodable: true });

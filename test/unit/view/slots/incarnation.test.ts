@@ -68,9 +68,9 @@ describe.each(methods)('%s', (_method, versionNum, synced) => {
   });
 
   test('is not ready while it alone exceeds max_slot_wal_keep_size', () => {
-    const limited = { settings: { maxSlotWalKeepBytes: 0x100n } };
+    const limited = { settings: { maxSlotWalKeepBytes: 0x100n, walSegmentBytes: 0x100 } };
     expect(verdictIn(standby({ restartLsn: 0x2f00n }, {}, limited))).toBe('too_much_wal');
-    expect(verdictIn(standby({}, {}, limited))).toBe('ready');
+    expect(verdictIn(standby({}, {}, limited))).toBe('past_wal_limit');
   });
 
   test.each([[{ plugin: 'wal2json' }], [{ database: 'crm' }], [{ twoPhase: true }]])(

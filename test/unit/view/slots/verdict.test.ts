@@ -51,7 +51,7 @@ const remembering = (protectedFrom: number | null) => ({
           aheadSinceMs: null,
           consumedTo: null,
           reader: null,
-          lastAdvance: null,
+          lastAdvance: aView('beta').memory.slots.get('orders')!.lastAdvance,
         },
       ],
     ]),
@@ -331,7 +331,7 @@ describe('a cascade', () => {
   const settings = { ...aStandbyLook().settings, primarySlotName: 'gamma' };
   const receiver = { ...aStandbyLook().receiver!, senderHost: 'beta.test', slotName: 'gamma' };
   const look: Undated = { kind: 'look', startedAtMs: nowMs + 10, look: aStandbyLook({ settings, receiver }) };
-  const start = aView('gamma', { memory: { ...aView('gamma').memory, slots: new Map() } });
+  const start = aView('gamma', remembering(null));
 
   test('is not ready before the primary has confirmed what its upstream reports', () => {
     const view = after(start, [look, keys(200, 199)]);

@@ -1,0 +1,22 @@
+/** How the primary last admitted the consumer of a slot. A standby must admit the same login after its promotion. */
+export interface ConsumerLogin {
+  readonly slot: string;
+  readonly role: string;
+  readonly database: string;
+  /** Null = a Unix socket. */
+  readonly address: string | null;
+  readonly isTls: boolean;
+  /** The authentication method in the primary's `pg_hba.conf`; null = unknown. */
+  readonly method: string | null;
+}
+
+/** Equal for the consumers that a server treats alike. */
+export function loginKey({ role, database, address, isTls }: ConsumerLogin): string {
+  return JSON.stringify([role, database, address, isTls]);
+}
+
+/** Why a standby would refuse a login. `method`: its `pg_hba.conf` asks for other credentials than the primary's. */
+export type LoginRefusal = { readonly login: ConsumerLogin } & (
+  | { readonly by: 'role' | 'password' | 'listen_addresses' | 'ssl' | 'pg_hba' }
+  | { readonly by: 'method'; readonly method: string }
+);

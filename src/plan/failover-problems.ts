@@ -1,0 +1,98 @@
+// What would go wrong in a failover although every slot is ready (S2.28, S2.29). These are problems of the member, not verdicts on
+// its slots, so that they cost no election its candidate.
+
+import { inProse } from '../base/command.ts';
+import type { LoginRefusal } from '../domain/consumer-login.ts';
+import type { Problem } from '../domain/problem.ts';
+import { obstacleText, type PromotionObstacle } from '../domain/promotion-obstacle.ts';
+import type { ServerLook } from '../domain/server.ts';
+import { excludedBecause } from '../view/slots/exclusion.ts';
+import type { Self, View } from '../view/view.ts';
+import { restartCommand, setParameter } from './advice.ts';
+
+/** Twice PostgreSQL's default for how long replay waits for a query. */
+const stalledAfterMs = 60_000;
+
+export function failoverProblems(view: View, look: ServerLook): readonly Problem[] {
+  if (look.role !== 'standby' || view.self.tags.nofailover) return [];
+  const obstacles = (look.promotionObstacles ?? []).map((obstacle): Problem => ({
+    code: 'not_promotable',
+    subject: 'setting' in obstacle ? obstacle.setting : obstacle.kind,
+    severity: 'error',
+    what: `this standby is not fit for a promotion: ${obstacleText(obstacle)}`,
+    fix: obstacleFix(view, obstacle),
+  }));
+  const refusals = excludedBecause(view) === null ? (look.loginRefusals ?? []) : [];
+  return [...obstacles, ...replayProblems(view, look), ...refusals.map((refusal) => loginProblem(view.self, refusal))];
+}
+
+function obstacleFix(view: View, obstacle: PromotionObstacle): string {
+  switch (obstacle.kind) {
+    case 'limit':
+      return view.memory.lead.configured.pendingRestart.has(obstacle.setting)
+        ? restartCommand(view, 'pending')
+        : setParameter(view, obstacle.setting, obstacle.needed, 'restart');
+    case 'recovery_target':
+      return `remove ${obstacle.setting} from this standby's configuration and restart it, or tag it nofailover if it is meant to stop there`;
+    case 'command':
+      return `install that program on this host and make it executable, or correct ${obstacle.setting}`;
+    case 'disk':
+      return 'enlarge that file system, or remove files that are not in the data directory; never remove files in pg_wal';
+    case 'missing':
+      return obstacle.path === 'standby.signal'
+        ? "create it as an empty file of the server's user; without it, the next start makes this server a second primary"
+        : obstacle.path === 'postmaster.pid'
+          ? 'PostgreSQL stops by itself within a minute; then start it again'
+          : 'rebuild this standby';
+    case 'catalogs':
+      return "if a permission is missing, give the file to the server's user; otherwise rebuild this standby";
+    case 'denied':
+      return "give it to the server's user, and let that user read and write it";
+  }
+}
+
+function replayProblems({ memory, nowMs }: View, { replayPaused, settings }: ServerLook): readonly Problem[] {
+  const isHeld = replayPaused || settings.delaysReplay === true;
+  if (isHeld || nowMs - (memory.lead.backlog?.movedAtMs ?? nowMs) < stalledAfterMs) return [];
+  return [
+    {
+      code: 'replay_stalled',
+      severity: 'warning',
+      what: 'replay has not advanced for a minute, although this standby has received more WAL; a promotion must replay it first',
+      fix: 'look for long queries on this standby and for the wait_event of the startup backend in pg_stat_activity, and see the PostgreSQL log',
+    },
+  ];
+}
+
+function loginProblem({ ha }: Self, refusal: LoginRefusal): Problem {
+  const { slot, role, database, address, isTls, method } = refusal.login;
+  const login = `role ${role} in database ${database} from ${address ?? 'a Unix socket'}${isTls ? ' with TLS' : ''}`;
+  const sameLine =
+    ha === 'manage'
+      ? "give postgresql.pg_hba the line that admits it on the primary, in the cluster configuration or in this agent's file"
+      : "copy the line that admits it from the primary's pg_hba.conf to this standby's, then run `SELECT pg_reload_conf();` here";
+  const [why, fix] = (
+    {
+      role: [
+        'the role may not log in to that database for replication',
+        `on the primary, give ${inProse(role)} LOGIN, REPLICATION and CONNECT on ${inProse(database)}, or connect the consumer with another role`,
+      ],
+      password: [
+        'pg_hba.conf requires a password here, and the role has none or it has expired',
+        `on the primary, give ${inProse(role)} the password that the consumer uses, and a later VALID UNTIL if it has one`,
+      ],
+      listen_addresses: [
+        'this standby listens only on loopback addresses',
+        "add this host's address to listen_addresses, and restart the standby",
+      ],
+      ssl: ['ssl is off here', 'give this standby a certificate, set ssl to on, and reload it'],
+      pg_hba: ['the pg_hba.conf in effect here does not admit it', sameLine],
+      method: [
+        `pg_hba.conf requires ${'method' in refusal ? refusal.method : ''} here, and ${method ?? ''} on the primary`,
+        sameLine,
+      ],
+    } as const
+  )[refusal.by];
+  const what = `after a promotion of this standby, the consumer of ${slot} may be unable to log in (${login}): ${why}`;
+  return { code: 'consumer_not_admitted', subject: slot, severity: 'warning', what, fix };
+}

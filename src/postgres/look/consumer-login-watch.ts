@@ -1,0 +1,83 @@
+import { type ConsumerLogin, loginKey, type LoginRefusal } from '../../domain/consumer-login.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { majorOf } from '../../domain/version.ts';
+import type { Ask } from '../required-version.ts';
+import { type Admission, admissions, connectedConsumers } from '../sql/consumer-logins.ts';
+import { occasionally, type Pace } from './occasional.ts';
+
+type LoginFacts = Pick<ServerLook, 'consumerLogins' | 'loginRefusals' | 'uncheckedLogins'>;
+
+/** A change of a role gives no sign. */
+const standbyEveryMs = 20_000;
+/** This only repeats a query that has failed: every change shows in the look. */
+const primaryEveryMs = 120_000;
+
+/** Returns a function that tells how a primary has admitted its consumers, or which of the `published` logins a standby refuses. */
+export function watchConsumerLogins(
+  ask: Ask,
+  pace: Pace,
+  signal: AbortSignal,
+): (look: ServerLook, published: readonly ConsumerLogin[]) => Promise<LoginFacts> {
+  const onPrimary = occasionally<LoginFacts>(pace, primaryEveryMs);
+  const onStandby = occasionally<LoginFacts>(pace, standbyEveryMs);
+  return async (look, published) => {
+    const { checkFiles, superuser } = look.privileges;
+    const admit = async (logins: readonly ConsumerLogin[]): Promise<readonly Admission[]> =>
+      checkFiles ? ask(admissions(logins, majorOf(look.versionNum), superuser), signal) : [];
+    if (look.role === 'standby') {
+      if (published.length === 0) return {};
+      const inputs = JSON.stringify([look.configReadAtWallMs, published]);
+      const facts = await onStandby(inputs, async (before) => refusalsOf(published, await admit(published), before));
+      return facts ?? { uncheckedLogins: published };
+    }
+    // Only a standby reports what it has flushed.
+    const streams = look.replication.filter(({ slotName, flushLsn }) => slotName !== null && flushLsn === undefined);
+    if (streams.length === 0) return {};
+    const inputs = [look.configReadAtWallMs, ...streams.map(({ sinceWallMs }) => sinceWallMs)].join();
+    const facts = await onPrimary(inputs, async () => {
+      const connected = await ask(connectedConsumers(), signal);
+      const distinct = [...new Map(connected.map((login) => [loginKey(login), login])).values()];
+      const found = distinct.length === 0 ? [] : await admit(distinct);
+      // A rule that rejects a consumer which streams is not the one that has admitted it.
+      const methods = new Map(distinct.map((login, at) => [loginKey(login), found[at]?.method ?? 'reject']));
+      const methodOf = (method = 'reject'): string | null => (method === 'reject' ? null : method);
+      return {
+        consumerLogins: connected.map((login) => ({ ...login, method: methodOf(methods.get(loginKey(login))) })),
+      };
+    });
+    return facts ?? {};
+  };
+}
+
+function refusalsOf(
+  logins: readonly ConsumerLogin[],
+  found: readonly Admission[],
+  before: LoginFacts | null,
+): LoginFacts {
+  const loginRefusals = logins.flatMap((login, at): readonly LoginRefusal[] => {
+    const admission = found[at];
+    if (admission === undefined) return [];
+    const refusal = refusalOf(login, admission);
+    if (refusal !== null) return [refusal];
+    // The rules in effect are still those that refused.
+    const isOfFile = ({ by, login: earlier }: LoginRefusal): boolean =>
+      (by === 'pg_hba' || by === 'method') && loginKey(earlier) === loginKey(login);
+    return admission.isLoaded ? [] : (before?.loginRefusals?.filter(isOfFile) ?? []);
+  });
+  return { loginRefusals, uncheckedLogins: logins.filter((_, at) => (found[at]?.method ?? null) === null) };
+}
+
+function refusalOf(login: ConsumerLogin, admission: Admission): LoginRefusal | null {
+  const { mayLogIn, hasPassword, listens, hasTls, method } = admission;
+  if (!mayLogIn) return { login, by: 'role' };
+  if (!listens) return { login, by: 'listen_addresses' };
+  if (login.isTls && !hasTls) return { login, by: 'ssl' };
+  if (method === 'reject') return { login, by: 'pg_hba' };
+  if (!hasPassword && credentialsFor(method ?? '') === 'password') return { login, by: 'password' };
+  if (method === null || method === 'trust' || login.method === null) return null;
+  return credentialsFor(method) === credentialsFor(login.method) ? null : { login, by: 'method', method };
+}
+
+function credentialsFor(method: string): string {
+  return method === 'md5' || method === 'scram-sha-256' ? 'password' : method;
+}

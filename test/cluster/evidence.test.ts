@@ -1,0 +1,106 @@
+import { open, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import pg from 'pg';
+import { describe, expect, test } from 'vitest';
+import { assess } from '../../src/cluster/assessment.ts';
+import { timeoutMs, untilNoProblem, untilProblem, untilReady, untilVerdict } from '../support/cluster-state.ts';
+import { oneStandby, useCluster } from '../support/cluster.ts';
+import { eventually } from '../support/eventually.ts';
+import { run } from '../sandbox/run.ts';
+import { slotkeeperScript } from '../sandbox/cluster.ts';
+
+describe('evidence in the default mode, on PostgreSQL 18', { timeout: 4 * timeoutMs }, () => {
+  const cluster = useCluster({ major: 18, members: oneStandby });
+  const [alpha, beta] = [() => cluster().member('alpha'), () => cluster().member('beta')];
+  const slots = ['advanced', 'synchronized'];
+  const health = async (): Promise<string> => assess(await cluster().read()).health;
+  const consume = async (): Promise<void> => {
+    for (const slot of slots)
+      await alpha().server.query('select pg_replication_slot_advance($1, pg_current_wal_lsn())', [slot]);
+  };
+
+  test('the copies of both methods become ready', async () => {
+    const slot = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
+    await cluster().configure({ slots: { advanced: slot, synchronized: { ...slot, failover: true } } });
+    await cluster().startAgents();
+    await untilReady(cluster(), slots, ['beta'], 'alpha');
+    const synced = 'select slot_name from pg_replication_slots where synced';
+    await expect
+      .poll(() => beta().server.query(synced), { timeout: timeoutMs })
+      .toEqual([{ slot_name: 'synchronized' }]);
+    await untilReady(cluster(), slots, ['beta'], 'alpha');
+  });
+
+  test('a damaged WAL block that the consumers have passed makes both copies not ready, until it is repaired', async () => {
+    const { server } = alpha();
+    const [{ file, offset } = { file: '', offset: 0 }] = await server.query<{ file: string; offset: number }>(
+      'select file_name as file, file_offset as offset from pg_walfile_name_offset(pg_current_wal_lsn())',
+    );
+    await server.query(`select pg_logical_emit_message(true, 'filler', repeat('x', 50000))`);
+    await server.query('select pg_switch_wal()');
+    await server.query(`select pg_logical_emit_message(true, 'filler', 'x')`);
+    await beta().server.untilReplayed(server);
+    const [path, at] = [join(beta().server.dataDir, 'pg_wal', file), offset + 20_000];
+    const overwrite = async (bytes: Buffer): Promise<void> => {
+      const handle = await open(path, 'r+');
+      await handle.write(bytes, 0, bytes.length, at).finally(() => handle.close());
+    };
+    const sound = (await readFile(path)).subarray(at, at + 512);
+    await overwrite(Buffer.alloc(512));
+    await consume();
+    for (const slot of slots) await untilVerdict(cluster(), 'beta', slot, 'not_ready', /cannot decode it here/);
+    expect(await health()).toBe('warning');
+    await overwrite(sound);
+    await untilReady(cluster(), slots, ['beta'], 'alpha');
+  });
+
+  test("a consumer's login that only the primary admits is a problem of the standby", async () => {
+    const [primary, standby] = [alpha().server, beta().server];
+    await primary.query('create role cdc login replication');
+    const hbaFile = join(standby.dataDir, 'pg_hba.conf');
+    const rules = await readFile(hbaFile, 'utf8');
+    const setRules = async (text: string): Promise<void> => {
+      await writeFile(hbaFile, text);
+      await standby.query('select pg_reload_conf()');
+    };
+    await setRules(`host all cdc all reject\n${rules}`);
+    const login = {
+      host: primary.host,
+      port: primary.port,
+      user: 'cdc',
+      database: 'postgres',
+      replication: 'database',
+    };
+    const consumer = new pg.Client(login).on('error', () => undefined);
+    await consumer.connect();
+    const streaming = consumer.query('START_REPLICATION SLOT advanced LOGICAL 0/0').catch(() => undefined);
+    await untilProblem(
+      beta(),
+      'consumer_not_admitted',
+      /role cdc in database postgres from 127\.0\.0\.1.*pg_hba\.conf/,
+    );
+    await consumer.end();
+    await streaming;
+    await setRules(rules);
+    await untilNoProblem(beta(), 'consumer_not_admitted');
+  });
+
+  test('a standby whose limits are too low is neither offered nor promoted', async () => {
+    await alpha().server.alterSystem({ max_connections: 70 });
+    await alpha().server.stop();
+    await alpha().server.start();
+    await untilProblem(beta(), 'not_promotable', /max_connections is 60, and the primary's WAL requires 70/);
+    await eventually(async () => (await health()) === 'critical', { what: 'the health to be critical', timeoutMs });
+    await alpha().server.stop();
+    await expect(run(process.execPath, [slotkeeperScript(), 'promote', beta().agent.configFile])).rejects.toThrow(
+      /max_connections is 60/,
+    );
+    expect(await beta().server.isInRecovery()).toBe(true);
+    await alpha().server.start();
+    await beta().server.alterSystem({ max_connections: 70 });
+    await beta().server.stop();
+    await beta().server.start();
+    await untilNoProblem(beta(), 'not_promotable');
+    await untilReady(cluster(), slots, ['beta'], 'alpha');
+  });
+});

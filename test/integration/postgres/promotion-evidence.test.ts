@@ -1,0 +1,214 @@
+import { chmod, copyFile, rename, truncate, utimes, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { ConsumerLogin } from '../../../src/domain/consumer-login.ts';
+import type { ServerLook } from '../../../src/domain/server.ts';
+import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
+import { Sandbox } from '../../sandbox/processes.ts';
+import { run } from '../../sandbox/run.ts';
+import { eventually } from '../../support/eventually.ts';
+import { eachPostgres, localServer, never } from './servers.ts';
+
+describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL $version', (postgres) => {
+  let sandbox: Sandbox;
+  let primary: PostgresServer;
+  let standby: PostgresServer;
+
+  /** A new adapter has no earlier results. */
+  const lookAt = async (
+    server: PostgresServer,
+    isChecked: (look: ServerLook) => boolean,
+    logins: readonly ConsumerLogin[] = [],
+  ): Promise<ServerLook> => {
+    const adapter = localServer(server);
+    const checked = async (): Promise<ServerLook | false> => {
+      const look = await adapter.look(never, undefined, logins);
+      return isChecked(look) && look;
+    };
+    return eventually(checked, { what: `the check of ${server.name}` }).finally(() => adapter.close());
+  };
+  const untilObstacles = (expected: unknown) =>
+    lookAt(standby, (look) => isDeepStrictEqual(look.promotionObstacles, expected));
+  const obstacles = async () => (await lookAt(standby, (look) => 'promotionObstacles' in look)).promotionObstacles;
+
+  beforeAll(async () => {
+    sandbox = await Sandbox.open();
+    primary = await startPrimary(sandbox, { name: 'one', postgres });
+    await primary.query('create role readers; create role cdc login replication in role readers; create role gone');
+    standby = await startStandby(sandbox, { name: 'two', postgres, upstream: primary });
+  });
+  afterAll(() => sandbox.close());
+
+  describe("a consumer's login", () => {
+    const login = { slot: 'orders', role: 'cdc', database: 'postgres', address: '127.0.0.1', isTls: false };
+    const own = 'local all postgres trust\nhost all postgres all trust\nhost replication postgres all trust\n';
+    const hbaFile = (): string => join(standby.dataDir, 'pg_hba.conf');
+    const reload = async (): Promise<void> => {
+      const [before] = await standby.query<{ at: string }>('select pg_conf_load_time()::text as at, pg_reload_conf()');
+      const isLater = 'select where pg_conf_load_time() > $1::timestamptz';
+      await eventually(async () => (await standby.query(isLater, [before?.at])).length > 0, { what: 'the reload' });
+    };
+    const judged = async (over: Partial<ConsumerLogin> = {}): Promise<string> => {
+      const look = await lookAt(standby, (seen) => 'loginRefusals' in seen, [{ ...login, method: 'trust', ...over }]);
+      return look.loginRefusals?.[0]?.by ?? (look.uncheckedLogins?.length === 0 ? 'admitted' : 'not checked');
+    };
+    const asConsumer = (server: PostgresServer): pg.Client =>
+      new pg.Client({
+        host: server.host,
+        port: server.port,
+        user: 'cdc',
+        database: 'postgres',
+        replication: 'database',
+      } as pg.ClientConfig);
+    const logsIn = (): Promise<boolean> => {
+      const client = asConsumer(standby);
+      return client.connect().then(
+        () => client.end().then(() => true),
+        () => false,
+      );
+    };
+
+    test('is reported by the primary while the consumer streams', async () => {
+      await primary.query(`select pg_create_logical_replication_slot('orders', 'test_decoding')`);
+      const client = asConsumer(primary).on('error', () => undefined);
+      await client.connect();
+      const streaming = client.query('START_REPLICATION SLOT orders LOGICAL 0/0').catch(() => undefined);
+      const look = await lookAt(primary, (seen) => (seen.consumerLogins?.length ?? 0) > 0);
+      expect(look.consumerLogins).toEqual([{ ...login, method: 'trust' }]);
+      await client.end();
+      await streaming;
+    });
+
+    test.each([
+      ['host all all 127.0.0.1/32 trust', 'admitted'],
+      ['host postgres cdc 127.0.0.0 255.0.0.0 trust', 'admitted'],
+      ['hostnossl other,postgres +readers all trust', 'admitted'],
+      ['host all +gone all reject\nhost all all ::1/128 reject\nhost all cdc 0.0.0.0/0 trust', 'admitted'],
+      ['host replication cdc all trust', 'pg_hba'],
+      ['host sameuser cdc all trust\nhost samerole cdc all trust', 'pg_hba'],
+      ['host all cdc 10.0.0.0/8 trust\nlocal all cdc trust', 'pg_hba'],
+      ['hostssl all cdc all trust', 'pg_hba'],
+      ['host all cdc all reject\nhost all all all trust', 'pg_hba'],
+      ['host all cdc all md5', 'password'],
+    ])('is judged as PostgreSQL judges it: %j', async (rules, verdict) => {
+      await writeFile(hbaFile(), `${own}${rules}\n`);
+      await reload();
+      expect([await judged(), await logsIn()]).toEqual([verdict, verdict === 'admitted']);
+    });
+
+    test('is not checked where a host name decides, and needs more than a rule', async () => {
+      await writeFile(hbaFile(), `${own}host all cdc localhost trust\nhost all all all trust\n`);
+      expect(await judged()).toBe('not checked');
+      expect(await judged({ role: 'gone' })).toBe('role');
+      expect(await judged({ address: '10.0.0.7' })).toBe('listen_addresses');
+      expect(await judged({ isTls: true })).toBe('ssl');
+      await writeFile(hbaFile(), `${own}local all cdc peer\n`);
+      expect(await judged({ address: null })).toBe('method');
+    });
+
+    test('stays refused until the corrected file is loaded', async () => {
+      await writeFile(hbaFile(), own);
+      await reload();
+      const adapter = localServer(standby);
+      const refusalsOf = async (...slots: string[]): Promise<number | undefined> => {
+        const logins = slots.map((slot, at) => ({ ...login, slot, role: at === 0 ? 'cdc' : 'gone', method: 'trust' }));
+        return (await adapter.look(never, undefined, logins)).loginRefusals?.length;
+      };
+      await eventually(async () => (await refusalsOf('orders')) === 1, { what: 'the refusal' });
+      await writeFile(hbaFile(), `${own}host all cdc all trust\n`);
+      await utimes(hbaFile(), new Date(), new Date(Date.now() + 60_000));
+      // The second login shows that the check has run again.
+      await eventually(async () => (await refusalsOf('orders', 'users')) === 2, { what: 'both refusals' });
+      await utimes(hbaFile(), new Date(), new Date(Date.now() - 1_000));
+      await reload();
+      await eventually(async () => (await refusalsOf('orders')) === 0, { what: 'the admission' });
+      await adapter.close();
+    });
+  });
+
+  describe('an obstacle to the promotion', () => {
+    test('is not found on a sound standby, also while its replay is paused', async () => {
+      await standby.query('select pg_wal_replay_pause()');
+      expect(await obstacles()).toEqual([]);
+      await standby.query('select pg_wal_replay_resume()');
+    });
+
+    test('is a file or folder that is missing or not accessible', async () => {
+      const [folder, signal] = [join(standby.dataDir, 'pg_twophase'), join(standby.dataDir, 'standby.signal')];
+      await chmod(folder, 0o500);
+      await untilObstacles([{ kind: 'denied', path: 'pg_twophase' }]);
+      await chmod(folder, 0o700);
+      await rename(signal, `${signal}.away`);
+      await untilObstacles([{ kind: 'missing', path: 'standby.signal' }]);
+      await rename(`${signal}.away`, signal);
+      expect(await obstacles()).toEqual([]);
+    });
+
+    test.each([
+      ['no-such-program --secret', 'no-such-program'],
+      ['./PG_VERSION', './PG_VERSION'],
+      ['no-such-program || true', null],
+      ['exit 0', null],
+      ['touch done', null],
+    ])('is a recovery_end_command that cannot be executed: %s', async (command, program) => {
+      await standby.alterSystem({ recovery_end_command: command });
+      const expected = program === null ? [] : [{ kind: 'command', setting: 'recovery_end_command', program }];
+      await expect.poll(obstacles, { timeout: 20_000 }).toEqual(expected);
+    });
+
+    // Before 14, such a standby shuts down instead of pausing.
+    test.each(postgres.major >= 14 ? ['max_connections', 'max_locks_per_transaction'] : [])(
+      "is a %s below the primary's",
+      async (setting) => {
+        const [{ value } = { value: 0 }] = await standby.query<{ value: number }>(
+          'select current_setting($1)::int as value',
+          [setting],
+        );
+        await primary.alterSystem({ [setting]: value + 5 });
+        await primary.stop();
+        await primary.start();
+        await expect
+          .poll(obstacles, { timeout: 30_000 })
+          .toEqual([{ kind: 'limit', setting, value, needed: value + 5 }]);
+        await standby.alterSystem({ [setting]: value + 5 });
+        await standby.stop();
+        await standby.start();
+        expect(await obstacles()).toEqual([]);
+      },
+    );
+  });
+
+  test('a plugin that does not load is found without crashing the standby', async () => {
+    const [library] = await primary.query<{ path: string }>(
+      `select setting || '/test_decoding.so' as path from pg_config where name = 'PKGLIBDIR'`,
+    );
+    const copy = join(standby.home, 'test_decoding.so');
+    await standby.alterSystem({ dynamic_library_path: `${standby.home}:$libdir` });
+    await standby.stop();
+    await run('cp', ['-a', join(primary.dataDir, 'pg_replslot', 'orders'), join(standby.dataDir, 'pg_replslot')]);
+    await standby.start();
+    const broken = async () => (await lookAt(standby, () => true)).brokenPlugins?.get('test_decoding');
+    await copyFile(library!.path, copy);
+    expect(await broken()).toBeUndefined();
+    await truncate(copy, 4_096);
+    expect(await broken()).toBe(`${copy} is truncated`);
+    await copyFile(library!.path.replace('test_decoding', 'plpgsql'), copy);
+    expect(await broken()).toBe(`${copy} is not an output plugin`);
+    await writeFile(copy, 'This is not a library. '.repeat(100));
+    expect(await broken()).toContain('invalid ELF header');
+    expect(await standby.logTail(100)).not.toContain('terminated by signal');
+  });
+
+  test("a catalog of a slot's database that the server cannot open is an obstacle", async () => {
+    const [catalog] = await primary.query<{ path: string }>(
+      `select pg_relation_filepath('pg_publication_rel') as path`,
+    );
+    await chmod(join(standby.dataDir, catalog!.path), 0);
+    const { promotionObstacles } = await lookAt(standby, (look) => (look.promotionObstacles?.length ?? 0) > 0);
+    expect(promotionObstacles).toEqual([
+      { kind: 'catalogs', database: 'postgres', message: expect.stringContaining(catalog!.path) as string },
+    ]);
+  });
+});
