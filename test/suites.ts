@@ -77,6 +77,12 @@ export const suites: Readonly<Record<string, Suite>> = {
     ci: all,
     timeoutMinutes: 3,
   },
+  sweep: {
+    about: "the verdict against a real failover, in states from PostgreSQL's settings and files (root for full disks)",
+    folder: 'suites/sweep',
+    ci: all,
+    timeoutMinutes: 10,
+  },
   firstday: {
     about: "the manual's first steps on existing clusters, with ACLs and Consul's own tools",
     folder: 'suites/firstday',

@@ -53,6 +53,7 @@ jobs:
           - cluster
           - network
           - faults
+          - sweep
           - differential drill events majors
           - firstday cases patroni adoption
           - consumers backups upgrade page install
