@@ -47,6 +47,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/glossary.md': 'it only names commands',
   'docs/benchmarks.md': 'for a clone of this repository',
   'docs/network-lab.md': 'for a clone of this repository',
+  'docs/sweep.md': 'for a clone of this repository',
   'docs/test-verdict.md': 'it has no commands',
 };
 
