@@ -383,7 +383,7 @@ function outlookFor(slot: string, on: string, found: SlotVerdict | null, confirm
     case 'ahead':
       return as('gap', verdict.reason);
     case 'not_ready':
-      return as(position === null ? 'lost' : 'gap', verdict.reason);
+      return as(position === null || codeOf(verdict.reason) === 'past_wal_limit' ? 'lost' : 'gap', verdict.reason);
     case 'lost':
     case 'orphan':
     case 'unprotected':

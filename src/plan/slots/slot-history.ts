@@ -9,6 +9,7 @@ import type { Gap, Undone } from '../../domain/slot.ts';
 import { invalidationOf } from '../../domain/slot.ts';
 import { isOutdated } from '../../view/restored.ts';
 import { beginningOf, findSlot, freshLook, lostFrom } from '../../view/select.ts';
+import { isSound } from '../../view/slots/evidence.ts';
 import { passingOf, readBeyond } from '../../view/slots/positions.ts';
 import type { Promotion, View, Memory } from '../../view/view.ts';
 import { arrivalGaps, withArrivals, writableAt } from './arrival-gaps.ts';
@@ -66,8 +67,8 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
 }
 
 /**
- * The gaps of a promotion: each slot that was not proved usable loses everything after its last known position. A consumer that
- * only waits for the standby list loses nothing.
+ * The gaps of a promotion: each slot that was not proved usable loses everything after its last known position. A sound copy
+ * loses nothing, and has its own record if a checkpoint invalidates it.
  */
 function gapsOfPromotion({ ledger, local: server }: View, look: ServerLook, promotion: Promotion): Gap[] {
   const gaps: Gap[] = [];
@@ -88,7 +89,7 @@ function gapsOfPromotion({ ledger, local: server }: View, look: ServerLook, prom
     } else if (judged?.kind === 'ahead') {
       const to = local.type === 'logical' ? local.confirmedFlushLsn : null;
       gaps.push({ slot, from, to, why: `it was ahead of the consumer: ${sentenceOf(judged.reason)}` });
-    } else if (judged !== undefined && judged.kind !== 'ready' && judged.reason.code !== 'gate_blocks') {
+    } else if (judged !== undefined && judged.kind !== 'ready' && !isSound(judged)) {
       gaps.push({
         slot,
         from,

@@ -1,8 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { outlookOf } from '../../../../src/cluster/outlook.ts';
 import { saidVerdict } from '../../../../src/domain/check.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { LogicalSlot } from '../../../../src/domain/slot.ts';
 import { missingSlots, unreadySlots } from '../../../../src/plan/lead/fitness.ts';
+import { plan } from '../../../../src/plan/plan.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { aSyncedSlot, onStandby } from '../../../support/native.ts';
@@ -104,6 +106,12 @@ describe('the evidence that a copy outlives the promotion', () => {
   test('a slot past the limit counts in an election, but excludes no candidate', () => {
     const view = withLook('beta', at(megabytes(80n)));
     expect([unreadySlots(view), missingSlots(view).size]).toEqual([1, 0]);
+  });
+
+  test('a failover is predicted to lose that slot', () => {
+    const { member } = plan(withLook('beta', at(megabytes(80n))));
+    const members = new Map(someKeys().members).set('beta', aKey(member, { session: 'session-beta' }));
+    expect(outlookOf(someKeys({ members })).slots).toMatchObject([{ slot: 'orders', outcome: 'lost' }]);
   });
 
   test('a higher limit makes the copy ready again without a leader', () => {
