@@ -4,6 +4,7 @@ import { equal } from '../../base/equal.ts';
 import type { PromotionObstacle } from '../../domain/promotion-obstacle.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
+import { isSameFile } from '../../process/same-file.ts';
 import type { Pool } from '../connection/pool.ts';
 import { variablesOf } from '../control/start-environment.ts';
 import { standbyMinimumsIn } from '../files/control-data.ts';
@@ -88,9 +89,10 @@ async function replayObstacles(
 
 /** The first word of a command whose exit status is that of this program, if the shell cannot run it. */
 const programPattern = /^\s*([\w./+-]+)(?:\s[^|;\n]*)?$/;
-const shellWords = /^(\.|case|cd|command|eval|exec|exit|export|for|if|set|source|ulimit|umask|unset|until|while)$/;
+const shellWords =
+  /^(\.|case|cd|command|echo|eval|exec|exit|export|false|for|if|printf|set|source|test|true|ulimit|umask|unset|until|while)$/;
 
-/** The server can have another PATH than the agent, and in a container other files. Where neither is visible, nothing is found. */
+/** The server can have another PATH and other mounts than the agent. In another container, even its links lead elsewhere. */
 async function commandObstacles({ root }: DataDirectory, settings: Settings): Promise<readonly PromotionObstacle[]> {
   const used = recoveryCommands.flatMap((setting) => {
     const program = programPattern.exec(settings.get(setting) ?? '')?.[1];
@@ -98,7 +100,7 @@ async function commandObstacles({ root }: DataDirectory, settings: Settings): Pr
   });
   const pid = used.length === 0 ? undefined : (await findServer(root)).postmaster?.pid;
   const variables = pid === undefined ? null : await variablesOf(pid);
-  if (variables === null) return [];
+  if (variables === null || !(await isSameFile(`/proc/${pid}/root`, '/').catch(() => false))) return [];
   const mayExecute = (path: string): Promise<boolean> =>
     lstat(`/proc/${pid}/${isAbsolute(path) ? 'root' : 'cwd'}/${path}`).then(
       ({ mode }) => (mode & 0o111) !== 0,
