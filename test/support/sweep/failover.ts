@@ -24,7 +24,7 @@ export async function failOver({ primary, standby }: Members, traffic: Traffic):
     await step('the consumer', () => resume(server, traffic));
     return null;
   } catch (error) {
-    return `${describeError(error)} (last error in the standby's log: ${await lastError(server)})`;
+    return `${describeError(error)} (last error in the standby's log: ${(await lastError(server)) ?? 'none'})`;
   }
 }
 
@@ -62,8 +62,8 @@ export function withinLimit<T>(work: Promise<T>): Promise<T> {
 }
 
 /** Skips the errors that every failover causes. */
-export async function lastError(server: PostgresServer): Promise<string> {
+export async function lastError(server: PostgresServer): Promise<string | null> {
   const expected = /primary server|administrator command|database system is|end-of-streaming|WAL stream/;
   const errors = (await server.logTail(2_000)).match(/\b(?:ERROR|FATAL|PANIC): .*/g) ?? [];
-  return errors.findLast((line) => !expected.test(line)) ?? 'none';
+  return errors.findLast((line) => !expected.test(line)) ?? null;
 }

@@ -1,7 +1,9 @@
 // States from pg_settings: one setting at a low or a high value, on one member.
 
+import { join } from 'node:path';
 import { describeError } from '../../../src/base/errors.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
+import { tailOf } from '../../sandbox/processes.ts';
 import { lastError } from './failover.ts';
 import { sides } from './pair.ts';
 import { hashOf } from './spread.ts';
@@ -105,6 +107,8 @@ async function change(server: PostgresServer, { name, context }: Row, value: str
   await server.launch();
   await server.untilReady(15_000).catch(async () => {
     // A server that runs without admitting anybody is a state like any other.
-    if ((await server.postmasterPid()) === undefined) throw new Refused(await lastError(server));
+    if ((await server.postmasterPid()) !== undefined) return;
+    // Some checks of settings fail before the server has a log.
+    throw new Refused((await lastError(server)) ?? (await tailOf(join(server.home, 'stderr.log'), 1)));
   });
 }
