@@ -1,6 +1,7 @@
 import { ownCandidacy } from '../../../src/plan/lead/race.ts';
 import { toldRemoteSlots } from '../../../src/view/lead/remote-slots.ts';
 import { beyondAtPromotion } from '../../../src/view/slots/positions.ts';
+import { isReadDue, unreadBecause } from '../../../src/view/slots/reads.ts';
 import { isStalled, needsSecondAdvance } from '../../../src/view/slots/stalled.ts';
 import { verdictsOf } from '../../../src/view/slots/verdict.ts';
 import { estimatedBeyond } from '../../../src/view/slots/site-bound.ts';
@@ -51,6 +52,9 @@ export const leadSlotMutants: readonly LeadMutant[] = [
     finds: ['outcome'],
     breaks: () => {
       replace(needsSecondAdvance, () => () => false);
+      // Reading a copy advances it too.
+      replace(isReadDue, () => () => false);
+      replace(unreadBecause, () => () => null);
     },
   },
   {
