@@ -78,7 +78,9 @@ async function tryLogin({ address, credentials }: Access): Promise<PingAnswer> {
 
 function troubleOf({ trouble }: LookFailure, { accepts, processes }: Probe, lock: LockFile | null): ServerTrouble {
   if (accepts) return trouble === 'refused' || trouble === 'timeout' ? trouble : 'other';
-  if (processes === 'none') return trouble;
+  // Backends report the death of their postmaster with the code of a shutdown. A shutdown marks or removes the lock file.
+  const hasCrashed = trouble === 'stopping' && lock !== null && lock.status !== 'stopping';
+  if (processes === 'none') return hasCrashed ? 'not_running' : trouble;
   if (lock?.status === 'stopping' || lock?.status === 'starting') return lock.status;
   return trouble === 'not_running' ? 'starting' : trouble;
 }

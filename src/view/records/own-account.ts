@@ -7,9 +7,11 @@ import type { View } from '../view.ts';
  * nothing will. `before`: the previous view.
  */
 export function ownCause(before: View, view: View, term: number): ChangeCause | null {
-  const { disk, trouble } = view.local;
-  if (view.self.ha !== 'manage')
-    return trouble === 'stopping' ? 'server_stopped' : trouble === 'not_running' ? 'server_down' : null;
+  const { disk, trouble, health } = view.local;
+  if (view.self.ha !== 'manage') {
+    if (trouble === 'not_running' || health.probe?.processes === 'orphans') return 'server_down';
+    return trouble === 'stopping' ? 'server_stopped' : null;
+  }
   const { deposed, gaveUp } = view.memory.lead;
   if (gaveUp?.term === term) return 'server_fault';
   if (deposed?.term === term && deposed.why !== 'released') {

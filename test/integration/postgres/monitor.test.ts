@@ -12,6 +12,7 @@ import type { Address, Credentials } from '../../../src/postgres/settings.ts';
 import { serverError } from '../../../src/postgres/connection/trouble.ts';
 import { childrenOf, commandLineOf } from '../../../src/process/process-table.ts';
 import { signal } from '../../../src/process/signals.ts';
+import { startPrimary } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
 import { completePostgres } from '../../support/majors.ts';
@@ -79,6 +80,14 @@ describe.each(await completePostgres())('a server observed without a login, Post
     const { fault } = await newMonitor().vitals(question);
     await rename(`${wal}.gone`, wal);
     expect(fault?.kind).toBe('storage_failed');
+  });
+
+  test('a killed server is not taken for one that shuts down', async () => {
+    const killed = await startPrimary(sandbox, { name: 'killed', postgres });
+    await killed.kill();
+    const address = { ...member.settings.address, host: killed.host, port: killed.port };
+    const monitor = createMonitor(killed.dataDir, { ...member.settings, address });
+    expect((await monitor.probe({ trouble: 'stopping', sqlstate: '57P01' })).trouble).toBe('not_running');
   });
 
   test('a smart shutdown is noticed, and a stop works while the thread pool is blocked', async () => {
