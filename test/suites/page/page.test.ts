@@ -34,7 +34,10 @@ describe.each(Object.entries(states))('a cluster that is: %s', (name, state) => 
     isCiSelection && name !== 'at risk' ? (['wide', 'phone'] as const) : (['wide', 'phone', 'dark'] as const);
   test.each(shown)('is shown without an error, %s', async (view) => {
     const { page, troubles, picture } = await look(state, view);
-    await expectText(page.locator('#outlook'), /^(?:If the|There is no leader|node1 and node3 are primaries)/);
+    await expectText(
+      page.locator('#outlook'),
+      /If the|failover is unknown|^There is no leader|^node1 and node3 are primaries/,
+    );
     await picture(name);
     const tooWide = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
     expect(await page.evaluate(tooWide)).toBe(0);
@@ -53,6 +56,7 @@ async function expectText(element: Locator, text: RegExp | string): Promise<void
 
 test('a cell says why, what to do, and what the runbook has on it; all by the keyboard', async () => {
   const { page, troubles } = await look(states['at risk']);
+  expect(await page.locator('#outlook').innerText()).toMatch(/^(?!If the).+If the primary/s);
   const focused = page.locator(':focus');
   await page.keyboard.press('Tab');
   expect(await focused.innerText()).toBe('Skip to the slots');
