@@ -41,6 +41,11 @@ export function isSameCopy(a: DrilledCopy, b: DrilledCopy): boolean {
   return matches(a.identity, b.identity) && matches(a.incarnation, b.incarnation);
 }
 
+/** Release 0.3.0 also stored two states of the standby as failures. They do not count: the verdict reports each while it lasts. */
+export function isOfPastState({ reason }: DrillRecord): boolean {
+  return /^(the copy on this standby is not complete yet|the server's user lacks a permission)/.test(reason ?? '');
+}
+
 export interface Recording {
   readonly records: ReadonlyMap<string, DrillRecord>;
   /** The slots whose records are new, or were removed. */
@@ -85,7 +90,13 @@ export function recordsAfter(
       if (earlier?.outcome === 'identical' && records.delete(slot)) recorded.push(slot);
       continue;
     }
-    if (outcome === 'identical' && earlier !== undefined && isFailed(earlier) && isSameCopy(earlier, copy)) {
+    if (
+      outcome === 'identical' &&
+      earlier !== undefined &&
+      isFailed(earlier) &&
+      !isOfPastState(earlier) &&
+      isSameCopy(earlier, copy)
+    ) {
       const isLater = earlier.atWallMs !== atStart.get(slot)?.atWallMs;
       const why = isLater ? 'another drill found it meanwhile; drill again' : missedBy(found, maxWalBytes, earlier);
       if (why !== null) {

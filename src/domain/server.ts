@@ -5,6 +5,7 @@ import type { Lsn } from './lsn.ts';
 import type { PromotionObstacle } from './promotion-obstacle.ts';
 import type { PublicationCheck } from './publications.ts';
 import type { Slot } from './slot.ts';
+import type { UnmadeCheck } from './unmade-check.ts';
 import type { UnreadableFile } from './unreadable-file.ts';
 import { majorOf } from './version.ts';
 import type { HeldReserve } from './wal-skip.ts';
@@ -203,9 +204,10 @@ export interface ServerLook {
   readonly promotionObstacles?: readonly PromotionObstacle[];
   /** Primary: of the consumers that stream now; absent = none is known. */
   readonly consumerLogins?: readonly ConsumerLogin[];
-  /** Standby: of the logins that the primary has published, those that it would refuse, and those that could not be checked. */
+  /** Standby: of the logins that the primary has published, those that it would refuse. */
   readonly loginRefusals?: readonly LoginRefusal[];
-  readonly uncheckedLogins?: readonly ConsumerLogin[];
+  /** Those of the checks above that have no recent result; absent = none. */
+  readonly unmadeChecks?: readonly UnmadeCheck[];
   /** Standby: what `slotkeeper drill` has stored, also about earlier copies; absent = nothing. */
   readonly drills?: DrillRecords;
   /** Standby: the newest file that its slots may need and that it cannot read; absent = none is known. */

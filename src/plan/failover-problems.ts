@@ -14,7 +14,8 @@ import { restartCommand, setParameter } from './advice.ts';
 const stalledAfterMs = 60_000;
 
 export function failoverProblems(view: View, look: ServerLook): readonly Problem[] {
-  if (look.role !== 'standby' || view.self.tags.nofailover) return [];
+  if (look.role !== 'standby') return checkProblems(look);
+  if (view.self.tags.nofailover) return [];
   const obstacles = (look.promotionObstacles ?? []).map((obstacle): Problem => ({
     code: 'not_promotable',
     subject: 'setting' in obstacle ? obstacle.setting : obstacle.kind,
@@ -23,7 +24,20 @@ export function failoverProblems(view: View, look: ServerLook): readonly Problem
     fix: obstacleFix(view, obstacle),
   }));
   const refusals = excludedBecause(view) === null ? (look.loginRefusals ?? []) : [];
-  return [...obstacles, ...replayProblems(view, look), ...refusals.map((refusal) => loginProblem(view.self, refusal))];
+  const logins = refusals.map((refusal) => loginProblem(view.self, refusal));
+  return [...obstacles, ...replayProblems(view, look), ...logins, ...checkProblems(look)];
+}
+
+function checkProblems({ unmadeChecks = [] }: ServerLook): readonly Problem[] {
+  return unmadeChecks
+    .filter(({ cause }) => cause === 'keeps_failing')
+    .map(({ subject, why }) => ({
+      code: 'check_fails',
+      subject,
+      severity: 'warning',
+      what: `the check of the ${subject} keeps failing, so it is unknown whether a failover would succeed: ${why}`,
+      fix: "fix that error; the PostgreSQL log and the system's log may have details",
+    }));
 }
 
 function obstacleFix(view: View, obstacle: PromotionObstacle): string {

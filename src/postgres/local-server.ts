@@ -25,6 +25,7 @@ import { createMonitor } from './monitor/monitor.ts';
 import { isHeldByBarrier } from './promotion/suspension.ts';
 import { createAdvancer } from './slots/advance.ts';
 import { nativeActions } from './slots/native-actions.ts';
+import { withResults } from './look/occasional.ts';
 import { watchPlugins } from './look/plugin-watch.ts';
 import { watchPromotion } from './look/promotion-watch.ts';
 import { watchConsumerLogins } from './look/consumer-login-watch.ts';
@@ -123,12 +124,17 @@ export function createLocalServer(
     ...{ pool, clock, timeoutMs: timeouts.advanceMs },
     connect: (database, statementTimeoutMs, signal) => open({ statementTimeoutMs }, signal, database),
   });
-  const pluginFacts = watchPlugins(ask, (signal) => pool.admit('short', () => open({}, signal), signal), clock);
   const closing = new AbortController();
-  const pace = { clock, firstAwaitedMs: settings.slotNotes === null ? timeouts.lookMs : agentAwaitsMs };
+  const pace = { clock, awaitedMs: settings.slotNotes === null ? timeouts.lookMs : agentAwaitsMs };
+  const pluginFacts = watchPlugins(
+    ask,
+    (signal) => pool.admit('short', () => open({}, signal), signal),
+    // The verdicts depend on this one.
+    { clock, awaitedMs: timeouts.lookMs },
+    closing.signal,
+  );
   const loginFacts = watchConsumerLogins(ask, pace, closing.signal);
-  const obstaclesOf =
-    directory === null ? null : watchPromotion(directory, { ask, run: pool.run.bind(pool) }, pace, closing.signal);
+  const promotionFacts = watchPromotion(directory, { ask, run: pool.run.bind(pool) }, pace, closing.signal);
   const publications = watchPublications({ clock, ...publicationAccess(patient) });
   const logins = watchLogins(clock, (signal) => patient(address.database, signal));
   const filesOnDisk = directory === null ? null : watchFilesOnDisk(directory);
@@ -195,7 +201,7 @@ export function createLocalServer(
     const format = { major: majorOf(row.versionNum), segmentBytes: row.walSegmentBytes };
     const replayedLsn = row.inRecovery ? parseLsn(row.replayedLsn ?? '') : null;
     const filesAt = (await filesOnDisk?.(format, restartPositions(row), replayedLsn)) ?? (() => unseenFiles);
-    return { row, seen: { filesAt, identities, ...(await pluginFacts(row, signal)) } };
+    return { row, seen: { filesAt, identities } };
   };
 
   return {
@@ -221,12 +227,11 @@ export function createLocalServer(
       const withControl = (await withRestartability?.(queried)) ?? queried;
       const withSlots = (await withTwoPhase?.(withControl)) ?? withControl;
       const withWal = (await withWalFacts?.(withSlots)) ?? withSlots;
-      const promotionObstacles = row.inRecovery ? ((await obstaclesOf?.(withWal)) ?? null) : null;
-      const checked = {
-        ...withWal,
-        ...(promotionObstacles === null ? {} : { promotionObstacles }),
-        ...(consumerLogins === undefined ? {} : await loginFacts(withWal, consumerLogins)),
-      };
+      const checked = withResults(withWal, [
+        await pluginFacts(row),
+        ...(row.inRecovery ? [await promotionFacts(withWal)] : []),
+        ...(consumerLogins === undefined ? [] : [await loginFacts(withWal, consumerLogins)]),
+      ]);
       const look = declared === undefined ? checked : logins.annotate(publications.annotate(checked, declared));
       return mappings?.annotate(look) ?? look;
     },
@@ -286,6 +291,8 @@ export function createLocalServer(
         pool.admit('lasting', () => open({ statementTimeoutMs: 0 }, signal, database), signal),
       connect: (database, signal) => pool.admit('short', () => open({}, signal, database), signal),
       advance: advancer.advance,
+      clock,
+      timeoutMs: timeouts.advanceMs,
     }),
     ...templateActions(pool, ask, advancer.advance),
     ...nativeActions({

@@ -1,6 +1,5 @@
 import { inProse, serverIdentifier, sql, typed } from '../../base/command.ts';
-import { listed } from '../../base/listed.ts';
-import { type Concern, mostNames } from '../../cluster/concern.ts';
+import type { Concern } from '../../cluster/concern.ts';
 import { clusterConfigOf } from '../../cluster/config.ts';
 import { verdictConcerns } from '../../cluster/member-concerns.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
@@ -197,32 +196,30 @@ function prerequisites(look: ServerLook): readonly Prerequisite[] {
     { subject: 'privileges', unless: /^privilege_/, found: 'sufficient' },
   ];
   if (role === 'primary') return common;
-  const { promotionObstacles, loginRefusals, uncheckedLogins = [] } = look;
-  const unchecked = listed(
-    uncheckedLogins.map(({ slot }) => slot),
-    'and',
-    mostNames,
-  );
+  const { promotionObstacles, loginRefusals, unmadeChecks = [] } = look;
+  const unmade = new Map(unmadeChecks.map(({ subject, why }) => [subject, `not checked: ${why}`]));
+  const plugins = unmade.get('output plugins');
   return [
     ...common,
     {
       subject: 'promotion',
       unless: /^(not_promotable|replay_stalled)$/,
       found:
-        promotionObstacles === undefined
-          ? 'not checked: this user cannot examine the data directory'
-          : 'its limits, free space, recovery commands and folders allow it',
+        unmade.get('promotion') ??
+        (promotionObstacles === undefined
+          ? 'not checked: the check has not ended in time'
+          : 'its limits, free space, recovery commands and folders allow it'),
     },
     {
       subject: 'consumer logins',
       unless: /^consumer_not_admitted$/,
       found:
-        unchecked !== ''
-          ? `not checked for ${unchecked}: the agent's role may not read pg_hba_file_rules, or a host name decides`
-          : loginRefusals === undefined
-            ? 'not checked: no consumer has been seen streaming from the primary'
-            : 'pg_hba.conf admits them as on the primary',
+        unmade.get('consumer logins') ??
+        (loginRefusals === undefined
+          ? 'not checked: no consumer has been seen streaming from the primary'
+          : 'pg_hba.conf admits them as on the primary'),
     },
+    ...(plugins === undefined ? [] : [{ subject: 'output plugins', unless: /^output_plugin_/, found: plugins }]),
     {
       subject: 'primary_slot_name',
       unless: /^primary_slot_name$/,

@@ -93,6 +93,12 @@ export const serverProblems = {
       'This standby would refuse the login with which a consumer last connected to the primary, or ask it for other credentials. The slot would survive a failover, but its consumer could not read it.',
     toDo: 'Give this standby the same `pg_hba.conf` lines, `ssl` and `listen_addresses` as the primary, and reload it. If the consumer now uses another login, the problem ends when it connects.',
   },
+  check_fails: {
+    means:
+      "The agent cannot complete its check of the promotion, of the consumers' logins or of the output plugins, although it has the right to make it. The last result no longer counts as evidence.",
+    byItself: 'The agent retries every 5 s.',
+    toDo: 'Fix the error in the message. A check that does not end points to a disk that hangs.',
+  },
   statement_refused: {
     means:
       'PostgreSQL keeps refusing a statement that the agent needs to maintain slots or settings, for a cause that the agent does not know.',

@@ -29,9 +29,6 @@ const recordsFile = z.object({
   ),
 });
 
-/** Release 0.3.0 also stored these states of the standby. The verdict reports each for as long as it lasts. */
-const ofState = /^(the copy on this standby is not complete yet|the server's user lacks a permission)/;
-
 function pathIn({ root }: DataDirectory): string {
   return join(root, storedFiles.drills.name);
 }
@@ -42,8 +39,7 @@ export async function readDrillRecords(directory: DataDirectory): Promise<DrillR
   try {
     const parsed = recordsFile.safeParse(parseStored('drills', await readFile(path, 'utf8'), path));
     if (!parsed.success) return { kind: 'unreadable', why: `${path} is damaged` };
-    const lasting = parsed.data.slots.filter(({ reason }) => !ofState.test(reason ?? ''));
-    return { kind: 'read', slots: new Map(lasting.map(({ name, ...record }) => [name, record])) };
+    return { kind: 'read', slots: new Map(parsed.data.slots.map(({ name, ...record }) => [name, record])) };
   } catch (error) {
     if (isMissing(error)) return null;
     return { kind: 'unreadable', why: error instanceof SyntaxError ? `${path} is damaged` : describeError(error) };

@@ -1,11 +1,21 @@
+import { listed } from '../../base/listed.ts';
 import { type ConsumerLogin, loginKey, type LoginRefusal } from '../../domain/consumer-login.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
 import type { Ask } from '../required-version.ts';
 import { type Admission, admissions, connectedConsumers } from '../sql/consumer-logins.ts';
-import { occasionally, type Pace } from './occasional.ts';
+import { type Latest, NotPossible, occasionally, type Pace } from './occasional.ts';
 
-type LoginFacts = Pick<ServerLook, 'consumerLogins' | 'loginRefusals' | 'uncheckedLogins'>;
+type LoginFacts = Pick<ServerLook, 'consumerLogins' | 'loginRefusals'>;
+
+interface Judged {
+  readonly loginRefusals: readonly LoginRefusal[];
+  /** The slots whose logins match a rule that only the postmaster can evaluate. */
+  readonly undecided: readonly string[];
+}
+
+const subject = 'consumer logins';
+const nothing: Latest<never> = { result: null, unmade: [] };
 
 /** A change of a role gives no sign. */
 const standbyEveryMs = 20_000;
@@ -17,24 +27,31 @@ export function watchConsumerLogins(
   ask: Ask,
   pace: Pace,
   signal: AbortSignal,
-): (look: ServerLook, published: readonly ConsumerLogin[]) => Promise<LoginFacts> {
-  const onPrimary = occasionally<LoginFacts>(pace, primaryEveryMs);
-  const onStandby = occasionally<LoginFacts>(pace, standbyEveryMs);
+): (look: ServerLook, published: readonly ConsumerLogin[]) => Promise<Latest<LoginFacts>> {
+  const onPrimary = occasionally<LoginFacts>(subject, pace, primaryEveryMs);
+  const onStandby = occasionally<Judged>(subject, pace, standbyEveryMs);
   return async (look, published) => {
     const { checkFiles, superuser } = look.privileges;
     const admit = async (logins: readonly ConsumerLogin[]): Promise<readonly Admission[]> =>
       checkFiles ? ask(admissions(logins, majorOf(look.versionNum), superuser), signal) : [];
     if (look.role === 'standby') {
-      if (published.length === 0) return {};
+      if (published.length === 0) return nothing;
       const inputs = JSON.stringify([look.configReadAtWallMs, published]);
-      const facts = await onStandby(inputs, async (before) => refusalsOf(published, await admit(published), before));
-      return facts ?? { uncheckedLogins: published };
+      const { result, unmade } = await onStandby(inputs, async (before) => {
+        if (!checkFiles) throw new NotPossible("the agent's role may not read pg_hba_file_rules");
+        return judged(published, await admit(published), before);
+      });
+      if (result === null) return { result, unmade };
+      const { loginRefusals, undecided } = result;
+      if (unmade.length > 0 || undecided.length === 0) return { result: { loginRefusals }, unmade };
+      const why = `a host name or an interface in pg_hba.conf decides for ${listed(undecided, 'and', 5)}`;
+      return { result: { loginRefusals }, unmade: [{ subject, cause: 'not_possible', why }] };
     }
     // Only a standby reports what it has flushed.
     const streams = look.replication.filter(({ slotName, flushLsn }) => slotName !== null && flushLsn === undefined);
-    if (streams.length === 0) return {};
+    if (streams.length === 0) return nothing;
     const inputs = [look.configReadAtWallMs, ...streams.map(({ sinceWallMs }) => sinceWallMs)].join();
-    const facts = await onPrimary(inputs, async () => {
+    return onPrimary(inputs, async () => {
       const connected = await ask(connectedConsumers(), signal);
       const distinct = [...new Map(connected.map((login) => [loginKey(login), login])).values()];
       const found = distinct.length === 0 ? [] : await admit(distinct);
@@ -45,15 +62,10 @@ export function watchConsumerLogins(
         consumerLogins: connected.map((login) => ({ ...login, method: methodOf(methods.get(loginKey(login))) })),
       };
     });
-    return facts ?? {};
   };
 }
 
-function refusalsOf(
-  logins: readonly ConsumerLogin[],
-  found: readonly Admission[],
-  before: LoginFacts | null,
-): LoginFacts {
+function judged(logins: readonly ConsumerLogin[], found: readonly Admission[], before: Judged | null): Judged {
   const loginRefusals = logins.flatMap((login, at): readonly LoginRefusal[] => {
     const admission = found[at];
     if (admission === undefined) return [];
@@ -62,9 +74,9 @@ function refusalsOf(
     // The rules in effect are still those that refused.
     const isOfFile = ({ by, login: earlier }: LoginRefusal): boolean =>
       (by === 'pg_hba' || by === 'method') && loginKey(earlier) === loginKey(login);
-    return admission.isLoaded ? [] : (before?.loginRefusals?.filter(isOfFile) ?? []);
+    return admission.isLoaded ? [] : (before?.loginRefusals.filter(isOfFile) ?? []);
   });
-  return { loginRefusals, uncheckedLogins: logins.filter((_, at) => (found[at]?.method ?? null) === null) };
+  return { loginRefusals, undecided: logins.flatMap(({ slot }, at) => (found[at]?.method === null ? slot : [])) };
 }
 
 function refusalOf(login: ConsumerLogin, admission: Admission): LoginRefusal | null {

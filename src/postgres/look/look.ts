@@ -11,12 +11,11 @@ import {
 import type { LogicalSlot, PhysicalSlot, Slot } from '../../domain/slot.ts';
 import { databaseOf, hasPassword, settingsOf as wordsOf, upstreamOf } from '../connection/conninfo.ts';
 import { parseReserve } from '../sql/wal-reserve.ts';
-import type { PluginFacts } from './plugin-watch.ts';
 import type { FilesAt } from './slot-files-on-disk.ts';
 import type { LookRow, SlotRow } from '../sql/look.ts';
 
 /** The state of the slots on disk. */
-export interface SeenOnDisk extends PluginFacts {
+export interface SeenOnDisk {
   readonly filesAt: FilesAt;
   /** Slot name → identity; the identity of a missing slot could not be read. */
   readonly identities: ReadonlyMap<string, string>;
@@ -48,8 +47,7 @@ export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): Se
     },
     privileges: row.privileges,
     slots: row.slots.map((slot) => slotOf(slot, seen)),
-    missingPlugins: seen.missingPlugins,
-    ...(seen.brokenPlugins === undefined ? {} : { brokenPlugins: seen.brokenPlugins }),
+    missingPlugins: [],
     replication: row.replication.map(clientOf),
     ...(row.commitsWait === true ? { commitsWait: true } : {}),
     checkpointerListens: row.checkpointerListens,

@@ -1,11 +1,13 @@
-import type { Clock } from '../../base/clock.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Connection } from '../connection/client.ts';
+import { hasState } from '../connection/expected-error.ts';
+import { sqlstate } from '../connection/sqlstate.ts';
 import { ServerError } from '../port.ts';
 import type { Ask } from '../required-version.ts';
 import type { LookRow } from '../sql/look.ts';
 import { loadLibrary, pluginLibraries, type PluginLibrary } from '../sql/plugins.ts';
 import { readBinaryFile } from '../sql/read-binary-file.ts';
+import { type Latest, NotPossible, occasionally, type Pace } from './occasional.ts';
 
 export type PluginFacts = Pick<ServerLook, 'missingPlugins' | 'brokenPlugins'>;
 
@@ -27,12 +29,13 @@ interface Load {
 export function watchPlugins(
   ask: Ask,
   connect: (signal: AbortSignal) => Promise<Connection>,
-  clock: Clock,
-): (row: Pick<LookRow, 'slots' | 'inRecovery' | 'privileges'>, signal: AbortSignal) => Promise<PluginFacts> {
-  let known: { readonly plugins: string; readonly atMs: number; readonly facts: PluginFacts } | null = null;
+  pace: Pace,
+  signal: AbortSignal,
+): (row: Pick<LookRow, 'slots' | 'inRecovery' | 'privileges'>) => Promise<Latest<PluginFacts>> {
+  const latest = occasionally<PluginFacts>('output plugins', pace, lookAgainMs);
   const loads = new Map<string, Load>();
 
-  const load = async ({ plugin, path, changed }: PluginLibrary, signal: AbortSignal): Promise<void> => {
+  const load = async ({ plugin, path, changed }: PluginLibrary): Promise<void> => {
     const [file, last] = [`${path} ${changed}`, loads.get(plugin)];
     if (last?.file === file && (last.error === null || last.isFinal)) return;
     const connection = await connect(signal);
@@ -41,30 +44,31 @@ export function watchPlugins(
       if (flaw === null) await connection.run(loadLibrary(plugin), signal);
       loads.set(plugin, { file, error: flaw === null ? null : `${path} ${flaw}`, isFinal: false });
     } catch (error) {
-      if (!(error instanceof ServerError) || error.trouble === 'stopping' || error.trouble === 'timeout') return;
+      if (!(error instanceof ServerError) || error.trouble === 'stopping' || error.trouble === 'timeout') throw error;
       loads.set(plugin, { file, error: error.message, isFinal: error.sqlstate === null });
     } finally {
       await connection.close();
     }
   };
 
-  return async ({ slots, inRecovery, privileges }, signal) => {
+  return async ({ slots, inRecovery, privileges: { superuser } }) => {
     const wanted = [...new Set(slots.map(({ plugin }) => plugin))].filter((plugin) => plugin !== null).sort();
-    if (wanted.length === 0) return { missingPlugins: [] };
-    const key = wanted.join(' ');
-    if (known?.plugins === key && clock.monotonicMs() - known.atMs < lookAgainMs) return known.facts;
-    // If the agent's role may not look there, no plugin counts as missing.
-    const libraries = await ask(pluginLibraries(wanted), signal).catch(() => null);
-    const broken = new Map<string, string>();
-    for (const library of inRecovery && privileges.superuser ? (libraries ?? []) : []) {
-      await load(library, signal).catch(() => undefined);
-      const error = loads.get(library.plugin)?.error ?? null;
-      if (error !== null) broken.set(library.plugin, error);
-    }
-    const missingPlugins = wanted.filter((name) => libraries?.some(({ plugin }) => plugin === name) === false);
-    const facts = { missingPlugins, ...(broken.size === 0 ? {} : { brokenPlugins: broken }) };
-    known = { plugins: key, atMs: clock.monotonicMs(), facts };
-    return facts;
+    if (wanted.length === 0) return { result: null, unmade: [] };
+    return latest(wanted.join(' '), async () => {
+      const libraries = await ask(pluginLibraries(wanted), signal).catch((error: unknown) => {
+        // A superuser gets this error if the server itself may not read the folder.
+        const lacksRight = !superuser && hasState(error, sqlstate.insufficientPrivilege);
+        throw lacksRight ? new NotPossible("the agent's role may not examine the server's libraries") : error;
+      });
+      const broken = new Map<string, string>();
+      for (const library of inRecovery && superuser ? libraries : []) {
+        await load(library);
+        const error = loads.get(library.plugin)?.error ?? null;
+        if (error !== null) broken.set(library.plugin, error);
+      }
+      const missingPlugins = wanted.filter((name) => !libraries.some(({ plugin }) => plugin === name));
+      return { missingPlugins, ...(broken.size === 0 ? {} : { brokenPlugins: broken }) };
+    });
   };
 }
 

@@ -1,22 +1,20 @@
-import { lstat, readFile } from 'node:fs/promises';
-import { delimiter, isAbsolute, join } from 'node:path';
+import { readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { equal } from '../../base/equal.ts';
 import type { PromotionObstacle } from '../../domain/promotion-obstacle.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
-import { isSameFile } from '../../process/same-file.ts';
 import type { Pool } from '../connection/pool.ts';
-import { variablesOf } from '../control/start-environment.ts';
 import { standbyMinimumsIn } from '../files/control-data.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
-import { isMissing } from '../files/durable-file.ts';
+import { nullWhenMissing } from '../files/durable-file.ts';
 import { diskObstacles, fileObstacles } from '../files/promotion-files.ts';
-import { findServer } from '../files/server-processes.ts';
+import { commandObstacles } from '../files/recovery-programs.ts';
 import { ServerError } from '../port.ts';
 import type { Ask } from '../required-version.ts';
 import { openCatalogs } from '../sql/open-catalogs.ts';
-import { recoveryCommands, recoverySettings, recoveryTargets } from '../sql/recovery-settings.ts';
-import { occasionally, type Pace } from './occasional.ts';
+import { recoverySettings, recoveryTargets } from '../sql/recovery-settings.ts';
+import { type Latest, NotPossible, occasionally, type Pace } from './occasional.ts';
 
 type Settings = ReadonlyMap<string, string>;
 
@@ -33,40 +31,56 @@ interface Checked {
 
 const everyMs = 20_000;
 
-/**
- * Returns a function that tells what stands in the way of a standby's promotion (S2.28). Null = it was not checked in this run
- * of the server: not yet, or the agent has no access to the data directory.
- */
+/** Returns a function that tells what stands in the way of a standby's promotion (S2.28). A result ends with the run of the server. */
 export function watchPromotion(
-  directory: DataDirectory,
+  directory: DataDirectory | null,
   { ask, run }: { readonly ask: Ask; readonly run: Pool['run'] },
   pace: Pace,
   signal: AbortSignal,
-): (look: ServerLook) => Promise<readonly PromotionObstacle[] | null> {
-  const latest = occasionally<Checked>(pace, everyMs);
+): (look: ServerLook) => Promise<Latest<Pick<ServerLook, 'promotionObstacles'>>> {
+  const latest = occasionally<Checked>('promotion', pace, everyMs);
   let doubts = 0;
-  return async (look) => {
-    const { configReadAtWallMs: configReadAt, startedAtWallMs, replayPaused, walFreeBytes } = look;
-    const checked = await latest([configReadAt, replayPaused, walFreeBytes === 0n, doubts].join(), async (before) => {
-      const isKnown = before !== null && before.configReadAt === configReadAt;
-      const settings = isKnown ? before.settings : await ask(recoverySettings(), signal);
-      const round = before?.round ?? 0;
-      const lasting = [
-        ...(replayPaused ? await replayObstacles(directory, look, settings) : []),
-        ...(await commandObstacles(directory, settings)),
-        ...(await diskObstacles(directory, look)),
-      ];
-      const ofFiles = await fileObstacles(directory, look, round);
-      const found = ofFiles.length > 0 ? ofFiles : await catalogObstacles(run, look, before, signal);
-      // A file can go because its slot was dropped or its catalog rewritten since the look, so the next round comes at once.
-      // A command has only one.
-      const isConfirmed = before === null || equal(found, before.found);
-      if (found.length > 0 && !isConfirmed) doubts += 1;
-      const obstacles = [...lasting, ...(isConfirmed ? found : [])];
-      return { round: round + Number(found.length === 0), startedAtWallMs, configReadAt, settings, found, obstacles };
+
+  const check = async (look: ServerLook, before: Checked | null): Promise<Checked> => {
+    if (directory === null || (await stat(directory.root).catch(nullWhenMissing)) === null)
+      throw new NotPossible('the data directory is not visible to this process');
+    const { configReadAtWallMs: configReadAt, startedAtWallMs } = look;
+    const isKnown = before !== null && before.configReadAt === configReadAt;
+    const settings = isKnown ? before.settings : await ask(recoverySettings(), signal);
+    const round = before?.round ?? 0;
+    const ofFiles = await fileObstacles(directory, look, round);
+    const lasting = await lastingObstacles(directory, look, settings).catch((error: unknown) => {
+      // The unusable file explains the error.
+      if (ofFiles.length === 0) throw error;
+      return [];
     });
-    return checked?.startedAtWallMs === startedAtWallMs ? checked.obstacles : null;
+    const found = ofFiles.length > 0 ? ofFiles : await catalogObstacles(run, look, before, signal);
+    // A file can go because its slot was dropped or its catalog rewritten since the look, so the next round comes at once.
+    // A command has only one.
+    const isConfirmed = before === null || equal(found, before.found);
+    if (found.length > 0 && !isConfirmed) doubts += 1;
+    const obstacles = [...lasting, ...(isConfirmed ? found : [])];
+    return { round: round + Number(found.length === 0), startedAtWallMs, configReadAt, settings, found, obstacles };
   };
+
+  return async (look) => {
+    const inputs = [look.configReadAtWallMs, look.replayPaused, look.walFreeBytes === 0n, doubts].join();
+    const { result, unmade } = await latest(inputs, (before) => check(look, before));
+    const isOfThisRun = result?.startedAtWallMs === look.startedAtWallMs;
+    return { result: isOfThisRun ? { promotionObstacles: result.obstacles } : null, unmade };
+  };
+}
+
+async function lastingObstacles(
+  directory: DataDirectory,
+  look: ServerLook,
+  settings: Settings,
+): Promise<readonly PromotionObstacle[]> {
+  return [
+    ...(look.replayPaused ? await replayObstacles(directory, look, settings) : []),
+    ...(await commandObstacles(directory, settings)),
+    ...(await diskObstacles(directory, look)),
+  ];
 }
 
 /** A promotion ends a pause that somebody has asked for. It does not get past these two. */
@@ -85,36 +99,6 @@ async function replayObstacles(
       .filter((name) => settings.has(name))
       .map((setting) => ({ kind: 'recovery_target', setting }) as const),
   ];
-}
-
-/** The first word of a command whose exit status is that of this program, if the shell cannot run it. */
-const programPattern = /^\s*([\w./+-]+)(?:\s[^|;\n]*)?$/;
-const shellWords =
-  /^(\.|case|cd|command|echo|eval|exec|exit|export|false|for|if|printf|set|source|test|true|ulimit|umask|unset|until|while)$/;
-
-/** The server can have another PATH and other mounts than the agent. In another container, even its links lead elsewhere. */
-async function commandObstacles({ root }: DataDirectory, settings: Settings): Promise<readonly PromotionObstacle[]> {
-  const used = recoveryCommands.flatMap((setting) => {
-    const program = programPattern.exec(settings.get(setting) ?? '')?.[1];
-    return program === undefined || shellWords.test(program) ? [] : [{ kind: 'command', setting, program } as const];
-  });
-  const pid = used.length === 0 ? undefined : (await findServer(root)).postmaster?.pid;
-  const variables = pid === undefined ? null : await variablesOf(pid);
-  if (variables === null || !(await isSameFile(`/proc/${pid}/root`, '/').catch(() => false))) return [];
-  const mayExecute = (path: string): Promise<boolean> =>
-    lstat(`/proc/${pid}/${isAbsolute(path) ? 'root' : 'cwd'}/${path}`).then(
-      ({ mode }) => (mode & 0o111) !== 0,
-      (error: unknown) => !isMissing(error),
-    );
-  const obstacles: PromotionObstacle[] = [];
-  for (const command of used) {
-    const { program } = command;
-    const places = program.includes('/')
-      ? [program]
-      : variables['PATH']?.split(delimiter).map((folder) => join(folder, program));
-    if (places !== undefined && !(await Promise.all(places.map(mayExecute))).includes(true)) obstacles.push(command);
-  }
-  return obstacles;
 }
 
 /** Each round checks one of the databases that have slots, and the one that has failed until it passes. */

@@ -37,10 +37,11 @@ const retryMs = 5_000;
 export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }: MappingAccess): MappingCheck {
   const closing = new AbortController();
   let known = new Map<string, { readonly slot: Holder; state: MappingState }>();
+  let isFirstLook = true;
   let running: Promise<void> | null = null;
   let retryAtMs = -Infinity;
 
-  const unproved = () => [...known.values()].filter(({ state }) => state.kind !== 'complete');
+  const unproved = () => [...known.values()].filter(({ state }) => state !== complete);
 
   const check = async (look: ServerLook): Promise<void> => {
     const startedAtMs = clock.monotonicMs();
@@ -56,7 +57,7 @@ export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }:
         () =>
           describeError(error),
     );
-    for (const entry of entries.filter(({ state }) => state.kind !== 'complete')) {
+    for (const entry of entries.filter(({ state }) => state !== complete)) {
       const why = lackingFor(startOf(entry.slot));
       entry.state = why === null ? complete : { kind: 'failed', why };
     }
@@ -85,8 +86,9 @@ export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }:
       const hasNew = isStandby && holders.some((slot) => entryOf(slot) === undefined);
       const ledger = hasNew ? await readLedger(look).catch(() => null) : null;
       const firstState = (slot: Holder): MappingState =>
-        !isStandby || isProvedBy(ledger, slot) ? complete : { kind: 'checking' };
+        !isStandby ? complete : !isProvedBy(ledger, slot) ? { kind: 'checking' } : isFirstLook ? recalled : complete;
       known = new Map(holders.map((slot) => [slot.name, entryOf(slot) ?? { slot, state: firstState(slot) }]));
+      isFirstLook = false;
       if (!isStandby || holders.length === 0) return look;
 
       const harmed = await newestHarmed();
@@ -95,15 +97,13 @@ export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }:
         known.set(slot.name, { slot, state: { kind: 'checking' } });
 
       // A proved slot also keeps the mappings of every slot that restarts later.
-      const proved = holders
-        .filter((slot) => entryOf(slot)?.state.kind === 'complete')
-        .map(({ restartLsn }) => restartLsn);
+      const proved = holders.filter((slot) => entryOf(slot)?.state === complete).map(({ restartLsn }) => restartLsn);
       const keptFrom = proved.length === 0 ? null : proved.reduce(minLsn);
       for (const slot of holders) {
         const entry = entryOf(slot);
         if (entry !== undefined && keptFrom !== null && slot.restartLsn >= keptFrom) entry.state = complete;
       }
-      const isDue = unproved().some(({ state }) => state.kind === 'checking' || clock.monotonicMs() >= retryAtMs);
+      const isDue = unproved().some(({ state }) => state.kind !== 'failed' || clock.monotonicMs() >= retryAtMs);
       if (isDue && running === null && look.replayedLsn !== null) {
         running = check(look).finally(() => (running = null));
         await briefly(running);
@@ -120,6 +120,8 @@ export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }:
 }
 
 const complete: MappingState = { kind: 'complete' };
+/** A proof from an earlier run of the agent. A file can have gone since, so it holds only while the check is repeated. */
+const recalled: MappingState = { kind: 'complete' };
 
 /** An agent that cannot see `pg_wal` cannot check anything. */
 function isHolder(slot: Slot): slot is Holder {

@@ -32,6 +32,7 @@ export function eventsBetween(previous: Turn | null, next: Turn, leaderAliveAtMs
     ...leaderEvents(before, next.view, leaderAliveAtMs),
     ...clusterEvents(before?.consul.keys ?? null, next.view),
     ...serverEvents(before, next.view),
+    ...checkEvents(before, next.view),
     ...progressEvents(before, next.view),
     ...slotEventsBetween(before, next.view),
     ...gateEventsBetween(before, next.view),
@@ -84,6 +85,16 @@ function serverEvents(before: View | null, next: View): AgentEvent[] {
     events.push({ kind: 'role_changed', from, to, timeline: look?.timeline ?? 0, isOwn });
   }
   return events;
+}
+
+function checkEvents(before: View | null, next: View): AgentEvent[] {
+  const known = before?.local.look?.unmadeChecks ?? [];
+  return (next.local.look?.unmadeChecks ?? [])
+    .filter(
+      ({ subject, cause }) =>
+        cause === 'not_possible' && !known.some((was) => was.subject === subject && was.cause === cause),
+    )
+    .map(({ subject, why }) => ({ kind: 'not_checked', subject, why }));
 }
 
 function complaintOf(view: View | null): string | null {

@@ -190,6 +190,8 @@ export interface EventKinds {
   /** The write barrier, the WAL reserve or the record of the skip failed. */
   wal_skip_degraded: { why: string };
   released: { subject: string };
+  /** The agent lacks the right or the means for a check. */
+  not_checked: { subject: string; why: string };
 
   /** Reported again when it has lasted for some time. A problem that ends before that was part of a restart or a similar change. */
   problem_appeared: { problem: Problem; ageMs: number; isEcho: boolean };

@@ -156,6 +156,7 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
     warn(`A safeguard of the WAL skip failed: ${why}. Check slotkeeper slots --history for gaps`),
   handover_given_up: ({ why }, member) =>
     warn(`The requested switchover was canceled, and ${member} remains the leader: ${why}`),
+  not_checked: ({ subject, why }, member) => info(`${member} does not check the ${subject}: ${why}`),
   released: ({ subject }) => debug(`No longer postponed: ${subject}`),
 
   problem_appeared: ({ problem: { code, severity, what, fix }, ageMs, isEcho }) => {

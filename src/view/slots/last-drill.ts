@@ -1,5 +1,5 @@
 import type { Status } from '../../domain/cluster.ts';
-import { type DrillRecord, isSameCopy } from '../../domain/last-drill.ts';
+import { type DrillRecord, isOfPastState, isSameCopy } from '../../domain/last-drill.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, SlotVerdict } from '../../domain/slot.ts';
@@ -37,7 +37,8 @@ function recordOf(
   status: Status | null,
 ): DrillRecord | null {
   const record = drills?.kind === 'read' ? drills.slots.get(name) : undefined;
-  if (record?.damagedBefore !== undefined && (restartLsn ?? 0n) >= record.damagedBefore) return null;
+  if (record === undefined || isOfPastState(record)) return null;
+  if (record.damagedBefore !== undefined && (restartLsn ?? 0n) >= record.damagedBefore) return null;
   const incarnation = status?.extras?.logical.get(name)?.incarnation ?? null;
-  return record !== undefined && isSameCopy(record, { identity, incarnation }) ? record : null;
+  return isSameCopy(record, { identity, incarnation }) ? record : null;
 }

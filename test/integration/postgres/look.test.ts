@@ -1,3 +1,5 @@
+import { mkdir, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect as connectTo } from '../../../src/postgres/connection/client.ts';
 import { upkeep } from '../../../src/postgres/sql/upkeep.ts';
@@ -204,6 +206,15 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
     await primary.query('create role reader login');
     const seen = await connect(primary, { credentials: { ...superuser, user: 'reader' } }).look(never);
     expect(seen).toMatchObject({ missingPlugins: [], settings: { outputPlugins: null } });
+    expect(seen.unmadeChecks).toMatchObject([{ subject: 'output plugins', cause: 'not_possible' }]);
+    // A folder that the server itself may not read is no lack of a right.
+    const closed = join(primary.home, 'closed');
+    await mkdir(closed, { mode: 0 });
+    await primary.alterSystem({ dynamic_library_path: closed });
+    const hasFailed = async (): Promise<boolean> =>
+      (await connect(primary).look(never)).unmadeChecks?.[0]?.cause === 'failed';
+    await eventually(hasFailed, { what: 'the failed check' });
+    await rmdir(closed);
     await primary.alterSystem({ dynamic_library_path: null });
   });
 

@@ -52,7 +52,7 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
     };
     const judged = async (over: Partial<ConsumerLogin> = {}): Promise<string> => {
       const look = await lookAt(standby, (seen) => 'loginRefusals' in seen, [{ ...login, method: 'trust', ...over }]);
-      return look.loginRefusals?.[0]?.by ?? (look.uncheckedLogins?.length === 0 ? 'admitted' : 'not checked');
+      return look.loginRefusals?.[0]?.by ?? (look.unmadeChecks === undefined ? 'admitted' : 'not checked');
     };
     const asConsumer = (server: PostgresServer): pg.Client =>
       new pg.Client({

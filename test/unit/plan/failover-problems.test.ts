@@ -59,16 +59,21 @@ test('replay that stands still for a minute is a problem, unless it is held on p
   expect(afterLooks(7, () => ({ settings: { ...aStandbyLook().settings, delaysReplay: true } }))).toEqual([]);
 });
 
+test.each([
+  ['not_possible', []],
+  ['failed', []],
+  ['keeps_failing', ['check_fails']],
+] as const)('a check without a recent result (%s) gives the problems %j', (cause, codes) => {
+  const view = withLook('beta', { unmadeChecks: [{ subject: 'promotion', cause, why: 'EIO' }] });
+  expect(codesOf(view)).toEqual(codes);
+});
+
 describe("a consumer's login", () => {
   test('that a standby would refuse is a warning, and changes no verdict', () => {
     const view = withLook('beta', { loginRefusals: [{ login, by: 'pg_hba' }] });
     expect(codesOf(view)).toEqual(['consumer_not_admitted']);
     expect(assessed(view)).toMatchObject({ health: 'warning', outlook: { successor: 'beta' } });
     expect(view.verdicts).toMatchObject([{ verdict: { kind: 'ready' } }]);
-  });
-
-  test('that could not be checked is no problem', () => {
-    expect(codesOf(withLook('beta', { uncheckedLogins: [login] }))).toEqual([]);
   });
 
   test('stays published until its slot is gone or its consumer connects in another way', () => {

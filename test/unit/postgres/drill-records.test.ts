@@ -31,21 +31,6 @@ test('the agent sees each new version of the records, and their removal', async 
   await expect(read()).resolves.toBeNull();
 });
 
-test('of the failures that 0.3.0 stored, those about a state of the standby are dropped', async () => {
-  const directory = await emptyDirectory();
-  const reasons = {
-    temporary: 'the copy on this standby is not complete yet, and a promotion would drop it',
-    denied: "the server's user lacks a permission for pg_logical/snapshots",
-    orders: failure.reason,
-  };
-  const slots = Object.entries(reasons).map(([name, reason]) => ({ ...failure, name, reason, incarnation: '1/1000' }));
-  await writeFile(directory.file, JSON.stringify({ format_version: 1, slots }));
-  await expect(watchDrillRecords(directory)()).resolves.toEqual({
-    kind: 'read',
-    slots: new Map([['orders', failure]]),
-  });
-});
-
 test.each(['', '{"slots": [{"name": "orders"}]}'])('the file %j is damaged, not empty', async (text) => {
   const directory = await emptyDirectory();
   await writeFile(directory.file, text);

@@ -57,7 +57,7 @@ const row: LookRow = {
 };
 
 function settingsOf(over: Partial<LookRow['settings']>) {
-  const seen = { filesAt: () => unseenFiles, identities: new Map<string, string>(), missingPlugins: [] };
+  const seen = { filesAt: () => unseenFiles, identities: new Map<string, string>() };
   return serverLook({ ...row, settings: { ...settings, ...over } }, 1, seen).settings;
 }
 

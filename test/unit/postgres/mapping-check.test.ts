@@ -85,8 +85,19 @@ test('a proved slot covers later slots only, and only while it is valid', async 
   expect(world.scans).toEqual([[100n], [150n], [300n]]);
 });
 
-test('a proof survives a restart of the agent, but not the replacement of its slot', async () => {
+test('after a restart of the agent, a proof holds while it is repeated', async () => {
   const { world, see } = anAgent(ledgerAfterLook(empty, await anAgent().see(slot('a', 100n)), nothingKnown)!);
+  let finish: (why: string) => void = () => undefined;
+  world.result = () => new Promise((resolve) => (finish = resolve));
+  expect(reasonsIn(await see(slot('a', 200n)))).toEqual([null]);
+  finish('the WAL is missing');
+  await expect.poll(async () => reasonsIn(await see(slot('a', 200n)))).toEqual(['mappings_missing']);
+  expect(world.scans).toEqual([[200n]]);
+});
+
+test('a proof does not survive the replacement of its slot', async () => {
+  const { world, see } = anAgent(ledgerAfterLook(empty, await anAgent().see(slot('a', 100n)), nothingKnown)!);
+  await see();
   await see(slot('a', 200n));
   await see(slot('a', 300n, 'another'));
   await see(slot('a', 50n, 'another'));

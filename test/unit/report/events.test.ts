@@ -6,7 +6,7 @@ import { eventsBetween } from '../../../src/report/changes/events.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
 import type { Contact, SessionState, View } from '../../../src/view/view.ts';
 import { aDisk } from '../../support/lead.ts';
-import { aFailure } from '../../support/situations.ts';
+import { aFailure, withLook } from '../../support/situations.ts';
 import { aKey, aMember, aPrimaryLook, aTurn, aView, nowMs, sessionOf, someKeys } from '../../support/turns.ts';
 
 const quiet: Partial<Plan> = { problems: [], holds: [] };
@@ -24,6 +24,13 @@ const kindsOf = (events: readonly AgentEvent[]): readonly string[] => events.map
 
 test('nothing new, nothing said', () => {
   expect(eventsBetween(turn(), turn())).toEqual([]);
+});
+
+test('a check that the agent cannot make is reported once', () => {
+  const unmadeChecks = [{ subject: 'promotion', cause: 'not_possible', why: 'no right' }] as const;
+  const unchecked = turn({ local: withLook('beta', { unmadeChecks }).local });
+  expect(eventsBetween(turn(), unchecked)).toEqual([{ kind: 'not_checked', subject: 'promotion', why: 'no right' }]);
+  expect(eventsBetween(unchecked, unchecked)).toEqual([]);
 });
 
 test('switching synchronous_mode off is reported by the leader', () => {

@@ -225,6 +225,11 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
     'warn',
     'A safeguard of the WAL skip failed: could not block writes. Check slotkeeper slots --history for gaps',
   ],
+  not_checked: [
+    { subject: 'promotion', why: 'the data directory is not visible to this process' },
+    'info',
+    'node2 does not check the promotion: the data directory is not visible to this process',
+  ],
   handover_given_up: [
     { why: 'node3 is behind' },
     'warn',

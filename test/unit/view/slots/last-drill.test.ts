@@ -66,6 +66,13 @@ describe('a failed drill overrides ready', () => {
     expect(orders(standby(drilled(), { identity: null })).verdict.kind).toBe('not_ready');
   });
 
+  test.each([
+    'the copy on this standby is not complete yet, and a promotion would drop it',
+    "the server's user lacks a permission for pg_logical/snapshots",
+  ])('unless 0.3.0 stored it for a state of the standby: %s', (reason) => {
+    expect(orders(standby(drilled({ reason }))).verdict.kind).toBe('ready');
+  });
+
   test('but no other verdict', () => {
     expect(saidVerdict(orders(standby(drilled(), { walOnDisk: false })).verdict).code).toBe('wal_missing');
   });
