@@ -165,7 +165,7 @@ export function createLocalServer(
       : createMappingCheck({
           clock,
           readLedger: (look) => readLedgerFile(directory, { member, systemIdentifier: look.systemIdentifier }),
-          newestHarmed: watchMappingFiles(directory, clock),
+          changeOfFiles: watchMappingFiles(directory, clock),
           rebuild: (starts, look, signal) => {
             const segmentBytes = look.settings.walSegmentBytes ?? defaultWalSegmentBytes;
             return rebuildMappings(directory, { starts, until: look.replayedLsn ?? 0n, segmentBytes }, signal);

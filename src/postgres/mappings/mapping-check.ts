@@ -5,6 +5,7 @@ import type { Ledger } from '../../domain/local.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { type LogicalSlot, type MappingState, type Slot, invalidationOf } from '../../domain/slot.ts';
+import type { MappingChange } from './mapping-files.ts';
 import type { Mappings } from './read-mappings.ts';
 
 export interface MappingCheck {
@@ -17,7 +18,7 @@ export interface MappingAccess {
   readonly clock: Clock;
   readonly readLedger: (look: ServerLook) => Promise<Ledger>;
   /** See `watchMappingFiles`. */
-  readonly newestHarmed: () => Promise<Lsn | null>;
+  readonly changeOfFiles: () => Promise<MappingChange | null>;
   /** Completes the files for the WAL that the server has replayed. */
   readonly rebuild: (starts: readonly Lsn[], look: ServerLook, signal: AbortSignal) => Promise<Mappings['lackingFor']>;
 }
@@ -31,13 +32,12 @@ const awaitedMs = 250;
 const retryMs = 5_000;
 
 /**
- * Proves once for each slot on a standby that its rewrite mappings are complete, and rebuilds missing ones (FACTS 2). This covers
+ * Proves for each slot on a standby that its rewrite mappings are complete, and rebuilds missing ones (FACTS 2). This covers
  * slots that came from PostgreSQL's synchronisation, another tool or an earlier release. A proof ends when one of its files is harmed.
  */
-export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }: MappingAccess): MappingCheck {
+export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }: MappingAccess): MappingCheck {
   const closing = new AbortController();
   let known = new Map<string, { readonly slot: Holder; state: MappingState }>();
-  let isFirstLook = true;
   let running: Promise<void> | null = null;
   let retryAtMs = -Infinity;
 
@@ -59,7 +59,7 @@ export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }:
     );
     for (const entry of entries.filter(({ state }) => state !== complete)) {
       const why = lackingFor(startOf(entry.slot));
-      entry.state = why === null ? complete : { kind: 'failed', why };
+      entry.state = why === null ? complete : entry.state === outdated ? doubted : { kind: 'failed', why };
     }
     const nowMs = clock.monotonicMs();
     retryAtMs = nowMs + Math.max(retryMs, 10 * (nowMs - startedAtMs));
@@ -86,15 +86,18 @@ export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }:
       const hasNew = isStandby && holders.some((slot) => entryOf(slot) === undefined);
       const ledger = hasNew ? await readLedger(look).catch(() => null) : null;
       const firstState = (slot: Holder): MappingState =>
-        !isStandby ? complete : !isProvedBy(ledger, slot) ? { kind: 'checking' } : isFirstLook ? recalled : complete;
+        !isStandby || isProvedBy(ledger, slot) ? complete : { kind: 'checking' };
       known = new Map(holders.map((slot) => [slot.name, entryOf(slot) ?? { slot, state: firstState(slot) }]));
-      isFirstLook = false;
       if (!isStandby || holders.length === 0) return look;
 
-      const harmed = await newestHarmed();
-      // New entries, so that a check which is running does not complete them.
-      for (const slot of harmed === null ? [] : holders.filter(({ restartLsn }) => restartLsn <= harmed))
-        known.set(slot.name, { slot, state: { kind: 'checking' } });
+      // A check that is running may already have passed the change.
+      const change = running === null ? await changeOfFiles() : null;
+      if (change !== null)
+        for (const slot of holders) {
+          const isHarmed = change.harmed !== null && slot.restartLsn <= change.harmed;
+          if (isHarmed || entryOf(slot)?.state === complete)
+            known.set(slot.name, { slot, state: isHarmed ? { kind: 'checking' } : outdated });
+        }
 
       // A proved slot also keeps the mappings of every slot that restarts later.
       const proved = holders.filter((slot) => entryOf(slot)?.state === complete).map(({ restartLsn }) => restartLsn);
@@ -103,7 +106,7 @@ export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }:
         const entry = entryOf(slot);
         if (entry !== undefined && keptFrom !== null && slot.restartLsn >= keptFrom) entry.state = complete;
       }
-      const isDue = unproved().some(({ state }) => state.kind !== 'failed' || clock.monotonicMs() >= retryAtMs);
+      const isDue = unproved().some(({ state }) => state.kind === 'checking' || clock.monotonicMs() >= retryAtMs);
       if (isDue && running === null && look.replayedLsn !== null) {
         running = check(look).finally(() => (running = null));
         await briefly(running);
@@ -120,8 +123,10 @@ export function createMappingCheck({ clock, readLedger, newestHarmed, rebuild }:
 }
 
 const complete: MappingState = { kind: 'complete' };
-/** A proof from an earlier run of the agent. A file can have gone since, so it holds only while the check is repeated. */
-const recalled: MappingState = { kind: 'complete' };
+/** The files have changed since the proof, as replay also changes them. It holds until its check has been repeated. */
+const outdated: MappingState = { kind: 'complete' };
+/** That check has failed once, as it does if the slot moves on and its WAL is removed meanwhile. */
+const doubted: MappingState = { kind: 'complete' };
 
 /** An agent that cannot see `pg_wal` cannot check anything. */
 function isHolder(slot: Slot): slot is Holder {

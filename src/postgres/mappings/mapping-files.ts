@@ -8,26 +8,33 @@ import { type DataDirectory, namesIn } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import { mappingPosition } from '../files/unreadable-files.ts';
 
+export interface MappingChange {
+  /** The newest position whose file is known to have been removed or overwritten; null = none. */
+  readonly harmed: Lsn | null;
+}
+
 const everyMs = 15_000;
 const awaitedMs = 200;
 
 /**
- * Returns a function that tells the newest position whose rewrite mapping has been removed or overwritten since its last answer;
- * null = none. Replay only appends to these files, and a restartpoint removes only those that no slot needs.
+ * Returns a function that tells how the rewrite mappings have changed since its last answer; null = they have not. The first answer
+ * is a change. Replay only appends to these files, and a restartpoint removes only those that no slot needs.
  */
-export function watchMappingFiles({ mappings }: DataDirectory, clock: Clock): () => Promise<Lsn | null> {
+export function watchMappingFiles({ mappings }: DataDirectory, clock: Clock): () => Promise<MappingChange | null> {
   let known: ReadonlyMap<string, Stats | null> = new Map();
   let dueAtMs = -Infinity;
-  let harmed: Lsn | null = null;
+  let change: MappingChange | null = null;
   const compare = async (): Promise<void> => {
     const files = new Map<string, Stats | null>();
-    for (const name of await namesIn(mappings))
+    // The folder's own time shows a file that has come and gone.
+    for (const name of ['.', ...(await namesIn(mappings))])
       files.set(name, await stat(join(mappings, name)).catch(nullWhenMissing));
-    for (const [name, was] of known) {
-      const now = files.get(name) ?? null;
-      if (was === null || (now !== null && (now.size > was.size || now.mtimeMs === was.mtimeMs))) continue;
-      const position = mappingPosition(name) ?? 0n;
-      if (position > (harmed ?? 0n)) harmed = position;
+    for (const name of new Set([...known.keys(), ...files.keys()])) {
+      const [was, now] = [known.get(name), files.get(name)];
+      if (was?.mtimeMs === now?.mtimeMs) continue;
+      const position = was == null || (now?.size ?? 0) > was.size ? null : (mappingPosition(name) ?? null);
+      const harmed = change?.harmed ?? null;
+      change = { harmed: position !== null && position > (harmed ?? 0n) ? position : harmed };
     }
     known = files;
   };
@@ -39,8 +46,8 @@ export function watchMappingFiles({ mappings }: DataDirectory, clock: Clock): ()
         compare().finally(() => (dueAtMs = clock.monotonicMs() + everyMs)),
       );
     }
-    const found = harmed;
-    harmed = null;
+    const found = change;
+    change = null;
     return found;
   };
 }

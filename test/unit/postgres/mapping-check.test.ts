@@ -1,10 +1,15 @@
-import { expect, test } from 'vitest';
+import { mkdir, mkdtemp, rm, utimes, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import type { Ledger } from '../../../src/domain/local.ts';
 import type { Lsn } from '../../../src/domain/lsn.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import type { LogicalSlot } from '../../../src/domain/slot.ts';
+import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { decodeLedger, encodeLedger, withPlacedSlots } from '../../../src/postgres/files/ledger.ts';
 import { createMappingCheck } from '../../../src/postgres/mappings/mapping-check.ts';
+import { type MappingChange, watchMappingFiles } from '../../../src/postgres/mappings/mapping-files.ts';
 import { logicalSlots } from '../../../src/view/select.ts';
 import { undecodableBecause } from '../../../src/view/slots/decodable.ts';
 import { ledgerAfterLook } from '../../../src/view/slots/ledger.ts';
@@ -19,14 +24,14 @@ const slot = (name: string, restartLsn: Lsn, identity = name): LogicalSlot =>
 function anAgent(ledger: Ledger = empty) {
   const world = {
     nowMs: 0,
-    harmed: [] as Lsn[],
+    changes: [] as MappingChange[],
     scans: [] as (readonly Lsn[])[],
     result: (): Promise<string | null> => Promise.resolve(null),
   };
   const check = createMappingCheck({
     clock: { ...systemClock, monotonicMs: () => world.nowMs },
     readLedger: () => Promise.resolve(decodeLedger(encodeLedger(ledger))),
-    newestHarmed: () => Promise.resolve(world.harmed.shift() ?? null),
+    changeOfFiles: () => Promise.resolve(world.changes.shift() ?? null),
     rebuild: async (starts) => {
       world.scans.push(starts);
       const why = await world.result();
@@ -71,10 +76,28 @@ test.each([
 test('a proof ends when a mapping that the slot needs is removed or overwritten', async () => {
   const { world, see } = anAgent();
   await see(slot('a', 100n), slot('b', 300n));
-  world.harmed = [50n, 200n];
-  world.result = () => Promise.resolve('the WAL is missing');
+  world.changes = [{ harmed: 50n }, { harmed: 200n }];
+  world.result = () => new Promise(() => undefined);
   expect(reasonsIn(await see(slot('a', 100n), slot('b', 300n)))).toEqual([null, null]);
-  expect(reasonsIn(await see(slot('a', 100n), slot('b', 300n)))).toEqual(['mappings_missing', null]);
+  expect(reasonsIn(await see(slot('a', 100n), slot('b', 300n)))).toEqual(['mappings_unchecked', null]);
+});
+
+test('a file that has come and gone is a change, and a known one that has gone is harm', async () => {
+  const directory = dataDirectory(await mkdtemp(join(tmpdir(), 'mappings-')));
+  onTestFinished(() => rm(directory.root, { recursive: true }));
+  await mkdir(directory.mappings, { recursive: true });
+  await utimes(directory.mappings, 1, 1);
+  let nowMs = 0;
+  const watch = watchMappingFiles(directory, { ...systemClock, monotonicMs: () => (nowMs += 15_000) });
+  const file = join(directory.mappings, 'map-5-4e1-0_C8-2ee-2ef');
+  await expect.poll(watch).toEqual({ harmed: null });
+  expect(await watch()).toBeNull();
+  await writeFile(file, 'mapping').then(() => rm(file));
+  await expect.poll(watch).toEqual({ harmed: null });
+  await writeFile(file, 'mapping');
+  await expect.poll(watch).toEqual({ harmed: null });
+  await rm(file);
+  await expect.poll(watch).toEqual({ harmed: 200n });
 });
 
 test('a proved slot covers later slots only, and only while it is valid', async () => {
@@ -85,19 +108,18 @@ test('a proved slot covers later slots only, and only while it is valid', async 
   expect(world.scans).toEqual([[100n], [150n], [300n]]);
 });
 
-test('after a restart of the agent, a proof holds while it is repeated', async () => {
+test('after any other change of the files, a proof holds until its check has failed twice', async () => {
   const { world, see } = anAgent(ledgerAfterLook(empty, await anAgent().see(slot('a', 100n)), nothingKnown)!);
-  let finish: (why: string) => void = () => undefined;
-  world.result = () => new Promise((resolve) => (finish = resolve));
+  world.changes = [{ harmed: null }];
+  world.result = () => Promise.resolve('the WAL is missing');
   expect(reasonsIn(await see(slot('a', 200n)))).toEqual([null]);
-  finish('the WAL is missing');
-  await expect.poll(async () => reasonsIn(await see(slot('a', 200n)))).toEqual(['mappings_missing']);
-  expect(world.scans).toEqual([[200n]]);
+  world.nowMs = 5_000;
+  expect(reasonsIn(await see(slot('a', 250n)))).toEqual(['mappings_missing']);
+  expect(world.scans).toEqual([[200n], [250n]]);
 });
 
-test('a proof does not survive the replacement of its slot', async () => {
+test('a proof survives a restart of the agent, but not the replacement of its slot', async () => {
   const { world, see } = anAgent(ledgerAfterLook(empty, await anAgent().see(slot('a', 100n)), nothingKnown)!);
-  await see();
   await see(slot('a', 200n));
   await see(slot('a', 300n, 'another'));
   await see(slot('a', 50n, 'another'));
