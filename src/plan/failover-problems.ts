@@ -100,7 +100,7 @@ function loginProblem({ ha }: Self, refusal: LoginRefusal): Problem {
         "add this host's address to listen_addresses, and restart the standby",
       ],
       ssl: ['ssl is off here', 'give this standby a certificate, set ssl to on, and reload it'],
-      pg_hba: ['the pg_hba.conf in effect here does not admit it', sameLine],
+      pg_hba: ['pg_hba.conf here does not admit it, or its correction has not been loaded', sameLine],
       method: [
         `pg_hba.conf requires ${'method' in refusal ? refusal.method : ''} here, and ${method ?? ''} on the primary`,
         sameLine,
