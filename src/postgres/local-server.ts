@@ -126,15 +126,18 @@ export function createLocalServer(
   });
   const closing = new AbortController();
   const pace = { clock, awaitedMs: settings.slotNotes === null ? timeouts.lookMs : agentAwaitsMs };
-  const pluginFacts = watchPlugins(
-    ask,
-    (signal) => pool.admit('short', () => open({}, signal), signal),
-    // The verdicts depend on this one.
-    { clock, awaitedMs: timeouts.lookMs },
+  const briefly = (database: string, signal: AbortSignal): Promise<Connection> =>
+    pool.admit('short', () => open({}, signal, database), signal);
+  // The verdicts depend on this check, so a look waits for it.
+  const pluginPace = { clock, awaitedMs: timeouts.lookMs };
+  const pluginFacts = watchPlugins(ask, (signal) => briefly(address.database, signal), pluginPace, closing.signal);
+  const loginFacts = watchConsumerLogins(ask, pace, closing.signal);
+  const promotionFacts = watchPromotion(
+    directory,
+    { ask, run: pool.run.bind(pool), connect: briefly },
+    pace,
     closing.signal,
   );
-  const loginFacts = watchConsumerLogins(ask, pace, closing.signal);
-  const promotionFacts = watchPromotion(directory, { ask, run: pool.run.bind(pool) }, pace, closing.signal);
   const publications = watchPublications({ clock, ...publicationAccess(patient) });
   const logins = watchLogins(clock, (signal) => patient(address.database, signal));
   const filesOnDisk = directory === null ? null : watchFilesOnDisk(directory);
@@ -289,7 +292,7 @@ export function createLocalServer(
       database: address.database,
       patient: (database, signal) =>
         pool.admit('lasting', () => open({ statementTimeoutMs: 0 }, signal, database), signal),
-      connect: (database, signal) => pool.admit('short', () => open({}, signal, database), signal),
+      connect: briefly,
       advance: advancer.advance,
       clock,
       timeoutMs: timeouts.advanceMs,

@@ -14,6 +14,7 @@ export const sqlstate = {
   objectNotInPrerequisiteState: '55000',
   objectInUse: '55006',
   queryCanceled: '57014',
+  dataCorrupted: 'XX001',
   adminShutdown: '57P01',
   crashShutdown: '57P02',
   cannotConnectNow: '57P03',

@@ -1,4 +1,6 @@
 import { describeError, hasCode } from '../../base/errors.ts';
+import { hasState } from '../connection/expected-error.ts';
+import { sqlstate } from '../connection/sqlstate.ts';
 import { ServerError } from '../port.ts';
 
 /** The drill cannot continue, for a reason that says nothing about a slot. */
@@ -26,7 +28,9 @@ export function giveToServer(path: string): string {
 /** Anything that was thrown, as a limit. `where`: the server that was being asked, such as "the primary". */
 export function asLimit(error: unknown, where?: string): DrillLimit {
   if (error instanceof DrillLimit) return error;
-  return new DrillLimit((where === undefined ? '' : `on ${where}: `) + safeText(error), remedyFor(error));
+  const message = (where === undefined ? '' : `on ${where}: `) + safeText(error);
+  const isDamage = where === 'the standby' && hasState(error, sqlstate.dataCorrupted);
+  return isDamage ? new StandbyFailure(message, repairStandby) : new DrillLimit(message, remedyFor(error));
 }
 
 /**

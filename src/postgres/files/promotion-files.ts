@@ -29,10 +29,10 @@ export async function diskObstacles(
   return [];
 }
 
-/** The end of recovery, or the checkpoint after it, lists or writes each of these. */
+/** The end of recovery, the checkpoint after it, or the next start lists or writes each of these. */
 const folders: readonly string[] = [
-  ...['base', 'global', 'pg_commit_ts', 'pg_replslot', 'pg_subtrans', 'pg_twophase', 'pg_xact'],
-  ...['pg_logical', 'pg_logical/mappings', 'pg_logical/snapshots', 'pg_wal', 'pg_wal/archive_status'],
+  ...['base', 'global', 'pg_commit_ts', 'pg_replslot', 'pg_subtrans', 'pg_tblspc', 'pg_twophase', 'pg_xact'],
+  ...['pg_logical', 'pg_logical/mappings', 'pg_logical/snapshots', 'pg_wal'],
   ...['pg_multixact', 'pg_multixact/members', 'pg_multixact/offsets'],
 ];
 

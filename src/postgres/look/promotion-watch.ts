@@ -4,16 +4,14 @@ import { equal } from '../../base/equal.ts';
 import type { PromotionObstacle } from '../../domain/promotion-obstacle.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
-import type { Pool } from '../connection/pool.ts';
 import { standbyMinimumsIn } from '../files/control-data.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import { diskObstacles, fileObstacles } from '../files/promotion-files.ts';
 import { commandObstacles } from '../files/recovery-programs.ts';
-import { ServerError } from '../port.ts';
 import type { Ask } from '../required-version.ts';
-import { openCatalogs } from '../sql/open-catalogs.ts';
 import { recoverySettings, recoveryTargets } from '../sql/recovery-settings.ts';
+import { type CatalogAccess, watchCatalogs } from './catalog-watch.ts';
 import { type Latest, NotPossible, occasionally, type Pace } from './occasional.ts';
 
 type Settings = ReadonlyMap<string, string>;
@@ -34,11 +32,12 @@ const everyMs = 20_000;
 /** Returns a function that tells what stands in the way of a standby's promotion (S2.28). A result ends with the run of the server. */
 export function watchPromotion(
   directory: DataDirectory | null,
-  { ask, run }: { readonly ask: Ask; readonly run: Pool['run'] },
+  { ask, ...access }: CatalogAccess & { readonly ask: Ask },
   pace: Pace,
   signal: AbortSignal,
 ): (look: ServerLook) => Promise<Latest<Pick<ServerLook, 'promotionObstacles'>>> {
   const latest = occasionally<Checked>('promotion', pace, everyMs);
+  const catalogObstacles = watchCatalogs(access, signal);
   let doubts = 0;
 
   const check = async (look: ServerLook, before: Checked | null): Promise<Checked> => {
@@ -54,7 +53,8 @@ export function watchPromotion(
       if (ofFiles.length === 0) throw error;
       return [];
     });
-    const found = ofFiles.length > 0 ? ofFiles : await catalogObstacles(run, look, before, signal);
+    const database = databaseToCheck(look, before);
+    const found = ofFiles.length > 0 || database === undefined ? ofFiles : await catalogObstacles(database);
     // A file can go because its slot was dropped or its catalog rewritten since the look, so the next round comes at once.
     // A command has only one.
     const isConfirmed = before === null || equal(found, before.found);
@@ -102,23 +102,9 @@ async function replayObstacles(
 }
 
 /** Each round checks one of the databases that have slots, and the one that has failed until it passes. */
-async function catalogObstacles(
-  run: Pool['run'],
-  { slots, privileges }: ServerLook,
-  before: Checked | null,
-  signal: AbortSignal,
-): Promise<readonly PromotionObstacle[]> {
+function databaseToCheck({ slots, privileges }: ServerLook, before: Checked | null): string | undefined {
+  if (!privileges.superuser) return undefined;
   const used = new Set(slots.flatMap((slot) => (slot.type === 'logical' && !slot.temporary ? slot.database : [])));
   const failed = before?.found.flatMap((obstacle) => (obstacle.kind === 'catalogs' ? obstacle.database : [])) ?? [];
-  const database = failed.find((name) => used.has(name)) ?? [...used].sort()[(before?.round ?? 0) % used.size];
-  if (database === undefined || !privileges.superuser) return [];
-  return run(database, openCatalogs(), signal).then(
-    () => [],
-    (error: unknown) => (isAboutFiles(error) ? [{ kind: 'catalogs', database, message: error.message }] : []),
-  );
-}
-
-/** By its SQLSTATE: a system error, damaged data, a file's permissions or type, or an invalid database directory. */
-function isAboutFiles(error: unknown): error is ServerError {
-  return error instanceof ServerError && /^(58|XX|42501|42809|22023)/.test(error.sqlstate ?? '');
+  return failed.find((name) => used.has(name)) ?? [...used].sort()[(before?.round ?? 0) % used.size];
 }

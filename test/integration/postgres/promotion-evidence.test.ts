@@ -2,7 +2,7 @@ import { chmod, copyFile, rename, truncate, utimes, writeFile } from 'node:fs/pr
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { ConsumerLogin } from '../../../src/domain/consumer-login.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
@@ -199,6 +199,19 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
     await writeFile(copy, 'This is not a library. '.repeat(100));
     expect(await broken()).toContain('invalid ELF header');
     expect(await standby.logTail(100)).not.toContain('terminated by signal');
+  });
+
+  test('a database that admits no new session is an obstacle, although an old session works', async () => {
+    const [database] = await standby.query<{ oid: number }>(`select oid from pg_database where datname = 'postgres'`);
+    const file = join(standby.dataDir, 'base', String(database!.oid), 'PG_VERSION');
+    const adapter = localServer(standby);
+    onTestFinished(() => writeFile(file, `${postgres.major}\n`).then(() => adapter.close()));
+    const found = async () => (await adapter.look(never)).promotionObstacles;
+    await expect.poll(found, { timeout: 20_000 }).toEqual([]);
+    await writeFile(file, 'damaged');
+    await expect
+      .poll(found, { timeout: 60_000, interval: 500 })
+      .toMatchObject([{ kind: 'catalogs', database: 'postgres' }]);
   });
 
   test("a catalog of a slot's database that the server cannot open is an obstacle", async () => {

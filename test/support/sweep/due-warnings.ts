@@ -21,8 +21,7 @@ const risks: readonly (readonly [state: RegExp, reason: string])[] = [
   [/^disk\/.*\/(\d\d?MB-free|no-inodes)$/, 'the disk is full after a few more WAL segments or files'],
   [/^role\/agent\/(nologin|nosuperuser|renamed)$|\/agent-removed$/, 'the agent cannot maintain the copy'],
   [/^role\/standby\/(nologin|noreplication|renamed)$|\/standby-removed$/, 'a standby cannot connect again'],
-  [/\/consumer-removed-without-reload$/, 'the next reload or restart locks the consumer out'],
-  [/^hba\/primary\/consumer-removed$/, 'the consumer cannot connect to the primary again'],
+  [/\/primary\/(consumer-removed$|output_plugin_libraries=)/, 'the consumer cannot connect to the primary again'],
 ];
 
 /** A healthy pair replicates and delivers a row well within this time. */

@@ -28,6 +28,19 @@ export async function failOver({ primary, standby }: Members, traffic: Traffic):
   }
 }
 
+/** Buffers and loaded files can hide a fault from one failover. Resolves to what a restart of the new primary reveals; null = nothing. */
+export async function restartAfterFailover({ standby: { server } }: Members, traffic: Traffic): Promise<string | null> {
+  await traffic.disconnect();
+  try {
+    await step('its stop', () => server.stop());
+    await step('its start', () => server.launch().then(() => server.untilReady(resumeWithinMs)));
+    await step('the consumer', () => resume(server, traffic));
+    return null;
+  } catch (error) {
+    return `the new primary does not survive a restart: ${describeError(error).split('\n')[0]} (${(await lastError(server)) ?? 'no error'})`;
+  }
+}
+
 async function checkpoint(server: PostgresServer): Promise<void> {
   // The manual has the operator adjust this after a promotion; the new primary has no standby.
   const [names] = await server.query<{ value: string }>(`select current_setting('synchronous_standby_names') as value`);
