@@ -1,3 +1,5 @@
+import { grouped } from '../base/grouped.ts';
+
 /** How the primary last admitted the consumer of a slot. A standby must admit the same login after its promotion. */
 export interface ConsumerLogin {
   readonly slot: string;
@@ -15,8 +17,14 @@ export function loginKey({ role, database, address, isTls }: ConsumerLogin): str
   return JSON.stringify([role, database, address, isTls]);
 }
 
+/** Each login with the first `count` slots that use it. Every login's first comes before any second. */
+export function distinctLogins(logins: readonly ConsumerLogin[], count = 1): readonly ConsumerLogin[] {
+  const groups = [...grouped(logins, loginKey).values()];
+  return Array.from({ length: count }, (_, at) => groups.flatMap((group) => group[at] ?? [])).flat();
+}
+
 /** Why a standby would refuse a login. `method`: its `pg_hba.conf` asks for other credentials than the primary's. */
 export type LoginRefusal = { readonly login: ConsumerLogin } & (
-  | { readonly by: 'role' | 'password' | 'listen_addresses' | 'ssl' | 'pg_hba' }
+  | { readonly by: 'role' | 'password' | 'listen_addresses' | 'ssl' | 'pg_hba' | 'pg_hba_errors' | 'md5' }
   | { readonly by: 'method'; readonly method: string }
 );

@@ -206,7 +206,7 @@ export interface ServerLook {
   readonly consumerLogins?: readonly ConsumerLogin[];
   /** Standby: of the logins that the primary has published, those that it would refuse. */
   readonly loginRefusals?: readonly LoginRefusal[];
-  /** Those of the checks above that have no recent result; absent = none. */
+  /** The checks that have no recent result; absent = none. */
   readonly unmadeChecks?: readonly UnmadeCheck[];
   /** Standby: what `slotkeeper drill` has stored, also about earlier copies; absent = nothing. */
   readonly drills?: DrillRecords;

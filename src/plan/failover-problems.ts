@@ -101,6 +101,11 @@ function loginProblem({ ha }: Self, refusal: LoginRefusal): Problem {
       ],
       ssl: ['ssl is off here', 'give this standby a certificate, set ssl to on, and reload it'],
       pg_hba: ['pg_hba.conf here does not admit it, or its correction has not been loaded', sameLine],
+      pg_hba_errors: [
+        'pg_hba.conf has an error here, so a reload ignores it and the next start fails',
+        'correct the lines that `SELECT * FROM pg_hba_file_rules WHERE error IS NOT NULL;` shows here, then run `SELECT pg_reload_conf();`',
+      ],
+      md5: ["pg_hba.conf requires scram-sha-256 here, and the role's password is stored as an MD5 hash", sameLine],
       method: [
         `pg_hba.conf requires ${'method' in refusal ? refusal.method : ''} here, and ${method ?? ''} on the primary`,
         sameLine,

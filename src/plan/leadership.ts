@@ -6,6 +6,7 @@ import { standbyClusterOf } from '../view/lead/standby-cluster.ts';
 import { freshLook, holdsLeader, primaries, sessionId } from '../view/select.ts';
 import { closedBecause } from '../view/slots/positions.ts';
 import type { View } from '../view/view.ts';
+import { modeOf } from './advice.ts';
 import type { Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
 import { refusalOf } from './refusal.ts';
@@ -38,8 +39,22 @@ export function planLeadership(view: View): readonly Intent[] {
   if (rivals.length > 0) return [hold('leader key', { code: 'other_primaries', members: rivals })];
   if (keys.leader?.session != null) return [hold('leader key', { code: 'leader_key_held', member: keys.leader.value })];
   // Clients use this key to find the primary.
-  const closed = closedBecause(view);
+  const closed = outrunBecause(view) ?? closedBecause(view);
   return closed === null ? [acquireLeader(view, session)] : [hold('leader key', closed)];
+}
+
+/**
+ * Why this primary does not take the free key: `status` is from a later timeline, so this server lacks commits. A `status` from before
+ * `initialize` is another cluster's. Beside Patroni, Patroni has chosen the primary.
+ */
+export function outrunBecause(view: View): Reason | null {
+  const [look, { status = null, initialize = null }] = [freshLook(view.local), view.consul.keys ?? {}];
+  const newest = status?.value?.extras?.timeline ?? 0;
+  if (look?.role !== 'primary' || newest <= look.timeline || holdsLeader(view)) return null;
+  const isOurs = (initialize?.modifyIndex ?? Infinity) < (status?.modifyIndex ?? 0) && refusalOf(view) === null;
+  return isOurs && (modeOf(view) ?? 'observe') === 'observe'
+    ? { code: 'former_primary', timeline: look.timeline, newest }
+    : null;
 }
 
 /**

@@ -36,7 +36,7 @@ import { templateDatabase, templateIn } from '../view/slots/templates.ts';
 import type { View, Memory } from '../view/view.ts';
 import { durabilityProblems } from './durability-problems.ts';
 import { leadProblems } from './lead/problems.ts';
-import { isTakenByAnother, severalPrimaries } from './leadership.ts';
+import { isTakenByAnother, outrunBecause, severalPrimaries } from './leadership.ts';
 import { refusalProblems } from './refusal-problems.ts';
 import { replicationProblems } from './replication-problems.ts';
 import { reportedProblems } from './reported-problems.ts';
@@ -97,6 +97,15 @@ function clusterProblems(view: View): Problem[] {
       severity: 'error',
       what: `${sentenceOf(several)}; no positions are published and no slot is changed until only one remains`,
       fix: view.consul.keys === null ? null : whichToStop(view.consul.keys, primaries(view)),
+    });
+  }
+  const outrun = several === null ? outrunBecause(view) : null;
+  if (outrun !== null) {
+    problems.push({
+      code: 'older_timeline',
+      severity: 'error',
+      what: `${sentenceOf(outrun)}, so it lacks commits and does not take the leader key`,
+      fix: 'stop PostgreSQL here, and start the newer primary and its agent; if that server is lost for good, run `slotkeeper explain older_timeline`',
     });
   }
   if (isTakenByAnother(view)) {

@@ -26,6 +26,7 @@ import { isHeldByBarrier } from './promotion/suspension.ts';
 import { createAdvancer } from './slots/advance.ts';
 import { nativeActions } from './slots/native-actions.ts';
 import { withResults } from './look/occasional.ts';
+import { createProber } from './slots/probe.ts';
 import { watchPlugins } from './look/plugin-watch.ts';
 import { watchPromotion } from './look/promotion-watch.ts';
 import { watchConsumerLogins } from './look/consumer-login-watch.ts';
@@ -124,6 +125,7 @@ export function createLocalServer(
     ...{ pool, clock, timeoutMs: timeouts.advanceMs },
     connect: (database, statementTimeoutMs, signal) => open({ statementTimeoutMs }, signal, database),
   });
+  const prober = createProber(pool, clock, timeouts.advanceMs);
   const closing = new AbortController();
   const pace = { clock, awaitedMs: settings.slotNotes === null ? timeouts.lookMs : agentAwaitsMs };
   const briefly = (database: string, signal: AbortSignal): Promise<Connection> =>
@@ -232,6 +234,7 @@ export function createLocalServer(
       const withWal = (await withWalFacts?.(withSlots)) ?? withSlots;
       const checked = withResults(withWal, [
         await pluginFacts(row),
+        { result: null, unmade: prober.unmadeIn(row) },
         ...(row.inRecovery ? [await promotionFacts(withWal)] : []),
         ...(consumerLogins === undefined ? [] : [await loginFacts(withWal, consumerLogins)]),
       ]);
@@ -294,9 +297,8 @@ export function createLocalServer(
         pool.admit('lasting', () => open({ statementTimeoutMs: 0 }, signal, database), signal),
       connect: briefly,
       advance: advancer.advance,
-      clock,
-      timeoutMs: timeouts.advanceMs,
     }),
+    probeSlot: prober.probeSlot,
     ...templateActions(pool, ask, advancer.advance),
     ...nativeActions({
       ask,

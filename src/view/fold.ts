@@ -318,17 +318,20 @@ function isOver(view: View, key: string, look: ServerLook): boolean {
 function isOverForSlot({ running }: View, key: string, look: ServerLook): boolean {
   const [kind, name = ''] = key.split(':');
   const slot = findSlot(look, name);
+  const isTaken = slot === undefined || (slot.active && !running.has(`slot:${name}`));
   switch (kind as ActionKind) {
     case 'create_physical_slot':
     case 'copy_from_template':
       return slot !== undefined;
     case 'drop_slot':
-    case 'probe_slot':
       return slot === undefined;
-    case 'advance_physical_slot':
+    case 'probe_slot':
+      return slot === undefined || look.role === 'primary';
     case 'advance_logical_slot':
+      return isTaken || look.role === 'primary';
+    case 'advance_physical_slot':
     case 'move_idle_slot':
-      return slot === undefined || (slot.active && !running.has(`slot:${name}`));
+      return isTaken;
     default:
       return false;
   }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import pg from 'pg';
 import { describe, expect, test } from 'vitest';
 import { assess } from '../../src/cluster/assessment.ts';
+import { leaderName } from '../../src/domain/cluster.ts';
 import { timeoutMs, untilNoProblem, untilProblem, untilReady, untilVerdict } from '../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
@@ -102,5 +103,24 @@ describe('evidence in the default mode, on PostgreSQL 18', { timeout: 4 * timeou
     await beta().server.start();
     await untilNoProblem(beta(), 'not_promotable');
     await untilReady(cluster(), slots, ['beta'], 'alpha');
+  });
+
+  test('a former primary does not lead while the newer one is away, until status is deleted', async () => {
+    const untilLeads = (name: string): Promise<unknown> =>
+      eventually(async () => leaderName(await cluster().read()) === name, { what: `${name} to lead`, timeoutMs });
+    await alpha().server.stop();
+    await run(process.execPath, [slotkeeperScript(), 'promote', beta().agent.configFile]);
+    await untilLeads('beta');
+    await expect
+      .poll(async () => (await cluster().read()).status?.value?.extras?.timeline, { timeout: timeoutMs })
+      .toBe(2);
+    await beta().agent.stop();
+    await beta().server.stop();
+    await alpha().server.start();
+    await untilProblem(alpha(), 'older_timeline', /timeline 1.*timeline 2/);
+    await untilVerdict(cluster(), 'alpha', 'advanced', 'not_ready', /former primary/);
+    expect(leaderName(await cluster().read())).toBeNull();
+    await cluster().consul.request('DELETE', `/v1/kv/${cluster().keys.status}`);
+    await untilLeads('alpha');
   });
 });

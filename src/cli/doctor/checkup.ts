@@ -198,7 +198,7 @@ function prerequisites(look: ServerLook): readonly Prerequisite[] {
   if (role === 'primary') return common;
   const { promotionObstacles, loginRefusals, unmadeChecks = [] } = look;
   const unmade = new Map(unmadeChecks.map(({ subject, why }) => [subject, `not checked: ${why}`]));
-  const plugins = unmade.get('output plugins');
+  const others = [...unmade].filter(([subject]) => subject !== 'promotion' && subject !== 'consumer logins');
   return [
     ...common,
     {
@@ -219,7 +219,7 @@ function prerequisites(look: ServerLook): readonly Prerequisite[] {
           ? 'not checked: no consumer has been seen streaming from the primary'
           : 'pg_hba.conf admits them as on the primary'),
     },
-    ...(plugins === undefined ? [] : [{ subject: 'output plugins', unless: /^output_plugin_/, found: plugins }]),
+    ...others.map(([subject, found]) => ({ subject, unless: /^check_fails$/, found })),
     {
       subject: 'primary_slot_name',
       unless: /^primary_slot_name$/,

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
-import { obstacleText } from '../../domain/promotion-obstacle.ts';
+import { endsServer, obstacleText } from '../../domain/promotion-obstacle.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { dryTurn } from '../../dry-turn.ts';
 import { openPorts, systemClock as clock } from '../../ports.ts';
@@ -69,8 +69,7 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       if (keys !== null) await refuseOtherPrimary(keys, name, login, stop);
     }
     for (const obstacle of look.promotionObstacles ?? []) {
-      const isFatal = obstacle.kind === 'limit' || obstacle.kind === 'command';
-      if (isFatal && !options.force && !options.prepare)
+      if (endsServer(obstacle) && !options.force && !options.prepare)
         throw new Error(`${name} was not promoted: ${obstacleText(obstacle)}; correct that first`);
       warn(obstacleText(obstacle));
     }

@@ -96,7 +96,8 @@ export const slotReasons = {
     readonly message: string;
   }) => `${drillFindings[outcome]}: ${message}`,
 
-  not_read: () => 'PostgreSQL has not read its WAL on this standby recently',
+  not_read: ({ message }: { readonly message: string | null }) =>
+    `PostgreSQL has not read its WAL on this standby recently${message === null ? '' : `: ${message}`}`,
   decoding_fails: ({ message }: { readonly message: string }) => `PostgreSQL cannot decode it here: ${message}`,
   past_wal_limit: ({
     start,

@@ -26,6 +26,13 @@ export const clusterProblems = {
     toDo: "Immediately stop all but one of them; the message says which. Keep a copy of each stopped server's data directory, because clients may have written there. Then rebuild those servers as standbys.",
     over: '`slotkeeper list` shows one primary.',
   },
+  older_timeline: {
+    means:
+      'This server runs as a primary, but the last leader published a later timeline. It is a former primary that has been started again, or an older backup. It lacks the commits of that timeline.',
+    byItself:
+      'Its agent does not take the leader key, so Consul and the REST API send no client to it. It still accepts the writes of clients that connect directly.',
+    toDo: 'Stop this server, and bring back the newer primary or promote one of its standbys. Then rebuild this server as a standby. Only if all those servers are lost, or you have chosen to give up their commits, run `consul kv delete <namespace>/<scope>/status`: this server then leads.',
+  },
   unproven_data: {
     means:
       'There is no leader, and this member may lack the latest commits. Its server is not started until another member is the leader.',

@@ -150,9 +150,9 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   not_read: {
     means:
-      'A copy is ready only if PostgreSQL has recently read its WAL on this standby. That has not happened since the copy was made or the agent started, or the last read is too old.',
+      "A copy is ready only if PostgreSQL has recently read its WAL on this standby. That has not happened since the copy was made or the agent started, or the last read is too old, or the agent's session keeps failing. Nothing is known against the copy, so it excludes no standby from an election, and a promotion records no gap.",
     byItself: 'The agent reads it by advancing it, which usually takes milliseconds.',
-    toDo: 'If this persists, run `slotkeeper plan` on that host to see what the advance waits for.',
+    toDo: 'If this persists, fix the error in the message, or run `slotkeeper plan` on that host to see what the advance waits for.',
   },
   decoding_fails: {
     means:
@@ -170,7 +170,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   former_primary: {
     means:
       'This server runs as a primary, but another one was promoted after it. Its slot lacks every change since that promotion.',
-    toDo: 'Keep consumers and clients away from this server, and see `two_primaries`.',
+    toDo: 'Keep consumers and clients away from this server, and see `older_timeline` and `two_primaries`.',
   },
   file_unreadable: {
     means:

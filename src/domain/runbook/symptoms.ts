@@ -41,7 +41,7 @@ export const symptoms: readonly Symptom[] = [
   {
     sign: 'Two servers accept writes, or could (split brain)',
     check: '`slotkeeper list`',
-    codes: ['two_primaries', 'unguarded'],
+    codes: ['two_primaries', 'older_timeline', 'unguarded'],
   },
   {
     sign: 'The primary stopped or was replaced unexpectedly',

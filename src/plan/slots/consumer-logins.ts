@@ -1,12 +1,14 @@
 import { onceForInputs } from '../../base/once.ts';
 import type { LogicalSlotReport } from '../../domain/cluster.ts';
-import { type ConsumerLogin, loginKey } from '../../domain/consumer-login.ts';
+import { type ConsumerLogin, distinctLogins } from '../../domain/consumer-login.ts';
 
 /** `status` has little room, and consumers usually share a few logins. */
 const mostLogins = 64;
+/** A login whose consumers are disconnected is forgotten when all of its listed slots are gone. */
+const slotsPerLogin = 4;
 
 /**
- * The distinct logins for `status`, each with one of its slots. A login stays while its consumer is disconnected, also over a
+ * The logins for `status`, each with a few of its slots. A login stays while its consumer is disconnected, also over a
  * failover, until the slot is gone or its consumer connects in another way.
  */
 export function loginsToPublish(
@@ -22,8 +24,6 @@ export function loginsToPublish(
 const merged = onceForInputs(
   (published: readonly ConsumerLogin[] = [], connected: readonly ConsumerLogin[] = []): readonly ConsumerLogin[] => {
     const bySlot = new Map([...published, ...connected].map((login) => [login.slot, login]));
-    const distinct = new Map<string, ConsumerLogin>();
-    for (const login of bySlot.values()) if (!distinct.has(loginKey(login))) distinct.set(loginKey(login), login);
-    return [...distinct.values()];
+    return distinctLogins([...bySlot.values()], slotsPerLogin);
   },
 );

@@ -39,6 +39,7 @@ const folders: readonly string[] = [
 /** It also reads and writes the last file in each of these. True = the folder always has one. */
 const statusFolders = { pg_xact: true, 'pg_multixact/offsets': true, pg_subtrans: false };
 
+const originsFile = 'replorigin_checkpoint';
 const slotsInRound = 10;
 
 /** The first folder or file that a promotion needs and cannot use. `round` counts the calls, which take turns with the slots. */
@@ -68,6 +69,8 @@ async function* neededPaths(
     const last = (await namesIn(join(root, folder))).at(-1);
     if (last !== undefined || hasFile) yield [`${folder}/${last ?? '*'}`, R_OK | W_OK];
   }
+  // A checkpoint opens the old file when it replaces it.
+  if ((await namesIn(join(root, 'pg_logical'))).includes(originsFile)) yield [`pg_logical/${originsFile}`, R_OK | W_OK];
   const from = (round % Math.ceil(slots.length / slotsInRound)) * slotsInRound;
   for (const { name, temporary } of slots.slice(from, from + slotsInRound))
     if (!temporary) yield [`pg_replslot/${name}`, R_OK | W_OK | X_OK];

@@ -1,15 +1,14 @@
-import { lstat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { delimiter, isAbsolute, join } from 'node:path';
 import type { PromotionObstacle } from '../../domain/promotion-obstacle.ts';
 import { isSameFile } from '../../process/same-file.ts';
 import { variablesOf } from '../control/start-environment.ts';
 import { recoveryCommands } from '../sql/recovery-settings.ts';
 import type { DataDirectory } from './data-directory.ts';
-import { isMissing } from './durable-file.ts';
 import { findServer } from './server-processes.ts';
 
-/** The first word of a command whose exit status is that of this program, if the shell cannot run it. */
-const programPattern = /^\s*([\w./+-]+)(?:\s[^|;\n]*)?$/;
+/** The program of a command, after `env` and variables, if the command's exit status shows that the shell cannot run it. */
+const programPattern = /^\s*(?:(?:(?:\/usr\/bin\/)?env|(?!PATH=)\w+=[\w./:+-]*)\s+)*([\w./][\w./+-]*)(?:\s[^|;\n]*)?$/;
 const shellWords =
   /^(\.|case|cd|command|echo|eval|exec|exit|export|false|for|if|printf|set|source|test|true|ulimit|umask|unset|until|while)$/;
 
@@ -25,10 +24,13 @@ export async function commandObstacles(
   const pid = used.length === 0 ? undefined : (await findServer(root)).postmaster?.pid;
   const variables = pid === undefined ? null : await variablesOf(pid);
   if (variables === null || !(await isSameFile(`/proc/${pid}/root`, '/').catch(() => false))) return [];
+  const { uid: server } = await stat(root);
   const mayExecute = (path: string): Promise<boolean> =>
-    lstat(`/proc/${pid}/${isAbsolute(path) ? 'root' : 'cwd'}/${path}`).then(
-      ({ mode }) => (mode & 0o111) !== 0,
-      (error: unknown) => !isMissing(error),
+    stat(`/proc/${pid}/${isAbsolute(path) ? 'root' : 'cwd'}/${path}`).then(
+      // The groups of the server's user are not known.
+      ({ mode, uid }) => (mode & (uid === server ? 0o100 : 0o011)) !== 0,
+      // Only root and the server's user can read its variables, so the server may not enter that folder either.
+      () => false,
     );
   const obstacles: PromotionObstacle[] = [];
   for (const command of used) {

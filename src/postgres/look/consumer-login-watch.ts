@@ -1,5 +1,5 @@
 import { listed } from '../../base/listed.ts';
-import { type ConsumerLogin, loginKey, type LoginRefusal } from '../../domain/consumer-login.ts';
+import { type ConsumerLogin, distinctLogins, loginKey, type LoginRefusal } from '../../domain/consumer-login.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
 import type { Ask } from '../required-version.ts';
@@ -10,8 +10,8 @@ type LoginFacts = Pick<ServerLook, 'consumerLogins' | 'loginRefusals'>;
 
 interface Judged {
   readonly loginRefusals: readonly LoginRefusal[];
-  /** The slots whose logins match a rule that only the postmaster can evaluate. */
-  readonly undecided: readonly string[];
+  /** Why a login that is not refused is not known to be admitted; null = each is. */
+  readonly doubt: string | null;
 }
 
 const subject = 'consumer logins';
@@ -39,13 +39,13 @@ export function watchConsumerLogins(
       const inputs = JSON.stringify([look.configReadAtWallMs, published]);
       const { result, unmade } = await onStandby(inputs, async (before) => {
         if (!checkFiles) throw new NotPossible("the agent's role may not read pg_hba_file_rules");
-        return judged(published, await admit(published), before);
+        const distinct = distinctLogins(published);
+        return judged(distinct, await admit(distinct), before);
       });
       if (result === null) return { result, unmade };
-      const { loginRefusals, undecided } = result;
-      if (unmade.length > 0 || undecided.length === 0) return { result: { loginRefusals }, unmade };
-      const why = `a host name or an interface in pg_hba.conf decides for ${listed(undecided, 'and', 5)}`;
-      return { result: { loginRefusals }, unmade: [{ subject, cause: 'not_possible', why }] };
+      const { loginRefusals, doubt: why } = result;
+      const isDoubted = unmade.length === 0 && why !== null;
+      return { result: { loginRefusals }, unmade: isDoubted ? [{ subject, cause: 'not_possible', why }] : unmade };
     }
     // Only a standby reports what it has flushed.
     const streams = look.replication.filter(({ slotName, flushLsn }) => slotName !== null && flushLsn === undefined);
@@ -53,7 +53,7 @@ export function watchConsumerLogins(
     const inputs = [look.configReadAtWallMs, ...streams.map(({ sinceWallMs }) => sinceWallMs)].join();
     return onPrimary(inputs, async () => {
       const connected = await ask(connectedConsumers(), signal);
-      const distinct = [...new Map(connected.map((login) => [loginKey(login), login])).values()];
+      const distinct = distinctLogins(connected);
       const found = distinct.length === 0 ? [] : await admit(distinct);
       // A rule that rejects a consumer which streams is not the one that has admitted it.
       const methods = new Map(distinct.map((login, at) => [loginKey(login), found[at]?.method ?? 'reject']));
@@ -73,19 +73,30 @@ function judged(logins: readonly ConsumerLogin[], found: readonly Admission[], b
     if (refusal !== null) return [refusal];
     // The rules in effect are still those that refused.
     const isOfFile = ({ by, login: earlier }: LoginRefusal): boolean =>
-      (by === 'pg_hba' || by === 'method') && loginKey(earlier) === loginKey(login);
+      ['pg_hba', 'pg_hba_errors', 'md5', 'method'].includes(by) && loginKey(earlier) === loginKey(login);
     return admission.isLoaded ? [] : (before?.loginRefusals.filter(isOfFile) ?? []);
   });
-  return { loginRefusals, undecided: logins.flatMap(({ slot }, at) => (found[at]?.method === null ? slot : [])) };
+  const undecided = logins.flatMap(({ slot }, at) => (found[at]?.method === null ? slot : []));
+  if (undecided.length > 0)
+    return {
+      loginRefusals,
+      doubt: `a host name or an interface in pg_hba.conf decides for ${listed(undecided, 'and', 5)}`,
+    };
+  return {
+    loginRefusals,
+    doubt: found[0]?.isLoaded === false ? 'pg_hba.conf has changed since the last reload' : null,
+  };
 }
 
 function refusalOf(login: ConsumerLogin, admission: Admission): LoginRefusal | null {
-  const { mayLogIn, hasPassword, listens, hasTls, method } = admission;
+  const { mayLogIn, hasPassword, isMd5, listens, hasTls, hasErrors, method } = admission;
   if (!mayLogIn) return { login, by: 'role' };
   if (!listens) return { login, by: 'listen_addresses' };
   if (login.isTls && !hasTls) return { login, by: 'ssl' };
+  if (hasErrors) return { login, by: 'pg_hba_errors' };
   if (method === 'reject') return { login, by: 'pg_hba' };
   if (!hasPassword && credentialsFor(method ?? '') === 'password') return { login, by: 'password' };
+  if (isMd5 && method === 'scram-sha-256') return { login, by: 'md5' };
   if (method === null || method === 'trust' || login.method === null) return null;
   return credentialsFor(method) === credentialsFor(login.method) ? null : { login, by: 'method', method };
 }

@@ -77,28 +77,33 @@ async function lastingObstacles(
   settings: Settings,
 ): Promise<readonly PromotionObstacle[]> {
   return [
-    ...(look.replayPaused ? await replayObstacles(directory, look, settings) : []),
+    ...(look.replayPaused ? await limitObstacles(directory, look, settings) : []),
+    ...targetObstacles(look, settings),
     ...(await commandObstacles(directory, settings)),
     ...(await diskObstacles(directory, look)),
   ];
 }
 
-/** A promotion ends a pause that somebody has asked for. It does not get past these two. */
-async function replayObstacles(
+/** A promotion ends a pause that somebody has asked for, but not one at a record that requires higher limits. */
+async function limitObstacles(
   { root }: DataDirectory,
   { versionNum }: ServerLook,
   settings: Settings,
 ): Promise<readonly PromotionObstacle[]> {
   const minimums = standbyMinimumsIn(await readFile(join(root, 'global', 'pg_control')), majorOf(versionNum));
-  return [
-    ...[...minimums].flatMap(([setting, needed]): readonly PromotionObstacle[] => {
-      const value = Number(settings.get(setting));
-      return value < needed ? [{ kind: 'limit', setting, value, needed }] : [];
-    }),
-    ...recoveryTargets
-      .filter((name) => settings.has(name))
-      .map((setting) => ({ kind: 'recovery_target', setting }) as const),
-  ];
+  return [...minimums].flatMap(([setting, needed]): readonly PromotionObstacle[] => {
+    const value = Number(settings.get(setting));
+    return value < needed ? [{ kind: 'limit', setting, value, needed }] : [];
+  });
+}
+
+/** From PostgreSQL 13 on, recovery that ends before its target is fatal. */
+function targetObstacles(
+  { versionNum, replayPaused: isPaused }: ServerLook,
+  settings: Settings,
+): readonly PromotionObstacle[] {
+  const set = isPaused || majorOf(versionNum) >= 13 ? recoveryTargets.filter((name) => settings.has(name)) : [];
+  return set.map((setting) => ({ kind: 'recovery_target', setting, isPaused }));
 }
 
 /** Each round checks one of the databases that have slots, and the one that has failed until it passes. */

@@ -1,36 +1,25 @@
-import type { Clock } from '../../base/clock.ts';
 import type { Advancer } from './advance.ts';
 import { slotCreator } from './create.ts';
 import { dropInvalidated } from './drop-invalidated.ts';
 import type { Connection } from '../connection/client.ts';
-import { hasState, unless } from '../connection/expected-error.ts';
+import { unless } from '../connection/expected-error.ts';
 import type { Pool } from '../connection/pool.ts';
 import type { LocalServer } from '../port.ts';
 import { createPhysicalSlot } from '../sql/create-physical-slot.ts';
 import { dropSlot } from '../sql/drop-slot.ts';
 import { endReader } from '../sql/end-reader.ts';
-import { probeSlot } from '../sql/probe-slot.ts';
 import { slotDatabase } from '../sql/slot-database.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
 
 export type SlotActions = Pick<
   LocalServer,
-  | 'createLogicalSlot'
-  | 'createPhysicalSlot'
-  | 'advanceLogicalSlot'
-  | 'advancePhysicalSlot'
-  | 'probeSlot'
-  | 'dropSlot'
-  | 'endReader'
+  'createLogicalSlot' | 'createPhysicalSlot' | 'advanceLogicalSlot' | 'advancePhysicalSlot' | 'dropSlot' | 'endReader'
 >;
 
 export interface SlotConnections {
   /** For statements that may hang: each running one has its own connection. */
   readonly pool: Pool;
   readonly advance: Advancer['advance'];
-  readonly clock: Clock;
-  /** The statement timeout in the pool. */
-  readonly timeoutMs: number;
   /** For statements that work in any database. */
   readonly database: string;
   /** A connection without a statement timeout: creating a slot waits for other transactions, which may last for hours. */
@@ -47,8 +36,7 @@ export interface SlotConnections {
  * ends the sessions in that database, and then drops its slots. If a session in another database holds one of them, the
  * startup process fails, and with it the server.
  */
-export function slotActions(connections: SlotConnections): SlotActions {
-  const { pool, advance, clock, timeoutMs, database, patient, connect } = connections;
+export function slotActions({ pool, advance, database, patient, connect }: SlotConnections): SlotActions {
   return {
     createLogicalSlot: slotCreator(patient),
     createPhysicalSlot: async ({ name }, signal) => {
@@ -56,17 +44,6 @@ export function slotActions(connections: SlotConnections): SlotActions {
     },
     advanceLogicalSlot: (slot, signal) => advance({ ...slot, type: 'logical' }, signal),
     advancePhysicalSlot: (slot, signal) => advance({ ...slot, database, type: 'physical' }, signal),
-    probeSlot: ({ name, database: own, target }, signal) => {
-      const probe = (connection: Connection): Promise<null> => {
-        const startedAtMs = clock.monotonicMs();
-        return connection.run(probeSlot(name, target), signal).catch((error: unknown) => {
-          // The timeout bounds the probe, which has read without an error until then. An earlier cancellation proves nothing.
-          if (hasState(error, sqlstate.queryCanceled) && clock.monotonicMs() - startedAtMs >= timeoutMs) return null;
-          throw error;
-        });
-      };
-      return pool.decode(own, probe, signal);
-    },
     endReader: async ({ name }, signal) => {
       await pool.run(database, endReader(name), signal);
     },

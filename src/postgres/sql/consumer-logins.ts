@@ -30,11 +30,15 @@ const admission = z.object({
   mayLogIn: z.boolean(),
   /** It has one that has not expired, as far as the agent's role may see. */
   hasPassword: z.boolean(),
+  /** It is stored as an MD5 hash, which SCRAM cannot use. */
+  isMd5: z.boolean(),
   listens: z.boolean(),
   hasTls: z.boolean(),
   /** Of the first rule that matches; `reject` if none does. Null = that depends on a host name or an interface. */
   method: z.string().nullable(),
-  /** The file has no error, and is not newer than the last reload. */
+  /** A reload ignores such a file. */
+  hasErrors: z.boolean(),
+  /** The file is not newer than the last reload. */
   isLoaded: z.boolean(),
 });
 
@@ -66,7 +70,8 @@ export function admissions(
 ): Statement<readonly Admission[]> {
   const isNamed = (name: string): string =>
     `CASE WHEN w LIKE '/%' AND ${major >= 16} THEN ${name} ~ substr(w, 2) ELSE w IN ('all', ${name}) END`;
-  const isPasswordSet = 'EXISTS (SELECT FROM pg_authid a WHERE a.oid = r.oid AND a.rolpassword IS NOT NULL)';
+  const hasHash = (like: string): string =>
+    `EXISTS (SELECT FROM pg_authid a WHERE a.oid = r.oid AND a.rolpassword LIKE '${like}')`;
   const isReloaded = `(pg_stat_file(current_setting('hba_file'))).modification <= pg_conf_load_time()`;
   return {
     verb: "check the consumers' logins",
@@ -75,7 +80,8 @@ export function admissions(
 WITH rules AS (SELECT * FROM pg_hba_file_rules() WITH ORDINALITY)
 SELECT coalesce(r.rolcanlogin AND (r.rolreplication OR r.rolsuper) AND has_database_privilege(r.oid, d.oid, 'CONNECT')
     AND d.datallowconn, false) AS "mayLogIn",
-  coalesce(r.rolvaliduntil > now(), true) AND ${isSuperuser ? isPasswordSet : 'true'} AS "hasPassword",
+  coalesce(r.rolvaliduntil > now(), true) AND ${isSuperuser ? hasHash('%') : 'true'} AS "hasPassword",
+  ${isSuperuser ? hasHash('md5%') : 'false'} AS "isMd5",
   l.address IS NULL OR l.address <<= '127.0.0.0/8' OR l.address = '::1'
     OR current_setting('listen_addresses') !~ '^([ ,]|localhost|127[.0-9]+|::1)*$' AS listens,
   current_setting('ssl')::boolean AS "hasTls",
@@ -88,7 +94,7 @@ SELECT coalesce(r.rolcanlogin AND (r.rolreplication OR r.rolsuper) AND has_datab
         AND EXISTS (SELECT FROM unnest(h.user_name) w WHERE ${isNamed('l.role')} OR w LIKE '+%' AND substr(w, 2) = ANY (g.names))
       UNION ALL SELECT NULL, 'reject') candidates
     ORDER BY ordinality LIMIT 1) AS method,
-  NOT EXISTS (SELECT FROM rules WHERE type IS NULL) AND ${isSuperuser ? isReloaded : 'true'} AS "isLoaded"
+  EXISTS (SELECT FROM rules WHERE type IS NULL) AS "hasErrors", ${isSuperuser ? isReloaded : 'true'} AS "isLoaded"
 FROM ROWS FROM (json_to_recordset($1::json) AS (role text, database text, address inet, "isTls" boolean)) WITH ORDINALITY l
 LEFT JOIN pg_roles r ON r.rolname = l.role
 LEFT JOIN pg_database d ON d.datname = l.database,

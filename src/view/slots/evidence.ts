@@ -56,15 +56,19 @@ export function withEvidence(found: SlotVerdict, view: View, look: ServerLook, c
     const reason = last.verdict.kind === 'ready' ? missing() : null;
     return reason === null ? last : { ...last, verdict: { kind: 'not_ready', reason } };
   };
-  const read = unless(found, () => deniedFile(look, copy.name) ?? (consulted.reads ? unreadBecause(view, copy) : null));
+  const unread = consulted.reads && found.verdict.kind === 'ready' ? unreadBecause(view, copy) : null;
+  const read = unless(found, () => deniedFile(look, copy.name) ?? (unread?.code === 'not_read' ? null : unread));
   const drilled = consulted.drills ? withLastDrill(read, look, status) : read;
   // These come last, because `isSound` takes their reasons to mean that nothing else is wrong.
-  return unless(drilled, () => pastLimitBecause(look, copy, status) ?? blockAfterPromotion(view, look, copy));
+  return unless(drilled, () => pastLimitBecause(look, copy, status) ?? blockAfterPromotion(view, look, copy) ?? unread);
 }
 
-const ofSoundCopies: ReadonlySet<string | null> = new Set<ReasonCode>(['past_wal_limit', 'gate_blocks']);
+const ofSoundCopies: ReadonlySet<string | null> = new Set<ReasonCode>(['past_wal_limit', 'gate_blocks', 'not_read']);
 
-/** Whether the copy lacks no change. It is `ready`, or only a setting is in its way, which can be so on every standby. */
+/**
+ * Whether the copy lacks no change. It is `ready`, or only a setting is in its way, or only a read is missing. Each can be so on every
+ * standby.
+ */
 export function isSound(verdict: Verdict): boolean {
   return verdict.kind === 'ready' || ofSoundCopies.has(codeOf(verdict.reason));
 }
@@ -102,6 +106,6 @@ export function withoutPastObstacle(found: SlotVerdict, look: ServerLook): SlotV
   const isOver =
     reason.code === 'gate_blocks'
       ? !namesInList(look, reason.setting).some((name) => reason.slots.includes(name))
-      : ['file_unreadable', 'past_wal_limit', 'too_much_wal'].includes(reason.code);
+      : ['file_unreadable', 'past_wal_limit', 'too_much_wal', 'not_read'].includes(reason.code);
   return isOver ? { ...found, verdict: { kind: 'ready' } } : found;
 }

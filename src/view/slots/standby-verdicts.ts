@@ -30,7 +30,7 @@ export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforeProm
       return { ...found, verdict: { kind: 'not_ready', reason: missingSnapshot(copy) } };
     if (was?.type === 'logical' && isOtherIdentity(was.identity, copy.identity))
       return { ...found, verdict: { kind: 'not_ready', reason: { code: 'protection_not_confirmed' } } };
-    return withEvidence(found, view, look, { reads: false, drills: isDrilled || found !== last });
+    return withEvidence(found, view, look, { reads: found !== last, drills: isDrilled || found !== last });
   };
   return { ...remembered, verdicts: remembered.verdicts.map(checked) };
 }

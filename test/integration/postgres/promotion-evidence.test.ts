@@ -92,6 +92,7 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       ['hostssl all cdc all trust', 'pg_hba'],
       ['host all cdc all reject\nhost all all all trust', 'pg_hba'],
       ['host all cdc all md5', 'password'],
+      ['host all cdc all trust\nhost all all 10.0.0.1 trust', 'pg_hba_errors'],
     ])('is judged as PostgreSQL judges it: %j', async (rules, verdict) => {
       await writeFile(hbaFile(), `${own}${rules}\n`);
       await reload();
@@ -106,6 +107,13 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       expect(await judged({ isTls: true })).toBe('ssl');
       await writeFile(hbaFile(), `${own}local all cdc peer\n`);
       expect(await judged({ address: null })).toBe('method');
+    });
+
+    test('is refused by SCRAM if its password is an MD5 hash', async () => {
+      await primary.query(`create role old login replication password 'md5${'0'.repeat(32)}'`);
+      await standby.untilReplayed(primary);
+      await writeFile(hbaFile(), `${own}host all old all scram-sha-256\n`);
+      expect(await judged({ role: 'old', method: 'md5' })).toBe('md5');
     });
 
     test('stays refused until the corrected file is loaded', async () => {
@@ -149,6 +157,9 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
     test.each([
       ['no-such-program --secret', 'no-such-program'],
       ['./PG_VERSION', './PG_VERSION'],
+      ['env A=1 no-such-program', 'no-such-program'],
+      ['env -i true', null],
+      ['PATH=/bin true', null],
       ['no-such-program || true', null],
       ['exit 0', null],
       ['touch done', null],
@@ -156,6 +167,18 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       await standby.alterSystem({ recovery_end_command: command });
       const expected = program === null ? [] : [{ kind: 'command', setting: 'recovery_end_command', program }];
       await expect.poll(obstacles, { timeout: 20_000 }).toEqual(expected);
+    });
+
+    test('is a recovery target that has not been reached', async () => {
+      const restartWith = async (target: string | null): Promise<void> => {
+        await standby.alterSystem({ recovery_target_lsn: target });
+        await standby.stop();
+        await standby.start();
+      };
+      await restartWith('FF/0');
+      const expected = { kind: 'recovery_target', setting: 'recovery_target_lsn', isPaused: false };
+      expect(await obstacles()).toEqual(postgres.major >= 13 ? [expected] : []);
+      await restartWith(null);
     });
 
     // Before 14, such a standby shuts down instead of pausing.

@@ -81,7 +81,8 @@ describe("a consumer's login", () => {
     const moved = { ...login, address: '10.0.0.8' };
     expect(loginsToPublish([login], undefined, slots)).toEqual([login]);
     expect(loginsToPublish([login], [moved], slots)).toEqual([moved]);
-    expect(loginsToPublish([login], [{ ...login, slot: 'users' }], slots)).toEqual([login]);
+    const shared = loginsToPublish([login], [{ ...login, slot: 'users' }], slots);
+    expect(loginsToPublish(shared, undefined, new Map([...slots].slice(1)))).toEqual([{ ...login, slot: 'users' }]);
     expect(loginsToPublish([login], undefined, new Map())).toEqual([]);
   });
 

@@ -33,6 +33,26 @@ describe('the evidence that a copy decodes', () => {
     expect(codeOf(read(started))).toBe('ready');
   });
 
+  test('a copy that is only unread excludes no candidate, and its read still counts without a leader', () => {
+    const started = leaderless(withCopy(aView('beta', { memory: { ...aView('beta').memory, slots: new Map() } }), {}));
+    const unread = withCopy(started, {});
+    expect([codeOf(unread.memory.asStandby!), missingSlots(unread).size]).toEqual(['not_read', 0]);
+    expect(codeOf(withCopy(read(unread), {}).memory.asStandby!)).toBe('ready');
+    expect(missingSlots(withCopy(unread, { walOnDisk: false })).size).toBe(1);
+  });
+
+  test('a refused session takes ready away, but is no evidence against the copy', () => {
+    const full = { message: 'too many clients already', sqlstate: '53300', trouble: 'refused' } as const;
+    const view = after(aView('beta'), Array(3).fill(failed(advance, full)), 3_000);
+    expect([codeOf(view), missingSlots(view).size]).toEqual(['not_read', 0]);
+    expect(saidVerdict(view.verdicts[0]!.verdict).reason).toContain(full.message);
+  });
+
+  test('the failed reads of a copy are forgotten at the promotion', () => {
+    const view = failing(failing(aView('beta'), 3), 3, probe);
+    expect(after(view, [{ kind: 'look', startedAtMs: Infinity, look: aPrimaryLook() }]).failures.size).toBe(0);
+  });
+
   test('an idle copy is read again and again, and its last read expires', () => {
     const view = read(aView('beta'));
     expect(actionsOf(later(view, 29_000), advance.kind)).toEqual([]);
@@ -127,6 +147,22 @@ test("a former primary's slots are not ready", () => {
     { kind: 'look', startedAtMs: Infinity, look: aPrimaryLook() },
   ]);
   expect(codeOf(booted)).toBe('former_primary');
+});
+
+test.each([
+  ['a later timeline', { ...statusKey({ timeline: 2 }), modifyIndex: 900 }, false],
+  ['the same timeline', { ...statusKey({ timeline: 1 }), modifyIndex: 900 }, true],
+  ['an earlier cluster', { ...statusKey({ timeline: 2 }), modifyIndex: 1 }, true],
+  ['nobody, because it was deleted', null, true],
+])('a primary takes the free leader key unless it lacks commits: status is from %s', (_, status, takesKey) => {
+  const { initialize, members } = someKeys();
+  const keys = someKeys({ leader: null, status, members, initialize: { ...initialize!, modifyIndex: 5 } });
+  const booted = after(aView('alpha'), [
+    { kind: 'keys', keys: { ...keys, config: aKey(aConfig()) } },
+    { kind: 'look', startedAtMs: Infinity, look: aPrimaryLook() },
+  ]);
+  expect(actionsOf(booted, 'acquire_leader').length).toBe(Number(takesKey));
+  expect(problemsOf(booted).some(({ code }) => code === 'older_timeline')).toBe(!takesKey);
 });
 
 test('any other statement that PostgreSQL keeps refusing is a problem', () => {
