@@ -25,6 +25,9 @@ export function distinctLogins(logins: readonly ConsumerLogin[], count = 1): rea
 
 /** Why a standby would refuse a login. `method`: its `pg_hba.conf` asks for other credentials than the primary's. */
 export type LoginRefusal = { readonly login: ConsumerLogin } & (
-  | { readonly by: 'role' | 'password' | 'listen_addresses' | 'ssl' | 'pg_hba' | 'pg_hba_errors' | 'md5' }
+  | {
+      readonly by:
+        'role' | 'password' | 'listen_addresses' | 'ssl' | 'pg_hba' | 'pg_hba_errors' | 'md5' | 'wal_sender_timeout';
+    }
   | { readonly by: 'method'; readonly method: string }
 );

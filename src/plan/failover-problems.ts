@@ -59,7 +59,7 @@ function obstacleFix(view: View, obstacle: PromotionObstacle): string {
           ? 'PostgreSQL stops by itself within a minute; then start it again'
           : 'rebuild this standby';
     case 'catalogs':
-      return "if a permission is missing, give the file to the server's user; otherwise rebuild this standby";
+      return 'correct the permission or the setting behind that error; if a file of the database is missing or damaged, rebuild this standby';
     case 'denied':
       return "give it to the server's user, and let that user read and write it";
   }
@@ -98,6 +98,10 @@ function loginProblem({ ha }: Self, refusal: LoginRefusal): Problem {
       listen_addresses: [
         'this standby listens only on loopback addresses',
         "add this host's address to listen_addresses, and restart the standby",
+      ],
+      wal_sender_timeout: [
+        'wal_sender_timeout is below one second here, which ends its stream at once',
+        "set it to the primary's value, and reload this standby",
       ],
       ssl: ['ssl is off here', 'give this standby a certificate, set ssl to on, and reload it'],
       pg_hba: ['pg_hba.conf here does not admit it, or its correction has not been loaded', sameLine],

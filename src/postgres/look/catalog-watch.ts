@@ -14,12 +14,12 @@ export interface CatalogAccess {
 export function watchCatalogs(
   { run, connect }: CatalogAccess,
   signal: AbortSignal,
-): (database: string) => Promise<readonly PromotionObstacle[]> {
+): (database: string, configReadAt: number | undefined) => Promise<readonly PromotionObstacle[]> {
   const stamps = new Map<string, string>();
-  return async (database) => {
+  return async (database, configReadAt) => {
     try {
-      const stamp = await run(database, openCatalogs(), signal);
-      // A session reads some files only when it begins, and the pool's may be old.
+      const stamp = `${configReadAt} ${await run(database, openCatalogs(), signal)}`;
+      // A session reads some files and settings only when it begins, and the pool's may be old.
       if (stamps.get(database) !== stamp) await (await connect(database, signal)).close();
       stamps.set(database, stamp);
       return [];

@@ -93,6 +93,7 @@ function refusalOf(login: ConsumerLogin, admission: Admission): LoginRefusal | n
   if (!mayLogIn) return { login, by: 'role' };
   if (!listens) return { login, by: 'listen_addresses' };
   if (login.isTls && !hasTls) return { login, by: 'ssl' };
+  if (admission.isImpatient) return { login, by: 'wal_sender_timeout' };
   if (hasErrors) return { login, by: 'pg_hba_errors' };
   if (method === 'reject') return { login, by: 'pg_hba' };
   if (!hasPassword && credentialsFor(method ?? '') === 'password') return { login, by: 'password' };

@@ -54,7 +54,8 @@ export function watchPromotion(
       return [];
     });
     const database = databaseToCheck(look, before);
-    const found = ofFiles.length > 0 || database === undefined ? ofFiles : await catalogObstacles(database);
+    const found =
+      ofFiles.length > 0 || database === undefined ? ofFiles : await catalogObstacles(database, configReadAt);
     // A file can go because its slot was dropped or its catalog rewritten since the look, so the next round comes at once.
     // A command has only one.
     const isConfirmed = before === null || equal(found, before.found);

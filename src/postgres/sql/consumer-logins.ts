@@ -34,6 +34,8 @@ const admission = z.object({
   isMd5: z.boolean(),
   listens: z.boolean(),
   hasTls: z.boolean(),
+  /** No client replies reliably within its `wal_sender_timeout`. */
+  isImpatient: z.boolean(),
   /** Of the first rule that matches; `reject` if none does. Null = that depends on a host name or an interface. */
   method: z.string().nullable(),
   /** A reload ignores such a file. */
@@ -85,6 +87,7 @@ SELECT coalesce(r.rolcanlogin AND (r.rolreplication OR r.rolsuper) AND has_datab
   l.address IS NULL OR l.address <<= '127.0.0.0/8' OR l.address = '::1'
     OR current_setting('listen_addresses') !~ '^([ ,]|localhost|127[.0-9]+|::1)*$' AS listens,
   current_setting('ssl')::boolean AS "hasTls",
+  current_setting('wal_sender_timeout')::interval BETWEEN '1 ms' AND '999 ms' AS "isImpatient",
   (SELECT method FROM (
       SELECT h.ordinality, CASE WHEN c.matches THEN h.auth_method END AS method
       FROM rules h, LATERAL (SELECT ${matchesConnection} AS matches) c

@@ -116,6 +116,18 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       expect(await judged({ role: 'old', method: 'md5' })).toBe('md5');
     });
 
+    test('is of no use with a wal_sender_timeout of milliseconds', async () => {
+      await writeFile(hbaFile(), `${own}host all cdc all trust\n`);
+      for (const [timeout, verdict] of [
+        ['5ms', 'wal_sender_timeout'],
+        ['0', 'admitted'],
+        ['1min', 'admitted'],
+      ] as const) {
+        await standby.alterSystem({ wal_sender_timeout: timeout });
+        expect(await judged()).toBe(verdict);
+      }
+    });
+
     test('stays refused until the corrected file is loaded', async () => {
       await writeFile(hbaFile(), own);
       await reload();
@@ -225,16 +237,24 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
   });
 
   test('a database that admits no new session is an obstacle, although an old session works', async () => {
-    const [database] = await standby.query<{ oid: number }>(`select oid from pg_database where datname = 'postgres'`);
-    const file = join(standby.dataDir, 'base', String(database!.oid), 'PG_VERSION');
     const adapter = localServer(standby);
-    onTestFinished(() => writeFile(file, `${postgres.major}\n`).then(() => adapter.close()));
+    const session = new pg.Client({ host: standby.host, port: standby.port, user: 'postgres', database: 'postgres' });
+    await session.connect();
+    const preload = async (library: string): Promise<void> => {
+      await session.query(
+        library === ''
+          ? 'alter system reset session_preload_libraries'
+          : `alter system set session_preload_libraries = ${library}`,
+      );
+      await session.query('select pg_reload_conf()');
+    };
+    onTestFinished(() => Promise.all([adapter.close(), session.end()]).then(() => undefined));
     const found = async () => (await adapter.look(never)).promotionObstacles;
     await expect.poll(found, { timeout: 20_000 }).toEqual([]);
-    await writeFile(file, 'damaged');
-    await expect
-      .poll(found, { timeout: 60_000, interval: 500 })
-      .toMatchObject([{ kind: 'catalogs', database: 'postgres' }]);
+    await preload('missing');
+    await expect.poll(found, { timeout: 60_000 }).toMatchObject([{ kind: 'catalogs', database: 'postgres' }]);
+    await preload('');
+    await expect.poll(found, { timeout: 60_000 }).toEqual([]);
   });
 
   test("a catalog of a slot's database that the server cannot open is an obstacle", async () => {
