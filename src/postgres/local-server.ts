@@ -53,7 +53,8 @@ import { templateActions } from './slots/template-actions.ts';
 import { listenToWrites } from './look/write-watch.ts';
 import { passWithReserve, setReserve } from './wal/wal-reserve.ts';
 
-const poolLimits = { maxIdle: 4, idleMs: 15_000 };
+/** An idle connection outlasts the pause between two checks, because a login costs the server more than a check. */
+const poolLimits = { maxIdle: 4, idleMs: 40_000 };
 /** One connection for looks, and two for promotions, settings and the like, which must never wait for slots. */
 const connectionsOutsidePool = 3;
 /** For the first result of a check that continues in the background. */

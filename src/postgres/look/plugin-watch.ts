@@ -12,7 +12,7 @@ import { type Latest, NotPossible, occasionally, type Pace } from './occasional.
 export type PluginFacts = Pick<ServerLook, 'missingPlugins' | 'brokenPlugins'>;
 
 /** How soon the agent notices that a plugin's package was installed or removed. */
-const lookAgainMs = 10_000;
+const lookAgainMs = 15_000;
 
 /** The last attempt to load a library. `error` null = it was loaded. */
 interface Load {

@@ -27,7 +27,7 @@ interface Checked {
   readonly obstacles: readonly PromotionObstacle[];
 }
 
-const everyMs = 20_000;
+const everyMs = 30_000;
 
 /** Returns a function that tells what stands in the way of a standby's promotion (S2.28). A result ends with the run of the server. */
 export function watchPromotion(
