@@ -8,7 +8,7 @@ import { standbyMinimumsIn } from '../files/control-data.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import { diskObstacles, fileObstacles } from '../files/promotion-files.ts';
-import { commandObstacles } from '../files/recovery-programs.ts';
+import { commandObstacles } from './recovery-programs.ts';
 import type { Ask } from '../required-version.ts';
 import { recoverySettings, recoveryTargets } from '../sql/recovery-settings.ts';
 import { type CatalogAccess, watchCatalogs } from './catalog-watch.ts';

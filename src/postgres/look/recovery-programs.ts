@@ -4,8 +4,8 @@ import type { PromotionObstacle } from '../../domain/promotion-obstacle.ts';
 import { isSameFile } from '../../process/same-file.ts';
 import { variablesOf } from '../control/start-environment.ts';
 import { recoveryCommands } from '../sql/recovery-settings.ts';
-import type { DataDirectory } from './data-directory.ts';
-import { findServer } from './server-processes.ts';
+import type { DataDirectory } from '../files/data-directory.ts';
+import { findServer } from '../files/server-processes.ts';
 
 /** The program of a command, after `env` and variables, if the command's exit status shows that the shell cannot run it. */
 const programPattern = /^\s*(?:(?:(?:\/usr\/bin\/)?env|(?!PATH=)\w+=[\w./:+-]*)\s+)*([\w./][\w./+-]*)(?:\s[^|;\n]*)?$/;
