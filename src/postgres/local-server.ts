@@ -129,15 +129,15 @@ export function createLocalServer(
   const prober = createProber(pool, clock, timeouts.advanceMs);
   const closing = new AbortController();
   const pace = { clock, awaitedMs: settings.slotNotes === null ? timeouts.lookMs : agentAwaitsMs };
-  const briefly = (database: string, signal: AbortSignal): Promise<Connection> =>
-    pool.admit('short', () => open({}, signal, database), signal);
+  const briefly = (database: string, signal: AbortSignal, forPerson = false): Promise<Connection> =>
+    pool.admit('short', () => open({ forPerson }, signal, database), signal);
   // The verdicts depend on this check, so a look waits for it.
   const pluginPace = { clock, awaitedMs: timeouts.lookMs };
   const pluginFacts = watchPlugins(ask, (signal) => briefly(address.database, signal), pluginPace, closing.signal);
   const loginFacts = watchConsumerLogins(ask, pace, closing.signal);
   const promotionFacts = watchPromotion(
     directory,
-    { ask, run: pool.run.bind(pool), connect: briefly },
+    { ask, run: pool.run.bind(pool), connect: (database, signal) => briefly(database, signal, true) },
     pace,
     closing.signal,
   );

@@ -6,7 +6,7 @@ import { openCatalogs } from '../sql/open-catalogs.ts';
 
 export interface CatalogAccess {
   readonly run: Pool['run'];
-  /** A new connection, which the caller closes. */
+  /** A new session with the server's own defaults, which the caller closes. */
   readonly connect: (database: string, signal: AbortSignal) => Promise<Connection>;
 }
 

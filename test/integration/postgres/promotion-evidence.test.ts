@@ -243,8 +243,8 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
     const preload = async (library: string): Promise<void> => {
       await session.query(
         library === ''
-          ? 'alter system reset session_preload_libraries'
-          : `alter system set session_preload_libraries = ${library}`,
+          ? 'alter system reset local_preload_libraries'
+          : `alter system set local_preload_libraries = ${library}`,
       );
       await session.query('select pg_reload_conf()');
     };
