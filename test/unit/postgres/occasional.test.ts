@@ -32,7 +32,7 @@ test('a check that hangs keeps failing, and is not started again', async () => {
   expect(await after(1_000, passes)).toEqual([null, 'keeps_failing']);
 });
 
-test.each([new NotPossible('no right'), Object.assign(new Error('permission denied'), { code: 'EACCES' })])(
+test.each<Error>([new NotPossible('no right'), Object.assign(new Error('permission denied'), { code: 'EACCES' })])(
   'a check without the right never counts as failing: %s',
   async (error) => {
     const after = aCheck();
