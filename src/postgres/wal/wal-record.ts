@@ -67,10 +67,11 @@ export function isFileOf(
   if (sizes?.segmentBytes !== bytes.length || sizes.pageBytes < fileHeaderBytes) return false;
   const view = viewOf(bytes);
   if (view.getBigUint64(24, true).toString() !== origin.systemIdentifier) return false;
+  const unwritten = Buffer.alloc(Math.min(sizes.pageBytes, bytes.length));
   for (let at = 0; at < bytes.length; at += sizes.pageBytes) {
     const page = bytes.subarray(at, at + sizes.pageBytes);
     // After a switch to the next file nothing is written in this one.
-    if (page.every((byte) => byte === 0)) continue;
+    if (unwritten.equals(page)) continue;
     if (parsePage({ start: start + BigInt(at), bytes: page }, origin.major) === null) return false;
     if (view.getUint32(at + 4, true) > origin.timeline) return false;
   }
