@@ -129,7 +129,7 @@ export function createLocalServer(
   const prober = createProber(pool, clock, timeouts.advanceMs);
   const closing = new AbortController();
   const pace = { clock, awaitedMs: settings.slotNotes === null ? timeouts.lookMs : agentAwaitsMs };
-  const briefly = (database: string, signal: AbortSignal, forPerson = false): Promise<Connection> =>
+  const briefly = (database: string, signal: AbortSignal, { forPerson = false } = {}): Promise<Connection> =>
     pool.admit('short', () => open({ forPerson }, signal, database), signal);
   // The verdicts depend on this check, so a look waits for it.
   const pluginPace = { clock, awaitedMs: timeouts.lookMs };
@@ -137,7 +137,7 @@ export function createLocalServer(
   const loginFacts = watchConsumerLogins(ask, pace, closing.signal);
   const promotionFacts = watchPromotion(
     directory,
-    { ask, run: pool.run.bind(pool), connect: (database, signal) => briefly(database, signal, true) },
+    { ask, run: pool.run.bind(pool), connect: (database, signal) => briefly(database, signal, { forPerson: true }) },
     pace,
     closing.signal,
   );

@@ -59,6 +59,13 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     return ceiling;
   }
 
+  async function restartWithTarget(name: string, target: string | null): Promise<void> {
+    const { server } = member(name);
+    await server.alterSystem({ recovery_target_lsn: target });
+    await server.stop();
+    await server.start();
+  }
+
   async function follow(leader: string, others: readonly string[]): Promise<void> {
     await untilLeads(cluster(), leader);
     const { server } = member(leader);
@@ -100,6 +107,9 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
       /^There is no leader: (\w+) is the best .*; slot orders is ready there\..* `slotkeeper promote` on \1\./,
     );
     await untilPrinted('slots', /orders +\| logical +\| beta +\| ready /);
+    await restartWithTarget('delta', 'FF/0');
+    await expect(slotkeeper(member('delta'), 'promote')).rejects.toThrow(/was not promoted: .*recovery_target_lsn/);
+    await restartWithTarget('delta', null);
     const [at, printed] = await Promise.all([firstWrite('beta'), slotkeeper(member('beta'), 'promote')]);
     expect(at).toBeGreaterThan(ceiling);
     expect(printed).toContain('nothing committed');

@@ -1,4 +1,6 @@
+import { describeError } from '../../base/errors.ts';
 import type { PromotionObstacle } from '../../domain/promotion-obstacle.ts';
+import { isAboutSession } from '../../domain/session-error.ts';
 import type { Connection } from '../connection/client.ts';
 import type { Pool } from '../connection/pool.ts';
 import { ServerError } from '../port.ts';
@@ -10,11 +12,17 @@ export interface CatalogAccess {
   readonly connect: (database: string, signal: AbortSignal) => Promise<Connection>;
 }
 
+export interface Findings {
+  readonly found: readonly PromotionObstacle[];
+  /** Why there is no evidence either way. */
+  readonly unchecked?: string;
+}
+
 /** Returns a function that tells whether the server can use the catalogs of a database, also for a new session. */
 export function watchCatalogs(
   { run, connect }: CatalogAccess,
   signal: AbortSignal,
-): (database: string, configReadAt: number | undefined) => Promise<readonly PromotionObstacle[]> {
+): (database: string, configReadAt: number | undefined) => Promise<Findings> {
   const stamps = new Map<string, string>();
   return async (database, configReadAt) => {
     try {
@@ -22,14 +30,11 @@ export function watchCatalogs(
       // A session reads some files and settings only when it begins, and the pool's may be old.
       if (stamps.get(database) !== stamp) await (await connect(database, signal)).close();
       stamps.set(database, stamp);
-      return [];
+      return { found: [] };
     } catch (error) {
-      return isAboutFiles(error) ? [{ kind: 'catalogs', database, message: error.message }] : [];
+      return error instanceof ServerError && error.sqlstate !== null && !isAboutSession(error.sqlstate)
+        ? { found: [{ kind: 'catalogs', database, message: error.message }] }
+        : { found: [], unchecked: `the catalogs of database ${database}: ${describeError(error)}` };
     }
   };
-}
-
-/** By its SQLSTATE: a system error, damaged data, a file's permissions or type, or an invalid database directory. */
-function isAboutFiles(error: unknown): error is ServerError {
-  return error instanceof ServerError && /^(58|XX|42501|42809|22023)/.test(error.sqlstate ?? '');
 }

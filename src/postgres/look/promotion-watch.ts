@@ -11,18 +11,17 @@ import { diskObstacles, fileObstacles } from '../files/promotion-files.ts';
 import { commandObstacles } from './recovery-programs.ts';
 import type { Ask } from '../required-version.ts';
 import { recoverySettings, recoveryTargets } from '../sql/recovery-settings.ts';
-import { type CatalogAccess, watchCatalogs } from './catalog-watch.ts';
+import { type CatalogAccess, type Findings, watchCatalogs } from './catalog-watch.ts';
 import { type Latest, NotPossible, occasionally, type Pace } from './occasional.ts';
 
 type Settings = ReadonlyMap<string, string>;
 
-interface Checked {
+interface Checked extends Findings {
   readonly round: number;
   readonly startedAtWallMs: number;
   /** The settings stay valid until the server reads its configuration again. */
   readonly configReadAt: number | undefined;
   readonly settings: Settings;
-  readonly found: readonly PromotionObstacle[];
   /** Without those that a single round cannot confirm. */
   readonly obstacles: readonly PromotionObstacle[];
 }
@@ -54,21 +53,35 @@ export function watchPromotion(
       return [];
     });
     const database = databaseToCheck(look, before);
-    const found =
-      ofFiles.length > 0 || database === undefined ? ofFiles : await catalogObstacles(database, configReadAt);
+    const findings =
+      ofFiles.length > 0 || database === undefined
+        ? { found: ofFiles }
+        : await catalogObstacles(database, configReadAt);
+    const { found } = findings;
     // A file can go because its slot was dropped or its catalog rewritten since the look, so the next round comes at once.
     // A command has only one.
     const isConfirmed = before === null || equal(found, before.found);
     if (found.length > 0 && !isConfirmed) doubts += 1;
     const obstacles = [...lasting, ...(isConfirmed ? found : [])];
-    return { round: round + Number(found.length === 0), startedAtWallMs, configReadAt, settings, found, obstacles };
+    return {
+      ...findings,
+      round: round + Number(found.length === 0),
+      startedAtWallMs,
+      configReadAt,
+      settings,
+      obstacles,
+    };
   };
 
   return async (look) => {
     const inputs = [look.configReadAtWallMs, look.replayPaused, look.walFreeBytes === 0n, doubts].join();
     const { result, unmade } = await latest(inputs, (before) => check(look, before));
-    const isOfThisRun = result?.startedAtWallMs === look.startedAtWallMs;
-    return { result: isOfThisRun ? { promotionObstacles: result.obstacles } : null, unmade };
+    if (result?.startedAtWallMs !== look.startedAtWallMs) return { result: null, unmade };
+    const { obstacles, unchecked: why } = result;
+    return {
+      result: { promotionObstacles: obstacles },
+      unmade: why === undefined || unmade.length > 0 ? unmade : [{ subject: 'promotion', cause: 'not_possible', why }],
+    };
   };
 }
 

@@ -26,6 +26,12 @@ export interface MappingAccess {
 /** A slot that keeps PostgreSQL from deleting the mappings after its restart position. */
 type Holder = LogicalSlot & { readonly restartLsn: Lsn };
 
+/**
+ * A proof still holds in two further states. `outdated`: the files have changed, as replay also changes them, so the check is repeated.
+ * `doubted`: that check has failed once, as it does if the slot moves on and its WAL is removed meanwhile.
+ */
+type Proof = MappingState | { readonly kind: 'outdated' } | { readonly kind: 'doubted' };
+
 /** A look waits this long for the check that it started, so that a new slot is usually ready at once. */
 const awaitedMs = 250;
 /** A failed check is repeated after this time, or after ten times its duration. */
@@ -37,7 +43,7 @@ const retryMs = 5_000;
  */
 export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }: MappingAccess): MappingCheck {
   const closing = new AbortController();
-  let known = new Map<string, { readonly slot: Holder; state: MappingState }>();
+  let known = new Map<string, { readonly slot: Holder; state: Proof }>();
   let running: Promise<void> | null = null;
   let retryAtMs = -Infinity;
 
@@ -59,7 +65,8 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
     );
     for (const entry of entries.filter(({ state }) => state !== complete)) {
       const why = lackingFor(startOf(entry.slot));
-      entry.state = why === null ? complete : entry.state === outdated ? doubted : { kind: 'failed', why };
+      entry.state =
+        why === null ? complete : entry.state.kind === 'outdated' ? { kind: 'doubted' } : { kind: 'failed', why };
     }
     const nowMs = clock.monotonicMs();
     retryAtMs = nowMs + Math.max(retryMs, 10 * (nowMs - startedAtMs));
@@ -96,7 +103,7 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
         for (const slot of holders) {
           const isHarmed = change.harmed !== null && slot.restartLsn <= change.harmed;
           if (isHarmed || entryOf(slot)?.state === complete)
-            known.set(slot.name, { slot, state: isHarmed ? { kind: 'checking' } : outdated });
+            known.set(slot.name, { slot, state: { kind: isHarmed ? 'checking' : 'outdated' } });
         }
 
       // A proved slot also keeps the mappings of every slot that restarts later.
@@ -112,7 +119,7 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
         await briefly(running);
       }
       const withState = (slot: Slot): Slot =>
-        isHolder(slot) ? withFields(slot, { mappings: entryOf(slot)?.state ?? { kind: 'checking' } }) : slot;
+        isHolder(slot) ? withFields(slot, { mappings: stateOf(entryOf(slot)?.state ?? { kind: 'checking' }) }) : slot;
       return { ...look, slots: look.slots.map(withState) };
     },
     close: async () => {
@@ -123,10 +130,10 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
 }
 
 const complete: MappingState = { kind: 'complete' };
-/** The files have changed since the proof, as replay also changes them. It holds until its check has been repeated. */
-const outdated: MappingState = { kind: 'complete' };
-/** That check has failed once, as it does if the slot moves on and its WAL is removed meanwhile. */
-const doubted: MappingState = { kind: 'complete' };
+
+function stateOf(proof: Proof): MappingState {
+  return proof.kind === 'outdated' || proof.kind === 'doubted' ? complete : proof;
+}
 
 /** An agent that cannot see `pg_wal` cannot check anything. */
 function isHolder(slot: Slot): slot is Holder {

@@ -5,6 +5,7 @@
 // PostgreSQL has read it before making it persistent, and a probe reads a temporary copy of it from then on.
 
 import type { Reason } from '../../domain/reason.ts';
+import { isAboutSession } from '../../domain/session-error.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { keepsFailing } from '../refusals.ts';
 import { followedSlots } from '../select.ts';
@@ -17,16 +18,13 @@ const pausePerReadMs = 100;
 /** A read that is due may take this long, on top of a second pause, before the last one no longer counts. */
 const overdueMs = 5 * 60_000;
 
-/** The session was refused or ended, or the slot was in use. That says nothing about the copy. */
-const ofTheSession = /^(08|28|40|53300|55006|57)/;
-
 /** Why the copy is not known to decode; null = it is. Only `decoding_fails` is evidence against it. */
 export function unreadBecause(view: View, copy: LogicalSlot): Reason | null {
   const kind = copy.synced ? 'probe_slot' : 'advance_logical_slot';
   const failure = view.failures.size === 0 ? undefined : view.failures.get(`${kind}:${copy.name}`);
   if (keepsFailing(failure)) {
     const { message, sqlstate, trouble } = failure;
-    const isUnknown = trouble === 'timeout' || ofTheSession.test(sqlstate ?? '');
+    const isUnknown = trouble === 'timeout' || isAboutSession(sqlstate);
     return { code: isUnknown ? 'not_read' : 'decoding_fails', message };
   }
   return copy.synced || pausesSinceRead(view, copy, overdueMs) < 2 ? null : { code: 'not_read', message: null };

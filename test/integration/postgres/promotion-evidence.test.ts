@@ -1,4 +1,4 @@
-import { chmod, copyFile, rename, truncate, utimes, writeFile } from 'node:fs/promises';
+import { chmod, copyFile, readFile, rename, rm, symlink, truncate, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
@@ -9,6 +9,7 @@ import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/p
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { eventually } from '../../support/eventually.ts';
+import { systemClock } from '../../support/system-clock.ts';
 import { eachPostgres, localServer, never } from './servers.ts';
 
 describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL $version', (postgres) => {
@@ -166,6 +167,21 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       expect(await obstacles()).toEqual([]);
     });
 
+    test('is unknown while the check keeps failing', async () => {
+      const folder = join(standby.dataDir, 'pg_twophase');
+      await rename(folder, `${folder}.away`);
+      await symlink(folder, folder);
+      const adapter = localServer(standby, { clock: { ...systemClock, monotonicMs: () => 20 * performance.now() } });
+      onTestFinished(async () => {
+        await adapter.close();
+        await rm(folder);
+        await rename(`${folder}.away`, folder);
+      });
+      await expect
+        .poll(async () => (await adapter.look(never)).unmadeChecks, { timeout: 20_000 })
+        .toEqual([{ subject: 'promotion', cause: 'keeps_failing', why: expect.stringContaining('ELOOP') as string }]);
+    });
+
     test.each([
       ['no-such-program --secret', 'no-such-program'],
       ['./PG_VERSION', './PG_VERSION'],
@@ -255,6 +271,27 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
     await expect.poll(found, { timeout: 60_000 }).toMatchObject([{ kind: 'catalogs', database: 'postgres' }]);
     await preload('');
     await expect.poll(found, { timeout: 60_000 }).toEqual([]);
+  });
+
+  test('catalogs count as not checked if pg_hba.conf admits no new session', async () => {
+    const [adapter, file] = [localServer(standby), join(standby.dataDir, 'pg_hba.conf')];
+    onTestFinished(() => adapter.close());
+    await expect.poll(async () => (await adapter.look(never)).promotionObstacles, { timeout: 20_000 }).toEqual([]);
+    const rules = await readFile(file);
+    await standby.withClient(async (session) => {
+      const load = (text: string | Buffer) =>
+        writeFile(file, text).then(() => session.query('select pg_reload_conf()'));
+      await load('host all all all reject\n');
+      await expect
+        .poll(async () => (await adapter.look(never)).unmadeChecks, { timeout: 60_000 })
+        .toContainEqual({
+          subject: 'promotion',
+          cause: 'not_possible',
+          why: expect.stringContaining('pg_hba.conf') as string,
+        });
+      await load(rules);
+    });
+    await eventually(() => standby.query('select'), { what: 'the former rules' });
   });
 
   test("a catalog of a slot's database that the server cannot open is an obstacle", async () => {

@@ -42,6 +42,13 @@ test.each([
   expect(publicationsIn(command)).toEqual(names);
 });
 
+test.each([
+  ['the standby', true],
+  ['the primary', false],
+])("damaged data on %s is the standby's failure: %s", (where, isFailure) => {
+  expect(asLimit(new ServerError('invalid page', 'refused', 'XX001'), where) instanceof StandbyFailure).toBe(isFailure);
+});
+
 test('an error that quotes data is not repeated', () => {
   const error = new ServerError('decode: invalid input syntax for type integer: "secret"', 'refused', '22P02');
   expect(asLimit(error, 'the primary').message).toBe('on the primary: a value could not be converted (SQLSTATE 22P02)');

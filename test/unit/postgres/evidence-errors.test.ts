@@ -1,0 +1,54 @@
+import { expect, test } from 'vitest';
+import type { Connection } from '../../../src/postgres/connection/client.ts';
+import type { Pool } from '../../../src/postgres/connection/pool.ts';
+import { watchCatalogs } from '../../../src/postgres/look/catalog-watch.ts';
+import { ServerError } from '../../../src/postgres/port.ts';
+import { createProber } from '../../../src/postgres/slots/probe.ts';
+import type { LookRow } from '../../../src/postgres/sql/look.ts';
+import { systemClock } from '../../support/system-clock.ts';
+
+const never = new AbortController().signal;
+const errorWith = (state: string | null) => new ServerError('refused', 'refused', state);
+
+test.each([
+  ['58P01', 'an obstacle'],
+  ['55000', 'an obstacle'],
+  ['ZZ999', 'an obstacle'],
+  ['53300', 'no evidence'],
+  ['40001', 'no evidence'],
+  [null, 'no evidence'],
+])('an error %s in the catalogs is %s', async (state, meaning) => {
+  const fail = () => Promise.reject(errorWith(state));
+  expect(await watchCatalogs({ run: fail, connect: fail }, never)('shop', 0)).toEqual(
+    meaning === 'an obstacle'
+      ? { found: [{ kind: 'catalogs', database: 'shop', message: 'refused' }] }
+      : { found: [], unchecked: 'the catalogs of database shop: refused' },
+  );
+});
+
+const slot = { name: 'orders', database: 'shop', target: 1n };
+const row = { inRecovery: true, slots: [{ synced: true, database: 'shop' }] } as unknown as LookRow;
+
+test('a probe whose login is refused is reported as not made', async () => {
+  const prober = createProber(
+    { decode: () => Promise.reject(errorWith('28000')) } as unknown as Pool,
+    systemClock,
+    100,
+  );
+  await prober.probeSlot(slot, never);
+  expect(prober.unmadeIn(row)).toEqual([{ subject: 'synchronized copies', cause: 'not_possible', why: 'refused' }]);
+});
+
+test('a canceled probe is evidence only if it has read until its timeout', async () => {
+  const canceledAfter = (ms: number): Promise<null> => {
+    let nowMs = 0;
+    const run = () => {
+      nowMs = ms;
+      return Promise.reject(errorWith('57014'));
+    };
+    const decode: Pool['decode'] = (_database, work) => work({ run } as unknown as Connection);
+    return createProber({ decode } as Pool, { ...systemClock, monotonicMs: () => nowMs }, 100).probeSlot(slot, never);
+  };
+  await expect(canceledAfter(100)).resolves.toBeNull();
+  await expect(canceledAfter(99)).rejects.toThrow('refused');
+});
