@@ -5,7 +5,7 @@ import { extent } from './test/support/extent.ts';
 
 const cores = availableParallelism();
 /** Tests with real servers mostly wait, so more of them run at once than there are cores. */
-const serverWorkers = Math.min(6, cores + 1);
+const serverWorkers = Math.min(6, cores + 2);
 
 function filesOf(suite: Suite): string[] {
   const patterns = extent === 'tour' || extent === 'ci' ? (suite[extent] ?? []) : ['**/*'];
@@ -22,8 +22,11 @@ export default defineConfig({
         name,
         include: filesOf(suite),
         exclude: extent === 'long' || extent === 'release' ? [] : [`test/${suite.folder}/long/**`],
-        // The integration suite tests single adapters, not clusters.
-        setupFiles: suite.serverless || name === 'integration' ? [] : ['test/support/verdict/setup.ts'],
+        setupFiles: [
+          ...(suite.serverless ? [] : ['test/support/server-setup.ts']),
+          // The integration suite tests single adapters, not clusters.
+          ...(suite.serverless || name === 'integration' ? [] : ['test/support/verdict/setup.ts']),
+        ],
         testTimeout: suite.timeoutMinutes * 60_000,
         hookTimeout: 2 * suite.timeoutMinutes * 60_000,
         // Serverless suites use whole cores, and would make leases of a few seconds expire. They run first.

@@ -206,7 +206,7 @@ export class ConsulAgent {
           `${this.name} is not ready after ${withinMs} ms (${missing}); its log ends with\n${await this.logTail()}`,
         );
       }
-      await delay(20);
+      await delay(50);
     }
     // A server that came back without its data knows nobody, and a client tries a lost server only every half minute.
     await Promise.all(

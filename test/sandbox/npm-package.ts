@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { forDownloads } from './extra-certificates.ts';
 import type { PackageRelease } from './releases.ts';
 import { run } from './run.ts';
 
@@ -17,7 +18,8 @@ export async function unpackPackage(name: string, release: PackageRelease, folde
 
 /** Runs npm, and reads the JSON that it prints. */
 export async function npm(args: readonly string[], cwd = process.cwd()): Promise<unknown> {
-  const text = await run('npm', args, { cwd, env: { npm_config_update_notifier: 'false' }, timeoutMs: 180_000 });
+  const env = { ...forDownloads, npm_config_update_notifier: 'false' };
+  const text = await run('npm', args, { cwd, env, timeoutMs: 180_000 });
   return JSON.parse(text) as unknown;
 }
 

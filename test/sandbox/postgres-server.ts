@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { debianConfigDir, layOut, layoutArguments } from './debian-layout.ts';
 import { emptyFolder, makeOwned, takeBaseBackup, writeOwned } from './base-backup.ts';
+import { Polling } from './polling.ts';
 import { freePort } from './ports.ts';
 import type { PostgresOptions, RejoinMethod, Setting, StandbyOptions, StopMode } from './postgres-options.ts';
 import { quoteForLibpq, serverSettings, settingLine } from './postgres-settings.ts';
@@ -64,6 +65,7 @@ export class PostgresServer {
   readonly configDir: string;
   readonly #sandbox: Sandbox;
   readonly #options: PostgresOptions;
+  readonly #polling = new Polling((database) => this.#connect(database));
   #process: SandboxProcess | undefined;
 
   constructor(sandbox: Sandbox, home: string, port: number, options: PostgresOptions) {
@@ -199,7 +201,7 @@ export class PostgresServer {
             { cause: error },
           );
         }
-        await delay(15);
+        await delay(50);
       }
     }
   }
@@ -304,12 +306,14 @@ export class PostgresServer {
     );
   }
 
-  /** One connection per call: a server that is killed and started again in between is no trouble. */
+  /** One connection per call, except for polls: a server that is killed and started again in between is no trouble. */
   async query<Row extends object = Readonly<Record<string, unknown>>>(
     sql: string,
     params: readonly unknown[] = [],
     database = 'postgres',
   ): Promise<Row[]> {
+    if (this.#polling.isRepeated(sql, params, database))
+      return (await this.#polling.poll(sql, params, database)).rows as Row[];
     return this.withClient(async (client) => {
       // pg takes parameters with one statement only, and answers several statements with an array
       const answer: unknown = await (params.length === 0 ? client.query(sql) : client.query(sql, [...params]));
@@ -319,6 +323,16 @@ export class PostgresServer {
   }
 
   async withClient<T>(work: (client: pg.Client) => Promise<T>, database = 'postgres'): Promise<T> {
+    this.#polling.end();
+    const client = await this.#connect(database);
+    try {
+      return await work(client);
+    } finally {
+      await client.end().catch(() => undefined);
+    }
+  }
+
+  async #connect(database: string): Promise<pg.Client> {
     const client = new pg.Client({
       connectionString: this.connUrl(database),
       connectionTimeoutMillis: 5_000,
@@ -327,11 +341,7 @@ export class PostgresServer {
     // a connection that breaks while no query runs; a query gets the error itself
     client.on('error', () => undefined);
     await client.connect();
-    try {
-      return await work(client);
-    } finally {
-      await client.end().catch(() => undefined);
-    }
+    return client;
   }
 
   /** ALTER SYSTEM and reload; `null` resets. */

@@ -57,7 +57,7 @@ export async function untilReady(
   slots: readonly string[],
   members: readonly string[],
   leader: string,
-  intervalMs = 25,
+  intervalMs?: number,
 ): Promise<void> {
   await eventually(
     async () => {

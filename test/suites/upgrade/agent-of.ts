@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { cached } from '../../sandbox/cache.ts';
+import { forDownloads } from '../../sandbox/extra-certificates.ts';
 import { run } from '../../sandbox/run.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
@@ -14,7 +15,11 @@ export async function agentOf(commit: string): Promise<string> {
     await run('git', ['archive', '--output', archive, id], { cwd: root });
     await run('tar', ['-xf', archive, '-C', draft]);
     await rm(archive);
-    await run(process.execPath, ['scripts/bootstrap.js', 'build'], { cwd: draft, timeoutMs: 540_000 });
+    await run(process.execPath, ['scripts/bootstrap.js', 'build'], {
+      cwd: draft,
+      env: forDownloads,
+      timeoutMs: 540_000,
+    });
   });
   return join(folder, 'dist', 'bin.js');
 }
