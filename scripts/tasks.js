@@ -106,7 +106,7 @@ const tasks = {
     const { tsImport } = await import('tsx/esm/api');
     const { selectionOf, usage } = await tsImport('./test-selection.ts', import.meta.url);
     if (args.includes('--help')) return console.log(usage());
-    const { extent, suites, needs, vitest } = selectionOf(args, Boolean(process.env.CI));
+    const { extent, suites, needs, vitest, budgets } = selectionOf(args, Boolean(process.env.CI));
     if (extent !== 'suite') process.env.SLOTKEEPER_TEST_EXTENT = extent;
     if (needs.length > 0) await runTypeScript('scripts/prerequisites.ts', needs);
     if (suites.some((suite) => !suite.serverless)) await runTypeScript('scripts/setup.ts', []);
@@ -117,7 +117,7 @@ const tasks = {
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
     const [checks, tests] = await Promise.all([
       isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined) : { passed: 0, failed: 0 },
-      runTests(vitest),
+      runTests(vitest, budgets),
     ]);
     const passed = checks.passed + tests.passed;
     // A test that skips itself lacks a prerequisite.
@@ -295,7 +295,7 @@ async function check(names = Object.keys(checks)) {
   return { passed, failed: exitCodes.length - passed };
 }
 
-async function runTests(args) {
+async function runTests(args, budgets) {
   const folder = mkdtempSync(join(tmpdir(), 'slotkeeper-tally-'));
   const tally = join(folder, 'tally.json');
   try {
@@ -303,7 +303,7 @@ async function runTests(args) {
     const exitCode = await runToEnd(
       process.execPath,
       [...vitest, '--reporter=default', '--reporter=./scripts/tally.js'],
-      { env: { SLOTKEEPER_TALLY: tally }, passCtrlC: true },
+      { env: { SLOTKEEPER_TALLY: tally, SLOTKEEPER_BUDGETS: JSON.stringify(budgets) }, passCtrlC: true },
     );
     if (interruptedBy !== undefined) {
       await untilSandboxesAreGone();

@@ -9,6 +9,8 @@ export interface Selection {
   /** The Debian packages to install first. */
   readonly needs: readonly string[];
   readonly vitest: readonly string[];
+  /** Seconds by suite, for CI's selection. */
+  readonly budgets: Readonly<Record<string, number>>;
 }
 
 /** What a file filter without a suite searches. */
@@ -29,12 +31,13 @@ export function selectionOf(args: readonly string[], isCi: boolean): Selection {
   }
   const names = named.length > 0 ? named : suitesIn(extent);
   const chosen = names.flatMap((name) => suites[name] ?? []);
-  const reporters = extent === 'ci' ? [] : chosen.flatMap(({ reporter }) => reporter ?? []);
+  const reporters = extent === 'ci' ? ['./scripts/durations.js'] : chosen.flatMap(({ reporter }) => reporter ?? []);
   return {
     extent,
     suites: chosen,
     needs: [...new Set(needsOf(extent, chosen))],
     vitest: [...names.map((name) => `--project=${name}`), ...reporters.map((file) => `--reporter=${file}`), ...rest],
+    budgets: Object.fromEntries(Object.entries(suites).map(([name, { ciSeconds }]) => [name, ciSeconds])),
   };
 }
 
