@@ -17,7 +17,7 @@ export default class Durations {
 }
 
 /** `files`: the slowest first. `budgets`: seconds by suite. */
-export function budgetTable(files, budgets) {
+function budgetTable(files, budgets) {
   const row = (suite, ...numbers) => suite.padEnd(14) + numbers.map((each) => String(each).padStart(9)).join('');
   const rows = Object.entries(budgets).flatMap(([suite, budget]) => {
     const own = files.filter((file) => file.suite === suite);

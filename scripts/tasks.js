@@ -114,9 +114,10 @@ const tasks = {
     if (packages.size > 0) await tasks.package(['--fast', ...packages]);
     const isWholeRun = args.every((arg) => ['--ci', '--long', '--release'].includes(arg));
     if (isWholeRun) await build();
+    const linted = isWholeRun && extent === 'ci' ? (await tsImport('./new-code.ts', import.meta.url)).newCode() : ['.'];
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
     const [checks, tests] = await Promise.all([
-      isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined) : { passed: 0, failed: 0 },
+      isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined, linted) : { passed: 0, failed: 0 },
       runTests(vitest, budgets),
     ]);
     const passed = checks.passed + tests.passed;
@@ -277,15 +278,15 @@ function filesBelow(folder) {
 const checks = {
   types: [compiler, '-p', '.', '--incremental'],
   page: [compiler, '-p', 'src/page', '--noEmit'],
-  lint: ['eslint/bin/eslint.js', '.'],
+  lint: ['eslint/bin/eslint.js', '--no-warn-ignored'],
   format: ['prettier/bin/prettier.cjs', '--check', '--log-level', 'warn', '.'],
 };
 
 /** At the same time: each of them uses one core for the most part. */
-async function check(names = Object.keys(checks)) {
+async function check(names = Object.keys(checks), linted = ['.']) {
   const exitCodes = await Promise.all(
     names.map(async (name) => {
-      const [script, ...args] = checks[name];
+      const [script, ...args] = name === 'lint' ? [...checks.lint, ...linted] : checks[name];
       const exitCode = await runToEnd(process.execPath, [join('node_modules', script), ...args]);
       say(`check ${name}: ${exitCode === 0 ? 'ok' : 'FAILED'}`);
       return exitCode;

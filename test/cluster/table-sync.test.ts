@@ -8,13 +8,14 @@ import { signalProcess } from '../sandbox/system.ts';
 import { startedAt, timeoutMs, untilLeads, untilReady, untilSlots } from '../support/cluster-state.ts';
 import { memberSlots, oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { oneInCi } from '../support/extent.ts';
 import { completePostgres, managedMajors } from '../support/majors.ts';
 import { commandsIn, typeOn } from '../support/typed-fix.ts';
 
 // Before 14 a table's slot is temporary.
 const majors = managedMajors().filter((major) => major >= 14);
 
-describe.each(await completePostgres(majors.length > 0 ? majors : [14]))(
+describe.each(oneInCi('last', await completePostgres(majors.length > 0 ? majors : [14])))(
   'a subscription that is synchronizing a table, PostgreSQL $version',
   { timeout: 4 * timeoutMs },
   (postgres) => {

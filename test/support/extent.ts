@@ -23,5 +23,11 @@ export const isQuick: boolean = extent === 'tour';
 /** CI runs one variant of a scenario that its suite repeats for several versions or seeds. */
 export const isCiSelection: boolean = extent === 'ci';
 
+/** The variants of a scenario to run: in CI the first or the last one, and otherwise all. */
+export function oneInCi<Variant>(which: 'first' | 'last', variants: readonly Variant[]): readonly Variant[] {
+  if (!isCiSelection) return variants;
+  return which === 'first' ? variants.slice(0, 1) : variants.slice(-1);
+}
+
 /** A missing prerequisite fails the run, instead of leaving tests out. */
 export const isStrict: boolean = extent === 'ci' || extent === 'release';

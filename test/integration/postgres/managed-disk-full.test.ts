@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { dataDirectory, runningPostmaster } from '../../../src/postgres/files/data-directory.ts';
 import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { startGuard } from '../../../src/postgres/promotion/suspension.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { makeOwned } from '../../sandbox/base-backup.ts';
@@ -21,7 +22,9 @@ const mountIsAllowed = await run('unshare', ['--mount', 'true']).then(
 );
 if (!mountIsAllowed) console.warn('NOT TESTED: a full disk during a copy (no right to mount a file system)');
 
-describe.runIf(mountIsAllowed).each(await completePostgres())('a full disk, PostgreSQL $version', (postgres) => {
+const tested = oneInCi('last', await completePostgres());
+
+describe.runIf(mountIsAllowed).each(tested)('a full disk, PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let primary: ManagedMember;
   let disk: string;

@@ -8,12 +8,15 @@ import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { startEnvironmentOf } from '../../../src/postgres/control/start-environment.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { managedMember, role } from './managed-members.ts';
 import { never } from './servers.ts';
 
+const tested = oneInCi('first', await completePostgres());
+
 /** As Debian and Ubuntu lay a server out: slotkeeper is told no more than where the data is. */
-describe.each(await completePostgres())('taking over a server of a package, PostgreSQL $version', (postgres) => {
+describe.each(tested)('taking over a server of a package, PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let primary: PostgresServer;
   let standby: PostgresServer;

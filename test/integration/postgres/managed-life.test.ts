@@ -7,6 +7,7 @@ import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { placeOf } from '../../../src/postgres/files/place.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { allowed, type ManagedMember, managedMember, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
@@ -14,7 +15,7 @@ import { never } from './servers.ts';
 const run = promisify(execFile);
 
 /** One cluster's life, in order: each test goes on where the one before it ended. */
-describe.each(await completePostgres())('a managed server, PostgreSQL $version', (postgres) => {
+describe.each(oneInCi('last', await completePostgres()))('a managed server, PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let one: ManagedMember;
   let two: ManagedMember;

@@ -10,6 +10,7 @@ import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { runAsServer } from '../../sandbox/server-user.ts';
 import { eventually } from '../../support/eventually.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { allowed, type ManagedMember, managedMember, role, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
@@ -18,7 +19,9 @@ const shell = ({ home }: ManagedMember, line: string): Promise<void> => runAsSer
 const setting = async (member: ManagedMember, name: string): Promise<unknown> =>
   Object.values((await member.query(`show ${name}`))[0] ?? {})[0];
 
-describe.each(await completePostgres())('replacing the data of a member, PostgreSQL $version', (postgres) => {
+const tested = oneInCi('first', await completePostgres());
+
+describe.each(tested)('replacing the data of a member, PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let primary: ManagedMember;
 

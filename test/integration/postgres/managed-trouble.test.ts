@@ -12,11 +12,14 @@ import { Sandbox } from '../../sandbox/processes.ts';
 import { runAsServer } from '../../sandbox/server-user.ts';
 import { asServerUser } from '../../sandbox/server-user.ts';
 import { eventually } from '../../support/eventually.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { allowed, type ManagedMember, managedMember, passwords, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
 
-describe.each(await completePostgres())('a managed server in trouble, PostgreSQL $version', (postgres) => {
+const tested = oneInCi('last', await completePostgres());
+
+describe.each(tested)('a managed server in trouble, PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let primary: ManagedMember;
 

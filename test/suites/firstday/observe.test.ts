@@ -6,6 +6,7 @@ import { slotkeeperScript, type SandboxMember } from '../../sandbox/cluster.ts';
 import { freePort } from '../../sandbox/ports.ts';
 import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { oneStandby, useCluster } from '../../support/cluster.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { commandsOfPage, Operator, type Tokens } from '../../support/firstday/operator.ts';
 import { startTraffic, type Traffic } from '../../support/firstday/traffic.ts';
 import { editFile } from '../../support/member-file.ts';
@@ -13,7 +14,7 @@ import { refereeOf } from '../../support/verdict/referee.ts';
 
 const waiting = { timeout: 120_000, interval: 1_000 };
 
-describe.each([15, 18])('the first day with ha: observe on PostgreSQL %i', (major) => {
+describe.each(oneInCi('last', [15, 18]))('the first day with ha: observe on PostgreSQL %i', (major) => {
   const cluster = useCluster({ scope: 'shop', members: oneStandby, major, acl: true, consulClients: true });
   const agents = new Map<string, SandboxProcess>();
   let operator: Operator;

@@ -29,9 +29,8 @@ async function look(
 }
 
 describe.each(Object.entries(states))('a cluster that is: %s', (name, state) => {
-  // The dark view differs only in its colors.
-  const shown =
-    isCiSelection && name !== 'at risk' ? (['wide', 'phone'] as const) : (['wide', 'phone', 'dark'] as const);
+  // The dark view differs only in its colors, and the phone's is the one that can overflow.
+  const shown = isCiSelection && name !== 'at risk' ? (['phone'] as const) : (['wide', 'phone', 'dark'] as const);
   test.each(shown)('is shown without an error, %s', async (view) => {
     const { page, troubles, picture } = await look(state, view);
     await expectText(

@@ -33,7 +33,7 @@ const today = remembering({ decodeAgentConfig, decodeDynamicConfig });
 const readers = new Map<string, (input: Input) => Reading>();
 const samples = recordedConfigurations();
 /** All of them take minutes. The step is a prime, so that each setting gets other values. */
-const fuzzed = [...variants(extent === 'long' || extent === 'release' ? 1 : 29)];
+const fuzzed = [...variants(extent === 'long' || extent === 'release' ? 1 : extent === 'ci' ? 89 : 29)];
 const inputs = [...samples, ...fuzzed.map(({ input }) => input)];
 
 beforeAll(async () => {

@@ -1,8 +1,11 @@
+import { existsSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { cached } from '../../sandbox/cache.ts';
 import { resolveCommand } from '../../sandbox/server-user.ts';
 import { run } from '../../sandbox/run.ts';
+
+const python = '/usr/bin/python3';
 
 /**
  * Packages of this system's sources with those that they need, unpacked into a folder of the cache; nothing is installed. Throws
@@ -21,6 +24,9 @@ export function debianPackages(...names: readonly string[]): Promise<string> {
       await run('dpkg-deb', ['--extract', join(draft, file), draft]);
       await rm(join(draft, file));
     }
+    // An installation would do this. The server's user cannot, and would compile every module at each start.
+    const modules = join(draft, 'usr/lib/python3/dist-packages');
+    if (existsSync(modules) && existsSync(python)) await run(python, ['-m', 'compileall', '-q', modules]);
   });
 }
 

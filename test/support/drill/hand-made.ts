@@ -17,7 +17,7 @@ const rowData = 'confidential';
 /** Drills of slots that are copied to a standby, and broken, by hand. No agent runs, so nothing repairs them. */
 export function handMadeSlots(
   major: number,
-  extent: 'short' | 'long',
+  extent: 'ci' | 'short' | 'long',
   settings: Readonly<Record<string, string>> = {},
 ): () => ClusterUnderTest {
   const cluster = useCluster({
@@ -227,6 +227,8 @@ export function handMadeSlots(
       reason: text(major < 16 ? /could not map filenode|crashes/ : /invalidated/),
     });
   });
+
+  if (extent === 'ci') return cluster;
 
   test('a missing plugin', async () => {
     const folder = await cluster().sandbox.makeFolder('plugins', 'server');
