@@ -71,7 +71,7 @@ export const suites: Readonly<Record<string, Suite>> = {
     ci: [
       '!(changed-password|consul-restarts|deleted-wal|idle-slots|no-stream|promotion-without-login|rewound-standby|services|switchback)',
     ],
-    ciSeconds: 5_050,
+    ciSeconds: 5_400,
     timeoutMinutes: 3,
     needs: ['git', 'openssl', 'python3-pip'],
   },

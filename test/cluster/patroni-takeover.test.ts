@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { Difference } from '../../src/cli/doctor/takeover/difference.ts';
 import { Consumer } from '../demo/consumer.ts';
-import { type SandboxMember, slotkeeperScript } from '../sandbox/cluster.ts';
+import type { SandboxMember } from '../sandbox/cluster.ts';
 import { Sandbox } from '../sandbox/processes.ts';
 import { run } from '../sandbox/run.ts';
 import { StageBook } from '../support/adoption/stage-book.ts';
@@ -27,19 +27,13 @@ let archive: string;
 let archiveCommand: string;
 let installed: { readonly global: string; readonly local: string };
 
-/** An installation from git builds the program, which takes minutes. CI runs the build that it has. */
-async function install(): Promise<typeof installed> {
-  if (isCiSelection) return { global: slotkeeperScript(), local: slotkeeperScript() };
-  const url = await gitUrlOfWorkingCopy(await files.makeFolder('repository'));
-  const into = async (place: 'global' | 'local'): Promise<string> =>
-    npmInstall(url, await files.makeFolder(place), place);
-  const [global, local] = await Promise.all([into('global'), into('local')]);
-  return { global, local };
-}
-
 beforeAll(async () => {
   files = await Sandbox.open();
-  installed = await install();
+  const url = await gitUrlOfWorkingCopy(await files.makeFolder('repository'));
+  const install = async (place: 'global' | 'local'): Promise<string> =>
+    npmInstall(url, await files.makeFolder(place), place);
+  const [global, local] = await Promise.all([install('global'), isCiSelection ? null : install('local')]);
+  installed = { global, local: local ?? global };
   archive = await files.makeFolder('archive', 'server');
   archiveCommand = `cp %p ${archive}/%f`;
   mixed = await MixedCluster.open({
@@ -119,7 +113,7 @@ async function addLatentChanges(member: SandboxMember): Promise<void> {
   await editFile(member, ({ postgresql }) => (postgresql['pg_hba'] as string[]).push('local template1 guest reject'));
 }
 
-test(`slotkeeper${isCiSelection ? '' : ', installed from a git URL,'} takes over from Patroni and keeps the slots through a failover`, async () => {
+test('slotkeeper, installed from a git URL, takes over from Patroni and keeps the slots through a failover', async () => {
   const members = [...mixed.cluster.members.values()];
   const alpha = mixed.cluster.member('alpha');
   const beta = mixed.cluster.member('beta');
