@@ -8,9 +8,9 @@ import { eventually } from '../support/eventually.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
 import { configure, post } from '../support/member-commands.ts';
-import { isCiSelection } from '../support/extent.ts';
+import { oneInCi } from '../support/extent.ts';
 
-describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
+describe.each(oneInCi('last', await completePostgres()))(
   'a former primary, PostgreSQL $version',
   { timeout: 4 * timeoutMs },
   ({ major }) => {

@@ -13,7 +13,7 @@ import {
   nodes,
   replicationPassword,
 } from '../support/hand-made-cluster.ts';
-import { isCiSelection } from '../support/extent.ts';
+import { oneInCi } from '../support/extent.ts';
 import { commandsIn, typeOn } from '../support/typed-fix.ts';
 
 interface Warning {
@@ -25,7 +25,7 @@ interface Warning {
 const names = nodes.map(({ name }) => name);
 const orders = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
 
-describe.each(isCiSelection ? [15] : [15, 18])(
+describe.each(oneInCi('first', [15, 18]))(
   'a manual failover of a hand-made cluster on %i',
   { timeout: 3 * timeoutMs },
   (major) => {
