@@ -22,8 +22,9 @@ interface Checked extends Findings {
   /** The settings stay valid until the server reads its configuration again. */
   readonly configReadAt: number | undefined;
   readonly settings: Settings;
-  /** Without those that a single round cannot confirm. */
-  readonly obstacles: readonly PromotionObstacle[];
+  readonly lasting: readonly PromotionObstacle[];
+  /** The last findings that two rounds agreed on, unless a later round has found nothing. */
+  readonly confirmed: readonly PromotionObstacle[];
 }
 
 const everyMs = 30_000;
@@ -52,24 +53,20 @@ export function watchPromotion(
       if (ofFiles.length === 0) throw error;
       return [];
     });
-    const database = databaseToCheck(look, before);
-    const findings =
-      ofFiles.length > 0 || database === undefined
-        ? { found: ofFiles }
-        : await catalogObstacles(database, configReadAt);
+    const findings = ofFiles.length > 0 ? { found: ofFiles } : await catalogObstacles(databasesIn(look), configReadAt);
     const { found } = findings;
     // A file can go because its slot was dropped or its catalog rewritten since the look, so the next round comes at once.
     // A command has only one.
-    const isConfirmed = before === null || equal(found, before.found);
-    if (found.length > 0 && !isConfirmed) doubts += 1;
-    const obstacles = [...lasting, ...(isConfirmed ? found : [])];
+    const isInDoubt = before !== null && found.length > 0 && !equal(subjectsOf(found), subjectsOf(before.found));
+    if (isInDoubt) doubts += 1;
     return {
       ...findings,
       round: round + Number(found.length === 0),
       startedAtWallMs,
       configReadAt,
       settings,
-      obstacles,
+      lasting,
+      confirmed: isInDoubt ? before.confirmed : found,
     };
   };
 
@@ -77,9 +74,9 @@ export function watchPromotion(
     const inputs = [look.configReadAtWallMs, look.replayPaused, look.walFreeBytes === 0n, doubts].join();
     const { result, unmade } = await latest(inputs, (before) => check(look, before));
     if (result?.startedAtWallMs !== look.startedAtWallMs) return { result: null, unmade };
-    const { obstacles, unchecked: why } = result;
+    const { lasting, confirmed, unchecked: why } = result;
     return {
-      result: { promotionObstacles: obstacles },
+      result: { promotionObstacles: [...lasting, ...confirmed] },
       unmade: why === undefined || unmade.length > 0 ? unmade : [{ subject: 'promotion', cause: 'not_possible', why }],
     };
   };
@@ -120,10 +117,14 @@ function targetObstacles(
   return set.map((setting) => ({ kind: 'recovery_target', setting, isPaused }));
 }
 
-/** Each round checks one of the databases that have slots, and the one that has failed until it passes. */
-function databaseToCheck({ slots, privileges }: ServerLook, before: Checked | null): string | undefined {
-  if (!privileges.superuser) return undefined;
-  const used = new Set(slots.flatMap((slot) => (slot.type === 'logical' && !slot.temporary ? slot.database : [])));
-  const failed = before?.found.flatMap((obstacle) => (obstacle.kind === 'catalogs' ? obstacle.database : [])) ?? [];
-  return failed.find((name) => used.has(name)) ?? [...used].sort()[(before?.round ?? 0) % used.size];
+/** The server may word one fault differently each time. */
+function subjectsOf(found: readonly PromotionObstacle[]): readonly unknown[] {
+  return found.map((obstacle) => (obstacle.kind === 'catalogs' ? obstacle.database : obstacle));
+}
+
+/** The databases that have slots. Only a superuser can open all their catalogs. */
+function databasesIn({ slots, privileges }: ServerLook): readonly string[] {
+  if (!privileges.superuser) return [];
+  const used = slots.flatMap((slot) => (slot.type === 'logical' && !slot.temporary ? slot.database : []));
+  return [...new Set(used)].sort();
 }

@@ -16,14 +16,44 @@ test.each([
   ['ZZ999', 'an obstacle'],
   ['53300', 'no evidence'],
   ['40001', 'no evidence'],
+  ['55P03', 'no evidence'],
   [null, 'no evidence'],
 ])('an error %s in the catalogs is %s', async (state, meaning) => {
   const fail = () => Promise.reject(errorWith(state));
-  expect(await watchCatalogs({ run: fail, connect: fail }, never)('shop', 0)).toEqual(
+  expect(await watchCatalogs({ run: fail, connect: fail }, never)(['shop'], 0)).toEqual(
     meaning === 'an obstacle'
       ? { found: [{ kind: 'catalogs', database: 'shop', message: 'refused' }] }
       : { found: [], unchecked: 'the catalogs of database shop: refused' },
   );
+});
+
+function catalogsWith(errors: Map<string, string>) {
+  const run = (database: string) =>
+    errors.has(database) ? Promise.reject(errorWith(errors.get(database)!)) : Promise.resolve('stamp');
+  const connect = () => Promise.resolve({ close: () => Promise.resolve() } as Connection);
+  const watch = watchCatalogs({ run: run as Pool['run'], connect }, never);
+  return (databases = ['billing', 'shop']) => watch(databases, 0);
+}
+
+test('an obstacle in the catalogs outlasts a refused session, and ends when they pass', async () => {
+  const errors = new Map([['billing', '58P01']]);
+  const check = catalogsWith(errors);
+  const { found } = await check();
+  expect(found).toMatchObject([{ database: 'billing' }]);
+  errors.set('billing', '53300');
+  for (let round = 0; round < 3; round++) expect((await check()).found).toEqual(found);
+  errors.clear();
+  expect(await check()).toEqual({ found: [] });
+});
+
+test('a database stays unchecked while the others pass, and is forgotten with its last slot', async () => {
+  const errors = new Map([['billing', '28000']]);
+  const check = catalogsWith(errors);
+  const unchecked = 'the catalogs of database billing: refused';
+  expect([await check(), await check(), await check()]).toEqual(Array(3).fill({ found: [], unchecked }));
+  errors.set('shop', '58P01');
+  expect(await check()).toMatchObject({ found: [{ database: 'shop' }], unchecked });
+  expect(await check([])).toEqual({ found: [] });
 });
 
 const slot = { name: 'orders', database: 'shop', target: 1n };
