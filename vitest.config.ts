@@ -2,10 +2,11 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { suites, type Suite } from './test/suites.ts';
 import { extent } from './test/support/extent.ts';
+import { Interleaving } from './test/support/interleaving.ts';
 
 const cores = availableParallelism();
-/** Tests with real servers mostly wait, so more of them run at once than there are cores. */
-const serverWorkers = Math.min(6, cores + 2);
+/** Tests with real servers often wait, so one more runs than there are cores. Further ones only make time limits expire. */
+const serverWorkers = Math.min(6, cores + 1);
 
 function filesOf(suite: Suite): string[] {
   const patterns = extent === 'tour' || extent === 'ci' ? (suite[extent] ?? []) : ['**/*'];
@@ -16,6 +17,7 @@ export default defineConfig({
   test: {
     // processes, not threads: a test that is stopped takes its servers along, and pids differ between workers
     pool: 'forks',
+    sequence: { sequencer: Interleaving },
     projects: Object.entries(suites).map(([name, suite]) => ({
       extends: true,
       test: {

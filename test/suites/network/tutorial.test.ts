@@ -33,10 +33,14 @@ test('the commands of docs/tutorial.md, run as printed, end in a failover that l
   const logFile = join(sandbox.folder, 'tutorial.log');
   const shell = await sandbox.spawn({ name: 'tutorial', command: 'unshare', args, cwd: home, env, logFile });
   // The tutorial's loops wait without a limit. Its output shows which one did not end.
-  const exit = await Promise.race([shell.exited, delay(300_000, 'still running', { ref: false })]);
+  const exit = await Promise.race([shell.exited, delay(540_000, 'still running', { ref: false })]);
 
   const output = await readFile(logFile, 'utf8');
-  expect(exit, output).toEqual({ code: 0, signal: null });
+  const logs = ['node1', 'node2', 'node3'].map(async (name) => {
+    const log = await readFile(join(home, 'tutorial', `${name}.log`), 'utf8').catch(() => '');
+    return `--- ${name}\n${log.split('\n').slice(-40).join('\n')}`;
+  });
+  expect(exit, [output, ...(await Promise.all(logs))].join('\n')).toEqual({ code: 0, signal: null });
   expect(blocksOf('text')).toBe('received 300 of 300 rows\n');
   expect(output).toContain(blocksOf('text'));
 });

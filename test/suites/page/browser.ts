@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { chromium, type Browser, type BrowserContextOptions, type Page } from 'playwright-core';
+import { isCiSelection } from '../../support/extent.ts';
 
 /** Where the pictures are afterwards. */
 const pictures = fileURLToPath(new URL('../../../page-pictures/', import.meta.url));
@@ -71,6 +72,8 @@ export async function openPage(
   await page.goto(`${url}/`);
   await live;
   const picture = async (name: string): Promise<void> => {
+    // The pictures are for people, and rendering one can take longer than its test.
+    if (isCiSelection) return;
     await mkdir(pictures, { recursive: true });
     const file = `${name.toLowerCase().replaceAll(' ', '-')}-${view}.png`;
     await page.screenshot({ path: join(pictures, file), fullPage: true });

@@ -178,8 +178,9 @@ export class Referee {
     // With two sites, a writer belongs to the one that accepted its last row.
     const logs = [...this.writers].filter(({ rows }) => this.#servers.some(({ port }) => port === rows.at(-1)?.port));
     const writes = logs.flatMap((log) => writePeriods(log, this.#sinceMs));
-    if (terms.required?.includes('reportsAgree') === true) this.#printed.clear();
-    const reports = terms.exempt?.reportsAgree === undefined ? await this.#settledReports() : undefined;
+    const needsReports = terms.required?.includes('reportsAgree') === true;
+    if (needsReports) this.#printed.clear();
+    const reports = terms.exempt?.reportsAgree === undefined ? await this.#settledReports(needsReports) : undefined;
     const deadlineMs = performance.now() + terms.catchUpMs;
     let tables: readonly Table[] = [];
     for (;;) {
@@ -207,15 +208,18 @@ export class Referee {
     this.#witness.stop();
   }
 
-  async #settledReports(): Promise<Reports | undefined> {
+  /** `areRequired`: ask again if no agent has answered in time. */
+  async #settledReports(areRequired: boolean): Promise<Reports | undefined> {
     const deadlineMs = performance.now() + reportsSettleMs * slowdown();
     for (;;) {
       const reports = await reportsOf(this.#cluster, this.#printed);
-      if (reports === undefined) return undefined;
-      const { status, doctor, metric } = reports;
-      if (commandDifferences(reports).length === 0 && status.health === metric)
-        this.#printed.set(metric, { status, doctor });
-      if (checkReportsAgree({ reports }).result === 'passed' || performance.now() > deadlineMs) return reports;
+      if (reports !== undefined) {
+        const { status, doctor, metric } = reports;
+        if (commandDifferences(reports).length === 0 && status.health === metric)
+          this.#printed.set(metric, { status, doctor });
+      }
+      const isSettled = reports === undefined ? !areRequired : checkReportsAgree({ reports }).result === 'passed';
+      if (isSettled || performance.now() > deadlineMs) return reports;
       await delay(1_000);
     }
   }

@@ -1,0 +1,26 @@
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
+
+/** The files of test/suites are the longest, so the last one must start well before the end of the run. */
+const shareForLongFiles = 0.8;
+
+/**
+ * By default vitest runs one suite after the other, so that files with several clusters, a browser or a JVM run together and
+ * overload the machine. This spreads them evenly between the files of the other suites.
+ */
+export class Interleaving extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const groupOf = ({ project }: TestSpecification): number => project.config.sequence.groupOrder;
+    const streams = new Map<string, TestSpecification[]>();
+    for (const file of await super.sort(files)) {
+      const stream =
+        groupOf(file) === 1 ? 'serverless' : file.moduleId.includes('/test/suites/') ? 'long' : file.project.name;
+      streams.set(stream, [...(streams.get(stream) ?? []), file]);
+    }
+    return [...streams]
+      .flatMap(([stream, all]) =>
+        all.map((file, index) => ({ file, at: (index / all.length) * (stream === 'long' ? shareForLongFiles : 1) })),
+      )
+      .sort((one, other) => groupOf(one.file) - groupOf(other.file) || one.at - other.at)
+      .map(({ file }) => file);
+  }
+}
