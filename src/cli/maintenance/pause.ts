@@ -14,9 +14,6 @@ export interface PauseOptions extends AccessOptions {
   readonly wait: boolean;
 }
 
-/** Members read the configuration at least every `loop_wait`, and then have this long to confirm it. */
-const timeToSayMs = 5_000;
-
 /** `slotkeeper pause`: nothing is promoted, restarted or dropped until `resume`. */
 export function pause(options: PauseOptions, terminal: Terminal): Promise<ExitCode> {
   return setPause(options, true, terminal);
@@ -37,7 +34,8 @@ function setPause(options: PauseOptions, wanted: boolean, terminal: Terminal): P
     // In an invalid configuration, only an explicit value takes effect.
     const value = wanted || (configIn(keys) === null ? false : null);
     await writeConfig(reading, JSON.stringify(patchConfigDocument(present, { pause: value })), terminal.stop);
-    const timeoutMs = timesIn(keys).loopWait * 1_000 + timeToSayMs;
+    // A member confirms after it has saved the change, which waits for a running action on its server.
+    const timeoutMs = timesIn(keys).ttl * 1_000;
     if (options.wait && !(await isKnown(reading, wanted, timeoutMs, terminal))) return exitCodes.failure;
     terminal.out(`Success: cluster management is ${wanted ? 'paused' : 'resumed'}`);
     return exitCodes.ok;

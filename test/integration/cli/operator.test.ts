@@ -265,7 +265,7 @@ describe('the commands of operators', () => {
     await remove('members/beta');
     await lock('members/alpha', encodeMember(aMember('alpha', { extras: null })));
     await lock('slotkeeper/members/alpha', encodeMember(aMember('alpha', { pause: true })));
-    await some.set(`${scope}/config`, '{"loop_wait":1}');
+    await some.set(`${scope}/config`, '{"ttl":20,"loop_wait":1,"retry_timeout":3}');
     const told = terminal();
     expect(await pause({ ...access(), wait: true }, told)).toBe(exitCodes.failure);
     expect(told.said.at(-1)).toMatch(/^alpha did not acknowledge the change/);
