@@ -27,7 +27,15 @@ export function distinctLogins(logins: readonly ConsumerLogin[], count = 1): rea
 export type LoginRefusal = { readonly login: ConsumerLogin } & (
   | {
       readonly by:
-        'role' | 'password' | 'listen_addresses' | 'ssl' | 'pg_hba' | 'pg_hba_errors' | 'md5' | 'wal_sender_timeout';
+        | 'role'
+        | 'password'
+        | 'listen_addresses'
+        | 'ssl'
+        | 'pg_hba'
+        | 'pg_hba_errors'
+        | 'pg_hba_changed'
+        | 'md5'
+        | 'wal_sender_timeout';
     }
   | { readonly by: 'method'; readonly method: string }
 );

@@ -31,7 +31,9 @@ export function obstacleText(obstacle: PromotionObstacle): string {
     case 'disk':
       return `the file system of ${obstacle.path} has less than ${sizeText(obstacle.neededBytes)} free, or no free inodes`;
     case 'missing':
-      return `${obstacle.path} is missing in the data directory`;
+      return obstacle.path.startsWith('pg_tblspc/')
+        ? `the files of the tablespace ${obstacle.path} are missing`
+        : `${obstacle.path} is missing in the data directory`;
     case 'denied':
       return `the server's user lacks a permission for ${obstacle.path} in the data directory`;
   }

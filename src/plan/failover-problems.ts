@@ -53,6 +53,8 @@ function obstacleFix(view: View, obstacle: PromotionObstacle): string {
     case 'disk':
       return 'enlarge that file system, or remove files that are not in the data directory; never remove files in pg_wal';
     case 'missing':
+      if (obstacle.path.startsWith('pg_tblspc/'))
+        return 'mount the volume of that tablespace, and rebuild this standby, which may have replayed WAL without it';
       return obstacle.path === 'standby.signal'
         ? "create it as an empty file of the server's user; without it, the next start makes this server a second primary"
         : obstacle.path === 'postmaster.pid'
@@ -103,7 +105,14 @@ function loginProblem({ ha }: Self, refusal: LoginRefusal): Problem {
         'wal_sender_timeout is below one second here, which ends its stream at once',
         "set it to the primary's value, and reload this standby",
       ],
-      ssl: ['ssl is off here', 'give this standby a certificate, set ssl to on, and reload it'],
+      ssl: [
+        'this standby does not offer TLS',
+        'give this standby a certificate, set ssl to on, and reload it; if ssl is on, the PostgreSQL log says why it was not loaded',
+      ],
+      pg_hba_changed: [
+        'pg_hba.conf has changed here since the last reload, so the rules in effect are unknown',
+        'review the change, then run `SELECT pg_reload_conf();` here',
+      ],
       pg_hba: ['pg_hba.conf here does not admit it, or its correction has not been loaded', sameLine],
       pg_hba_errors: [
         'pg_hba.conf has an error here, so a reload ignores it and the next start fails',

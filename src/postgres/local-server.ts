@@ -134,7 +134,7 @@ export function createLocalServer(
   // The verdicts depend on this check, so a look waits for it.
   const pluginPace = { clock, awaitedMs: timeouts.lookMs };
   const pluginFacts = watchPlugins(ask, (signal) => briefly(address.database, signal), pluginPace, closing.signal);
-  const loginFacts = watchConsumerLogins(ask, pace, closing.signal);
+  const loginFacts = watchConsumerLogins(directory, ask, pace, closing.signal);
   const promotionFacts = watchPromotion(
     directory,
     { ask, run: pool.run.bind(pool), connect: (database, signal) => briefly(database, signal, { forPerson: true }) },

@@ -142,6 +142,12 @@ export function processesNamed(program: RegExp): readonly ProcessIdentity[] {
     .map(({ pid, stat }) => ({ pid, startedTicks: stat.startedTicks }));
 }
 
+/** The groups that decide about the access of the process to files. */
+export function groupsOf(pid: number): readonly number[] {
+  const lines = textOf(`/proc/${pid}/status`).match(/^(Gid|Groups):.*/gm) ?? [];
+  return (lines.join().match(/\d+/g) ?? []).map(Number);
+}
+
 /** Whether the process is in our mount namespace, so that a path means the same to both. */
 export function sharesMounts(pid: number): boolean {
   return targetOf(`/proc/${pid}/ns/mnt`) === targetOf('/proc/self/ns/mnt');

@@ -90,7 +90,7 @@ export const serverProblems = {
   },
   consumer_not_admitted: {
     means:
-      'This standby would refuse the login with which a consumer last connected to the primary, or ask it for other credentials. The slot would survive a failover, but its consumer could not read it.',
+      'This standby would refuse the login with which a consumer last connected to the primary, or ask it for other credentials, or its `pg_hba.conf` has changed since the last reload. The slot would survive a failover, but its consumer could not read it.',
     toDo: 'Give this standby the same `pg_hba.conf` lines, `ssl` and `listen_addresses` as the primary, and reload it. If the consumer now uses another login, the problem ends when it connects.',
   },
   check_fails: {

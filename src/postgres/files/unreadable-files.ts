@@ -56,6 +56,6 @@ function positionIn(name: string, pattern: RegExp): Lsn | undefined {
 }
 
 /** By the file's mode, because this process may be root. The server runs as the owner of its data directory. */
-export function isPermitted(server: Stats, { uid, gid, mode }: Stats, needs: number): boolean {
+export function isPermitted(server: Pick<Stats, 'uid' | 'gid'>, { uid, gid, mode }: Stats, needs: number): boolean {
   return ((mode >> (uid === server.uid ? 6 : gid === server.gid ? 3 : 0)) & needs) === needs;
 }

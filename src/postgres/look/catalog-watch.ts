@@ -1,3 +1,4 @@
+import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import type { PromotionObstacle } from '../../domain/promotion-obstacle.ts';
 import { isAboutSession } from '../../domain/session-error.ts';
@@ -16,14 +17,27 @@ export interface Findings {
   readonly found: readonly PromotionObstacle[];
   /** Why there is no evidence either way. */
   readonly unchecked?: string;
+  /** The check has run out of time, and continues with the next call. */
+  readonly isPartial?: true;
+}
+
+/** A command waits only a few seconds for all checks. */
+const longestCallMs = 2_000;
+
+export function together(parts: readonly Findings[]): Findings {
+  return {
+    ...parts.reduce((sum, part) => ({ ...part, ...sum }), { found: [] }),
+    found: parts.flatMap(({ found }) => found),
+  };
 }
 
 /**
- * Returns a function that tells whether the server can use the catalogs of these databases, also for a new session. Each call
- * checks one of them: the one that has failed, or else the next in turn. What was found in a database stays until it passes.
+ * Returns a function that tells whether the server can use the catalogs of these databases, also for a new session. A call
+ * checks those that are new. Without any it checks the one that has failed, or else the next in turn. What was found in a database stays until it passes.
  */
 export function watchCatalogs(
   { run, connect }: CatalogAccess,
+  clock: Clock,
   signal: AbortSignal,
 ): (databases: readonly string[], configReadAt: number | undefined) => Promise<Findings> {
   const stamps = new Map<string, string>();
@@ -48,9 +62,15 @@ export function watchCatalogs(
 
   return async (databases, configReadAt) => {
     for (const name of known.keys()) if (!databases.includes(name)) known.delete(name);
-    const database = databases.find((name) => foundIn(name).length > 0) ?? databases[turn++ % databases.length];
-    if (database !== undefined) known.set(database, await check(database, configReadAt));
-    const unchecked = [...known.values()].find((each) => each.unchecked !== undefined)?.unchecked;
-    return { found: databases.flatMap(foundIn), ...(unchecked === undefined ? {} : { unchecked }) };
+    const endMs = clock.monotonicMs() + longestCallMs;
+    const added = databases.filter((name) => !known.has(name));
+    const next = (): string | undefined =>
+      databases.find((name) => foundIn(name).length > 0) ?? databases[turn++ % databases.length];
+    for (const database of added.length > 0 ? added : [next()])
+      if (database !== undefined && clock.monotonicMs() < endMs)
+        known.set(database, await check(database, configReadAt));
+    const left = databases.length - known.size;
+    const rest = { found: [], unchecked: `the catalogs of ${left} databases, so far`, isPartial: true } as const;
+    return together([...known.values(), ...(left === 0 ? [] : [rest])]);
   };
 }

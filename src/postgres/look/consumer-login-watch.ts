@@ -2,13 +2,18 @@ import { listed } from '../../base/listed.ts';
 import { type ConsumerLogin, distinctLogins, loginKey, type LoginRefusal } from '../../domain/consumer-login.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
+import type { DataDirectory } from '../files/data-directory.ts';
 import type { Ask } from '../required-version.ts';
 import { type Admission, admissions, connectedConsumers } from '../sql/consumer-logins.ts';
+import { type Listeners, listenersOf } from './listeners.ts';
 import { type Latest, NotPossible, occasionally, type Pace } from './occasional.ts';
 
 type LoginFacts = Pick<ServerLook, 'consumerLogins' | 'loginRefusals'>;
 
 interface Judged {
+  /** Only a reload or a restart changes the rules and the listeners. */
+  readonly configReadAt: number | undefined;
+  readonly listeners: Listeners | null;
   readonly loginRefusals: readonly LoginRefusal[];
   /** Why a login that is not refused is not known to be admitted; null = each is. */
   readonly doubt: string | null;
@@ -24,6 +29,7 @@ const primaryEveryMs = 120_000;
 
 /** Returns a function that tells how a primary has admitted its consumers, or which of the `published` logins a standby refuses. */
 export function watchConsumerLogins(
+  directory: DataDirectory | null,
   ask: Ask,
   pace: Pace,
   signal: AbortSignal,
@@ -40,7 +46,16 @@ export function watchConsumerLogins(
       const { result, unmade } = await onStandby(inputs, async (before) => {
         if (!checkFiles) throw new NotPossible("the agent's role may not read pg_hba_file_rules");
         const distinct = distinctLogins(published);
-        return judged(distinct, await admit(distinct), before);
+        const found = await admit(distinct);
+        const { configReadAtWallMs: configReadAt } = look;
+        const known = before?.configReadAt === configReadAt ? before : null;
+        const asksForTls = distinct.some(({ isTls }) => isTls);
+        const isEnough = known?.listeners != null && (known.listeners.hasTls !== null || !asksForTls);
+        const listeners =
+          isEnough || directory === null || !distinct.some(needsListeners)
+            ? (known?.listeners ?? null)
+            : await listenersOf(directory.root, asksForTls);
+        return { configReadAt, listeners, ...judged(distinct, found, listeners, known?.loginRefusals ?? []) };
       });
       if (result === null) return { result, unmade };
       const { loginRefusals, doubt: why } = result;
@@ -65,41 +80,54 @@ export function watchConsumerLogins(
   };
 }
 
-function judged(logins: readonly ConsumerLogin[], found: readonly Admission[], before: Judged | null): Judged {
+/** `earlier`: the refusals that were found since the last reload. */
+function judged(
+  logins: readonly ConsumerLogin[],
+  found: readonly Admission[],
+  listeners: Listeners | null,
+  earlier: readonly LoginRefusal[],
+): Pick<Judged, 'loginRefusals' | 'doubt'> {
   const loginRefusals = logins.flatMap((login, at): readonly LoginRefusal[] => {
     const admission = found[at];
     if (admission === undefined) return [];
-    const refusal = refusalOf(login, admission);
+    const refusal = refusalOf(login, admission, listeners);
     if (refusal !== null) return [refusal];
     // The rules in effect are still those that refused.
-    const isOfFile = ({ by, login: earlier }: LoginRefusal): boolean =>
-      ['pg_hba', 'pg_hba_errors', 'md5', 'method'].includes(by) && loginKey(earlier) === loginKey(login);
-    return admission.isLoaded ? [] : (before?.loginRefusals.filter(isOfFile) ?? []);
+    const isOfFile = ({ by, login: refused }: LoginRefusal): boolean =>
+      ['pg_hba', 'pg_hba_errors', 'method'].includes(by) && loginKey(refused) === loginKey(login);
+    return admission.isLoaded === null ? earlier.filter(isOfFile) : [];
   });
-  const undecided = logins.flatMap(({ slot }, at) => (found[at]?.method === null ? slot : []));
-  if (undecided.length > 0)
-    return {
-      loginRefusals,
-      doubt: `a host name or an interface in pg_hba.conf decides for ${listed(undecided, 'and', 5)}`,
-    };
-  return {
-    loginRefusals,
-    doubt: found[0]?.isLoaded === false ? 'pg_hba.conf has changed since the last reload' : null,
+  const doubts = {
+    'a host name or an interface in pg_hba.conf decides': logins.filter((_, at) => found[at]?.method === null),
+    'the options of a rule in pg_hba.conf decide': logins.filter((_, at) => found[at]?.hasOptions === true),
+    "this process cannot see the server's sockets": listeners === null ? logins.filter(needsListeners) : [],
   };
+  const [why, some = []] = Object.entries(doubts).find(([, each]) => each.length > 0) ?? [];
+  const slots = some.map(({ slot }) => slot);
+  return { loginRefusals, doubt: why === undefined ? null : `for ${listed(slots, 'and', 5)}, ${why}` };
 }
 
-function refusalOf(login: ConsumerLogin, admission: Admission): LoginRefusal | null {
-  const { mayLogIn, hasPassword, isMd5, listens, hasTls, hasErrors, method } = admission;
+function isRemote({ address }: ConsumerLogin): boolean {
+  return address !== null && !/^(127\.|::1$)/.test(address);
+}
+
+function needsListeners(login: ConsumerLogin): boolean {
+  return login.isTls || isRemote(login);
+}
+
+function refusalOf(login: ConsumerLogin, admission: Admission, listeners: Listeners | null): LoginRefusal | null {
+  const { mayLogIn, hasPassword, isMd5, hasErrors, method } = admission;
   if (!mayLogIn) return { login, by: 'role' };
-  if (!listens) return { login, by: 'listen_addresses' };
-  if (login.isTls && !hasTls) return { login, by: 'ssl' };
+  if (isRemote(login) && (listeners ?? admission).isLoopbackOnly) return { login, by: 'listen_addresses' };
+  if (login.isTls && !(listeners?.hasTls ?? admission.hasTls)) return { login, by: 'ssl' };
   if (admission.isImpatient) return { login, by: 'wal_sender_timeout' };
   if (hasErrors) return { login, by: 'pg_hba_errors' };
   if (method === 'reject') return { login, by: 'pg_hba' };
   if (!hasPassword && credentialsFor(method ?? '') === 'password') return { login, by: 'password' };
   if (isMd5 && method === 'scram-sha-256') return { login, by: 'md5' };
-  if (method === null || method === 'trust' || login.method === null) return null;
-  return credentialsFor(method) === credentialsFor(login.method) ? null : { login, by: 'method', method };
+  const isOther = method !== null && login.method !== null && credentialsFor(method) !== credentialsFor(login.method);
+  if (isOther && method !== 'trust') return { login, by: 'method', method };
+  return admission.isLoaded === false ? { login, by: 'pg_hba_changed' } : null;
 }
 
 function credentialsFor(method: string): string {

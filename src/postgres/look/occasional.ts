@@ -36,6 +36,7 @@ export function occasionally<Result>(
   subject: UnmadeCheck['subject'],
   { clock, awaitedMs }: Pace,
   everyMs: number,
+  firstAwaitedMs = 0,
 ): (inputs: string, check: Check<Result>) => Promise<Latest<Result>> {
   let result: Result | null = null;
   let unmade: readonly UnmadeCheck[] = [];
@@ -64,9 +65,10 @@ export function occasionally<Result>(
     if (isRunning && ageMs >= longestRunMs)
       return { result, unmade: [{ subject, cause: 'keeps_failing', why: 'the check does not end' }] };
     if (!isRunning && ageMs >= (failures > 0 ? retryMs : isNew ? soonestMs : everyMs)) {
+      const waitMs = last === null ? Math.max(awaitedMs, firstAwaitedMs) : awaitedMs;
       last = { inputs, atMs };
       const running = run(check);
-      if (isNew) await bounded(awaitedMs, running);
+      if (isNew) await bounded(waitMs, running);
     }
     return { result, unmade };
   };

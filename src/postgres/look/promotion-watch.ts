@@ -8,11 +8,11 @@ import { standbyMinimumsIn } from '../files/control-data.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import { diskObstacles, fileObstacles } from '../files/promotion-files.ts';
-import { commandObstacles } from './recovery-programs.ts';
 import type { Ask } from '../required-version.ts';
 import { recoverySettings, recoveryTargets } from '../sql/recovery-settings.ts';
-import { type CatalogAccess, type Findings, watchCatalogs } from './catalog-watch.ts';
+import { type CatalogAccess, type Findings, together, watchCatalogs } from './catalog-watch.ts';
 import { type Latest, NotPossible, occasionally, type Pace } from './occasional.ts';
+import { outsideObstacles } from './outside-files.ts';
 
 type Settings = ReadonlyMap<string, string>;
 
@@ -28,6 +28,8 @@ interface Checked extends Findings {
 }
 
 const everyMs = 30_000;
+/** Without the first result, an agent that has just started would report an unfit standby as sound. */
+const firstAwaitedMs = 2_000;
 
 /** Returns a function that tells what stands in the way of a standby's promotion (S2.28). A result ends with the run of the server. */
 export function watchPromotion(
@@ -36,8 +38,8 @@ export function watchPromotion(
   pace: Pace,
   signal: AbortSignal,
 ): (look: ServerLook) => Promise<Latest<Pick<ServerLook, 'promotionObstacles'>>> {
-  const latest = occasionally<Checked>('promotion', pace, everyMs);
-  const catalogObstacles = watchCatalogs(access, signal);
+  const latest = occasionally<Checked>('promotion', pace, everyMs, firstAwaitedMs);
+  const catalogObstacles = watchCatalogs(access, pace.clock, signal);
   let doubts = 0;
 
   const check = async (look: ServerLook, before: Checked | null): Promise<Checked> => {
@@ -48,17 +50,21 @@ export function watchPromotion(
     const settings = isKnown ? before.settings : await ask(recoverySettings(), signal);
     const round = before?.round ?? 0;
     const ofFiles = await fileObstacles(directory, look, round);
-    const lasting = await lastingObstacles(directory, look, settings).catch((error: unknown) => {
+    const [lasting, outside] = await Promise.all([
+      lastingObstacles(directory, look, settings),
+      outsideObstacles(directory, settings, majorOf(look.versionNum)),
+    ]).catch((error: unknown) => {
       // The unusable file explains the error.
       if (ofFiles.length === 0) throw error;
-      return [];
+      return [[], { found: [] }] as const;
     });
-    const findings = ofFiles.length > 0 ? { found: ofFiles } : await catalogObstacles(databasesIn(look), configReadAt);
+    const inside = ofFiles.length > 0 ? { found: ofFiles } : await catalogObstacles(databasesIn(look), configReadAt);
+    const findings = together([outside, inside]);
     const { found } = findings;
     // A file can go because its slot was dropped or its catalog rewritten since the look, so the next round comes at once.
     // A command has only one.
     const isInDoubt = before !== null && found.length > 0 && !equal(subjectsOf(found), subjectsOf(before.found));
-    if (isInDoubt) doubts += 1;
+    if (isInDoubt || findings.isPartial === true) doubts += 1;
     return {
       ...findings,
       round: round + Number(found.length === 0),
@@ -90,7 +96,6 @@ async function lastingObstacles(
   return [
     ...(look.replayPaused ? await limitObstacles(directory, look, settings) : []),
     ...targetObstacles(look, settings),
-    ...(await commandObstacles(directory, settings)),
     ...(await diskObstacles(directory, look)),
   ];
 }

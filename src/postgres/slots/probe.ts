@@ -38,11 +38,15 @@ export function createProber(pool: Pool, clock: Clock, timeoutMs: number): Probe
         throw error;
       });
     },
-    unmadeIn: ({ inRecovery, slots }) => {
-      for (const [database, why] of inRecovery ? refusals : [])
-        if (slots.some((slot) => slot.synced && slot.database === database))
-          return [{ subject: 'synchronized copies', cause: 'not_possible', why }];
-      return [];
+    unmadeIn: ({ inRecovery, slots, settings }) => {
+      const synced = inRecovery ? slots.filter((slot) => slot.synced) : [];
+      if (synced.length === 0) return [];
+      const lacksRoom =
+        slots.filter((slot) => slot.synced || !slot.temporary).length + 2 > settings.maxReplicationSlots;
+      const why = lacksRoom
+        ? 'reading them needs two free slots; raise max_replication_slots'
+        : [...refusals].find(([database]) => synced.some((slot) => slot.database === database))?.[1];
+      return why === undefined ? [] : [{ subject: 'synchronized copies', cause: 'not_possible', why }];
     },
   };
 }

@@ -32,16 +32,19 @@ const admission = z.object({
   hasPassword: z.boolean(),
   /** It is stored as an MD5 hash, which SCRAM cannot use. */
   isMd5: z.boolean(),
-  listens: z.boolean(),
+  /** These two are only what the settings say. */
+  isLoopbackOnly: z.boolean(),
   hasTls: z.boolean(),
   /** No client replies reliably within its `wal_sender_timeout`. */
   isImpatient: z.boolean(),
   /** Of the first rule that matches; `reject` if none does. Null = that depends on a host name or an interface. */
   method: z.string().nullable(),
+  /** That rule names a user map, a client certificate or another service, which decide too. */
+  hasOptions: z.boolean(),
   /** A reload ignores such a file. */
   hasErrors: z.boolean(),
-  /** The file is not newer than the last reload. */
-  isLoaded: z.boolean(),
+  /** No file with rules has changed since the last reload; null = the agent's role cannot tell. */
+  isLoaded: z.boolean().nullable(),
 });
 
 export type Admission = z.infer<typeof admission>;
@@ -74,7 +77,9 @@ export function admissions(
     `CASE WHEN w LIKE '/%' AND ${major >= 16} THEN ${name} ~ substr(w, 2) ELSE w IN ('all', ${name}) END`;
   const hasHash = (like: string): string =>
     `EXISTS (SELECT FROM pg_authid a WHERE a.oid = r.oid AND a.rolpassword LIKE '${like}')`;
-  const isReloaded = `(pg_stat_file(current_setting('hba_file'))).modification <= pg_conf_load_time()`;
+  const files = `SELECT current_setting('hba_file') AS name${major >= 16 ? ' UNION SELECT file_name FROM rules' : ''}`;
+  // A copy can keep the time of modification, but not that of the change.
+  const isReloaded = `(SELECT max((pg_stat_file(name, true)).change) <= pg_conf_load_time() FROM (${files}) f)`;
   return {
     verb: "check the consumers' logins",
     // The session's search_path is pg_catalog.
@@ -84,24 +89,24 @@ SELECT coalesce(r.rolcanlogin AND (r.rolreplication OR r.rolsuper) AND has_datab
     AND d.datallowconn, false) AS "mayLogIn",
   coalesce(r.rolvaliduntil > now(), true) AND ${isSuperuser ? hasHash('%') : 'true'} AS "hasPassword",
   ${isSuperuser ? hasHash('md5%') : 'false'} AS "isMd5",
-  l.address IS NULL OR l.address <<= '127.0.0.0/8' OR l.address = '::1'
-    OR current_setting('listen_addresses') !~ '^([ ,]|localhost|127[.0-9]+|::1)*$' AS listens,
+  current_setting('listen_addresses') ~ '^([ ,]|localhost|127[.0-9]+|::1)*$' AS "isLoopbackOnly",
   current_setting('ssl')::boolean AS "hasTls",
   current_setting('wal_sender_timeout')::interval BETWEEN '1 ms' AND '999 ms' AS "isImpatient",
-  (SELECT method FROM (
-      SELECT h.ordinality, CASE WHEN c.matches THEN h.auth_method END AS method
-      FROM rules h, LATERAL (SELECT ${matchesConnection} AS matches) c
-      WHERE c.matches IS NOT FALSE
-        AND EXISTS (SELECT FROM unnest(h.database) w WHERE w <> 'replication' AND (${isNamed('l.database')}
-          OR w = 'sameuser' AND l.database = l.role OR w IN ('samerole', 'samegroup') AND l.database = ANY (g.names)))
-        AND EXISTS (SELECT FROM unnest(h.user_name) w WHERE ${isNamed('l.role')} OR w LIKE '+%' AND substr(w, 2) = ANY (g.names))
-      UNION ALL SELECT NULL, 'reject') candidates
-    ORDER BY ordinality LIMIT 1) AS method,
-  EXISTS (SELECT FROM rules WHERE type IS NULL) AS "hasErrors", ${isSuperuser ? isReloaded : 'true'} AS "isLoaded"
+  m.method, m."hasOptions",
+  EXISTS (SELECT FROM rules WHERE type IS NULL) AS "hasErrors", ${isSuperuser ? isReloaded : 'NULL::boolean'} AS "isLoaded"
 FROM ROWS FROM (json_to_recordset($1::json) AS (role text, database text, address inet, "isTls" boolean)) WITH ORDINALITY l
 LEFT JOIN pg_roles r ON r.rolname = l.role
 LEFT JOIN pg_database d ON d.datname = l.database,
-LATERAL (${memberships}) g
+LATERAL (${memberships}) g,
+LATERAL (
+  SELECT h.ordinality, CASE WHEN c.matches THEN h.auth_method END AS method, h.options IS NOT NULL AS "hasOptions"
+  FROM rules h, LATERAL (SELECT ${matchesConnection} AS matches) c
+  WHERE c.matches IS NOT FALSE
+    AND EXISTS (SELECT FROM unnest(h.database) w WHERE w <> 'replication' AND (${isNamed('l.database')}
+      OR w = 'sameuser' AND l.database = l.role OR w IN ('samerole', 'samegroup') AND l.database = ANY (g.names)))
+    AND EXISTS (SELECT FROM unnest(h.user_name) w WHERE ${isNamed('l.role')} OR w LIKE '+%' AND substr(w, 2) = ANY (g.names))
+  UNION ALL SELECT NULL, 'reject', false
+  ORDER BY 1 LIMIT 1) m
 ORDER BY l.ordinality`,
     values: [JSON.stringify(logins)],
     read: rowsOf(admission),

@@ -1,16 +1,29 @@
-import { chmod, copyFile, readFile, rename, rm, symlink, truncate, utimes, writeFile } from 'node:fs/promises';
+import {
+  appendFile,
+  chmod,
+  copyFile,
+  readFile,
+  rename,
+  rm,
+  symlink,
+  truncate,
+  utimes,
+  writeFile,
+} from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { ConsumerLogin } from '../../../src/domain/consumer-login.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
+import { writeOwned } from '../../sandbox/base-backup.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
+import { makeAuthority } from '../../support/certificates.ts';
 import { eventually } from '../../support/eventually.ts';
 import { systemClock } from '../../support/system-clock.ts';
-import { eachPostgres, localServer, never } from './servers.ts';
+import { eachPostgres, localServer, never, superuser } from './servers.ts';
 
 describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
@@ -51,6 +64,7 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       const isLater = 'select where pg_conf_load_time() > $1::timestamptz';
       await eventually(async () => (await standby.query(isLater, [before?.at])).length > 0, { what: 'the reload' });
     };
+    const load = (rules: string): Promise<void> => writeFile(hbaFile(), `${own}${rules}\n`).then(reload);
     const judged = async (over: Partial<ConsumerLogin> = {}): Promise<string> => {
       const look = await lookAt(standby, (seen) => 'loginRefusals' in seen, [{ ...login, method: 'trust', ...over }]);
       return look.loginRefusals?.[0]?.by ?? (look.unmadeChecks === undefined ? 'admitted' : 'not checked');
@@ -95,19 +109,20 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       ['host all cdc all md5', 'password'],
       ['host all cdc all trust\nhost all all 10.0.0.1 trust', 'pg_hba_errors'],
     ])('is judged as PostgreSQL judges it: %j', async (rules, verdict) => {
-      await writeFile(hbaFile(), `${own}${rules}\n`);
-      await reload();
+      await load(rules);
       expect([await judged(), await logsIn()]).toEqual([verdict, verdict === 'admitted']);
     });
 
     test('is not checked where a host name decides, and needs more than a rule', async () => {
-      await writeFile(hbaFile(), `${own}host all cdc localhost trust\nhost all all all trust\n`);
+      await load('host all cdc localhost trust\nhost all all all trust');
       expect(await judged()).toBe('not checked');
       expect(await judged({ role: 'gone' })).toBe('role');
       expect(await judged({ address: '10.0.0.7' })).toBe('listen_addresses');
       expect(await judged({ isTls: true })).toBe('ssl');
       await writeFile(hbaFile(), `${own}local all cdc peer\n`);
       expect(await judged({ address: null })).toBe('method');
+      await load('local all cdc peer map=consumers');
+      expect(await judged({ address: null, method: 'peer' })).toBe('not checked');
     });
 
     test('is refused by SCRAM if its password is an MD5 hash', async () => {
@@ -118,7 +133,7 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
     });
 
     test('is of no use with a wal_sender_timeout of milliseconds', async () => {
-      await writeFile(hbaFile(), `${own}host all cdc all trust\n`);
+      await load('host all cdc all trust');
       for (const [timeout, verdict] of [
         ['5ms', 'wal_sender_timeout'],
         ['0', 'admitted'],
@@ -129,23 +144,67 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       }
     });
 
-    test('stays refused until the corrected file is loaded', async () => {
-      await writeFile(hbaFile(), own);
+    /** The server compares the time of a change with that of the reload in whole seconds. */
+    const changeLater = async (file: string, text: string): Promise<void> => {
+      const nextSecond = Math.floor(Date.now() / 1_000) + 1.1;
+      await eventually(() => Date.now() / 1_000 > nextSecond, { what: 'the next second' });
+      await writeFile(file, text);
+      await utimes(file, 0, 0);
+    };
+
+    test('is not admitted until a changed file is loaded, whatever its time of modification', async () => {
+      const included = join(standby.dataDir, 'consumers.conf');
+      await writeFile(included, '');
+      await load(postgres.major >= 16 ? 'include consumers.conf' : '');
+      await changeLater(postgres.major >= 16 ? included : hbaFile(), `${own}host all cdc all trust\n`);
+      expect([await judged(), await logsIn()]).toEqual(['pg_hba_changed', false]);
       await reload();
-      const adapter = localServer(standby);
+      expect([await judged(), await logsIn()]).toEqual(['admitted', true]);
+    });
+
+    test('stays refused until the reload, if the agent cannot tell whether the file has changed', async () => {
+      await primary.query(`create role keeper login replication in role pg_monitor;
+        grant select on pg_file_settings, pg_hba_file_rules to keeper;
+        grant execute on function pg_show_all_file_settings(), pg_hba_file_rules() to keeper`);
+      await standby.untilReplayed(primary);
+      const forAgent = 'host all,replication keeper all trust';
+      await load(forAgent);
+      const adapter = localServer(standby, { credentials: { ...superuser, user: 'keeper' } });
+      onTestFinished(() => adapter.close());
       const refusalsOf = async (...slots: string[]): Promise<number | undefined> => {
         const logins = slots.map((slot, at) => ({ ...login, slot, role: at === 0 ? 'cdc' : 'gone', method: 'trust' }));
         return (await adapter.look(never, undefined, logins)).loginRefusals?.length;
       };
       await eventually(async () => (await refusalsOf('orders')) === 1, { what: 'the refusal' });
-      await writeFile(hbaFile(), `${own}host all cdc all trust\n`);
-      await utimes(hbaFile(), new Date(), new Date(Date.now() + 60_000));
+      await writeFile(hbaFile(), `${own}${forAgent}\nhost all cdc all trust\n`);
       // The second login shows that the check has run again.
       await eventually(async () => (await refusalsOf('orders', 'users')) === 2, { what: 'both refusals' });
-      await utimes(hbaFile(), new Date(), new Date(Date.now() - 1_000));
       await reload();
       await eventually(async () => (await refusalsOf('orders')) === 0, { what: 'the admission' });
-      await adapter.close();
+    });
+
+    test('needs TLS that the server has loaded, not only the setting', async () => {
+      await load('host all cdc all trust');
+      const { cert, key } = makeAuthority(standby.home, 'test').issue('two');
+      const keyFile = join(standby.dataDir, 'server.key');
+      await Promise.all([writeOwned(join(standby.dataDir, 'server.crt'), cert), writeOwned(keyFile, key)]);
+      await chmod(keyFile, 0o644);
+      await standby.alterSystem({ ssl: true });
+      expect(await judged({ isTls: true })).toBe('ssl');
+      await chmod(keyFile, 0o600);
+      await reload();
+      expect(await judged({ isTls: true })).toBe('admitted');
+      expect(await standby.logTail(20)).not.toMatch(/could not (accept SSL|receive data)|startup packet/);
+      await standby.alterSystem({ ssl: null });
+    });
+
+    test('needs an address that the server has bound, not only the setting', async () => {
+      await standby.stop();
+      // That address is reserved for documentation, so the server cannot bind it.
+      await appendFile(join(standby.dataDir, 'postgresql.auto.conf'), `listen_addresses = '127.0.0.1,192.0.2.1'\n`);
+      await standby.start();
+      expect(await standby.query('show listen_addresses')).toEqual([{ listen_addresses: '127.0.0.1,192.0.2.1' }]);
+      expect(await judged({ address: '192.0.2.7' })).toBe('listen_addresses');
     });
   });
 
@@ -164,6 +223,28 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       await rename(signal, `${signal}.away`);
       await untilObstacles([{ kind: 'missing', path: 'standby.signal' }]);
       await rename(`${signal}.away`, signal);
+      expect(await obstacles()).toEqual([]);
+    });
+
+    test('is a tablespace that is not accessible or not mounted', async () => {
+      const folder = await sandbox.makeFolder('space', 'server');
+      const [link, version] = [join(standby.dataDir, 'pg_tblspc/99999'), join(folder, `PG_${postgres.major}_1`)];
+      await symlink(folder, link);
+      onTestFinished(() => rm(link));
+      await untilObstacles([{ kind: 'missing', path: 'pg_tblspc/99999' }]);
+      await run('cp', ['-a', join(standby.dataDir, 'pg_twophase'), version]);
+      expect(await obstacles()).toEqual([]);
+      await chmod(version, 0o500);
+      await untilObstacles([{ kind: 'denied', path: 'pg_tblspc/99999' }]);
+    });
+
+    test('is a program that only another group may execute', async () => {
+      const program = join(standby.home, 'finish');
+      await writeFile(program, '#!/bin/sh\n');
+      await chmod(program, 0o050);
+      await standby.alterSystem({ recovery_end_command: program });
+      await untilObstacles([{ kind: 'command', setting: 'recovery_end_command', program }]);
+      await chmod(program, 0o755);
       expect(await obstacles()).toEqual([]);
     });
 

@@ -20,18 +20,18 @@ test.each([
   [null, 'no evidence'],
 ])('an error %s in the catalogs is %s', async (state, meaning) => {
   const fail = () => Promise.reject(errorWith(state));
-  expect(await watchCatalogs({ run: fail, connect: fail }, never)(['shop'], 0)).toEqual(
+  expect(await watchCatalogs({ run: fail, connect: fail }, systemClock, never)(['shop'], 0)).toEqual(
     meaning === 'an obstacle'
       ? { found: [{ kind: 'catalogs', database: 'shop', message: 'refused' }] }
       : { found: [], unchecked: 'the catalogs of database shop: refused' },
   );
 });
 
-function catalogsWith(errors: Map<string, string>) {
+function catalogsWith(errors: Map<string, string>, clock = systemClock) {
   const run = (database: string) =>
     errors.has(database) ? Promise.reject(errorWith(errors.get(database)!)) : Promise.resolve('stamp');
   const connect = () => Promise.resolve({ close: () => Promise.resolve() } as Connection);
-  const watch = watchCatalogs({ run: run as Pool['run'], connect }, never);
+  const watch = watchCatalogs({ run: run as Pool['run'], connect }, clock, never);
   return (databases = ['billing', 'shop']) => watch(databases, 0);
 }
 
@@ -52,12 +52,33 @@ test('a database stays unchecked while the others pass, and is forgotten with it
   const unchecked = 'the catalogs of database billing: refused';
   expect([await check(), await check(), await check()]).toEqual(Array(3).fill({ found: [], unchecked }));
   errors.set('shop', '58P01');
+  await check();
   expect(await check()).toMatchObject({ found: [{ database: 'shop' }], unchecked });
   expect(await check([])).toEqual({ found: [] });
 });
 
+test('the first call checks every database, and one that runs out of time says so', async () => {
+  const [errors, databases] = [new Map([['c', '58P01']]), ['a', 'b', 'c']];
+  expect(await catalogsWith(errors)(databases)).toMatchObject({ found: [{ database: 'c' }] });
+  let nowMs = 0;
+  const slowly = catalogsWith(errors, { ...systemClock, monotonicMs: () => (nowMs += 900) });
+  expect(await slowly(databases)).toMatchObject({ found: [], isPartial: true });
+  expect(await slowly(databases)).toEqual({ found: [{ kind: 'catalogs', database: 'c', message: 'refused' }] });
+});
+
 const slot = { name: 'orders', database: 'shop', target: 1n };
-const row = { inRecovery: true, slots: [{ synced: true, database: 'shop' }] } as unknown as LookRow;
+const rowWith = (maxReplicationSlots: number) =>
+  ({
+    inRecovery: true,
+    slots: [{ synced: true, database: 'shop' }],
+    settings: { maxReplicationSlots },
+  }) as unknown as LookRow;
+
+test('a synchronized copy is reported as not read while fewer than two slots are free', () => {
+  const prober = createProber({} as Pool, systemClock, 100);
+  expect(prober.unmadeIn(rowWith(3))).toEqual([]);
+  expect(prober.unmadeIn(rowWith(2))).toMatchObject([{ subject: 'synchronized copies', cause: 'not_possible' }]);
+});
 
 test('a probe whose login is refused is reported as not made', async () => {
   const prober = createProber(
@@ -66,7 +87,9 @@ test('a probe whose login is refused is reported as not made', async () => {
     100,
   );
   await prober.probeSlot(slot, never);
-  expect(prober.unmadeIn(row)).toEqual([{ subject: 'synchronized copies', cause: 'not_possible', why: 'refused' }]);
+  expect(prober.unmadeIn(rowWith(10))).toEqual([
+    { subject: 'synchronized copies', cause: 'not_possible', why: 'refused' },
+  ]);
 });
 
 test('a canceled probe is evidence only if it has read until its timeout', async () => {
