@@ -13,6 +13,8 @@ type LoginFacts = Pick<ServerLook, 'consumerLogins' | 'loginRefusals'>;
 interface Judged {
   /** Only a reload or a restart changes the rules and the listeners. */
   readonly configReadAt: number | undefined;
+  /** As the first check since then has found them. */
+  readonly rules: Admission['rules'];
   readonly listeners: Listeners | null;
   readonly loginRefusals: readonly LoginRefusal[];
   /** Why a login that is not refused is not known to be admitted; null = each is. */
@@ -46,16 +48,18 @@ export function watchConsumerLogins(
       const { result, unmade } = await onStandby(inputs, async (before) => {
         if (!checkFiles) throw new NotPossible("the agent's role may not read pg_hba_file_rules");
         const distinct = distinctLogins(published);
-        const found = await admit(distinct);
         const { configReadAtWallMs: configReadAt } = look;
         const known = before?.configReadAt === configReadAt ? before : null;
+        const inFiles = await admit(distinct);
+        const rules = (known ?? inFiles[0])?.rules ?? null;
+        const found = inFiles.map((each) => ({ ...each, isLoaded: each.isLoaded && each.rules === rules }));
         const asksForTls = distinct.some(({ isTls }) => isTls);
         const isEnough = known?.listeners != null && (known.listeners.hasTls !== null || !asksForTls);
         const listeners =
           isEnough || directory === null || !distinct.some(needsListeners)
             ? (known?.listeners ?? null)
             : await listenersOf(directory.root, asksForTls);
-        return { configReadAt, listeners, ...judged(distinct, found, listeners, known?.loginRefusals ?? []) };
+        return { configReadAt, rules, listeners, ...judged(distinct, found, listeners) };
       });
       if (result === null) return { result, unmade };
       const { loginRefusals, doubt: why } = result;
@@ -80,22 +84,14 @@ export function watchConsumerLogins(
   };
 }
 
-/** `earlier`: the refusals that were found since the last reload. */
 function judged(
   logins: readonly ConsumerLogin[],
   found: readonly Admission[],
   listeners: Listeners | null,
-  earlier: readonly LoginRefusal[],
 ): Pick<Judged, 'loginRefusals' | 'doubt'> {
-  const loginRefusals = logins.flatMap((login, at): readonly LoginRefusal[] => {
+  const loginRefusals = logins.flatMap((login, at) => {
     const admission = found[at];
-    if (admission === undefined) return [];
-    const refusal = refusalOf(login, admission, listeners);
-    if (refusal !== null) return [refusal];
-    // The rules in effect are still those that refused.
-    const isOfFile = ({ by, login: refused }: LoginRefusal): boolean =>
-      ['pg_hba', 'pg_hba_errors', 'method'].includes(by) && loginKey(refused) === loginKey(login);
-    return admission.isLoaded === null ? earlier.filter(isOfFile) : [];
+    return (admission === undefined ? null : refusalOf(login, admission, listeners)) ?? [];
   });
   const doubts = {
     'a host name or an interface in pg_hba.conf decides': logins.filter((_, at) => found[at]?.method === null),

@@ -29,7 +29,7 @@ interface Checked extends Findings {
 
 const everyMs = 30_000;
 /** Without the first result, an agent that has just started would report an unfit standby as sound. */
-const firstAwaitedMs = 2_000;
+const firstAwaitedMs = 1_000;
 
 /** Returns a function that tells what stands in the way of a standby's promotion (S2.28). A result ends with the run of the server. */
 export function watchPromotion(

@@ -43,8 +43,10 @@ const admission = z.object({
   hasOptions: z.boolean(),
   /** A reload ignores such a file. */
   hasErrors: z.boolean(),
-  /** No file with rules has changed since the last reload; null = the agent's role cannot tell. */
-  isLoaded: z.boolean().nullable(),
+  /** No file with rules has changed in a later second than the last reload. Only a superuser can see that one has. */
+  isLoaded: z.boolean(),
+  /** A hash of all rules in the files. */
+  rules: z.number().nullable(),
 });
 
 export type Admission = z.infer<typeof admission>;
@@ -79,7 +81,7 @@ export function admissions(
     `EXISTS (SELECT FROM pg_authid a WHERE a.oid = r.oid AND a.rolpassword LIKE '${like}')`;
   const files = `SELECT current_setting('hba_file') AS name${major >= 16 ? ' UNION SELECT file_name FROM rules' : ''}`;
   // A copy can keep the time of modification, but not that of the change.
-  const isReloaded = `(SELECT max((pg_stat_file(name, true)).change) <= pg_conf_load_time() FROM (${files}) f)`;
+  const isReloaded = `NOT EXISTS (SELECT FROM (${files}) f WHERE (pg_stat_file(name, true)).change > pg_conf_load_time())`;
   return {
     verb: "check the consumers' logins",
     // The session's search_path is pg_catalog.
@@ -93,7 +95,8 @@ SELECT coalesce(r.rolcanlogin AND (r.rolreplication OR r.rolsuper) AND has_datab
   current_setting('ssl')::boolean AS "hasTls",
   current_setting('wal_sender_timeout')::interval BETWEEN '1 ms' AND '999 ms' AS "isImpatient",
   m.method, m."hasOptions",
-  EXISTS (SELECT FROM rules WHERE type IS NULL) AS "hasErrors", ${isSuperuser ? isReloaded : 'NULL::boolean'} AS "isLoaded"
+  EXISTS (SELECT FROM rules WHERE type IS NULL) AS "hasErrors", ${isSuperuser ? isReloaded : 'true'} AS "isLoaded",
+  (SELECT hashtext(array_agg(h)::text) FROM rules h) AS rules
 FROM ROWS FROM (json_to_recordset($1::json) AS (role text, database text, address inet, "isTls" boolean)) WITH ORDINALITY l
 LEFT JOIN pg_roles r ON r.rolname = l.role
 LEFT JOIN pg_database d ON d.datname = l.database,

@@ -162,7 +162,7 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       expect([await judged(), await logsIn()]).toEqual(['admitted', true]);
     });
 
-    test('stays refused until the reload, if the agent cannot tell whether the file has changed', async () => {
+    test('stays refused until the reload, also for an agent that is not a superuser', async () => {
       await primary.query(`create role keeper login replication in role pg_monitor;
         grant select on pg_file_settings, pg_hba_file_rules to keeper;
         grant execute on function pg_show_all_file_settings(), pg_hba_file_rules() to keeper`);
