@@ -6,7 +6,7 @@ import { expectRightVerdicts, sweep } from '../../../support/sweep/sweep.ts';
 
 const pattern = process.env['SLOTKEEPER_TEST_STATES'] ?? '';
 /** An overloaded machine makes agents late, and verdicts red. */
-const maxLoad = 6;
+const maxLoad = 8;
 const hourMs = 3_600_000;
 
 // The timeout is longer than the limit, so that a slow run still prints its summary.
