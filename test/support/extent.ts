@@ -17,7 +17,7 @@ function extentOfRun(): Extent {
 
 export const extent: Extent = extentOfRun();
 
-/** The tour takes less than five minutes and needs no root: one PostgreSQL, few histories, one cluster. */
+/** The tour takes a few minutes and needs no root: one PostgreSQL, few histories, one cluster. */
 export const isQuick: boolean = extent === 'tour';
 
 /** CI runs one variant of a scenario that its suite repeats for several versions or seeds. */

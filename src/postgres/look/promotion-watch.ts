@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { equal } from '../../base/equal.ts';
 import type { PromotionObstacle } from '../../domain/promotion-obstacle.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { isTemplateName } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
 import { standbyMinimumsIn } from '../files/control-data.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
@@ -127,9 +128,11 @@ function subjectsOf(found: readonly PromotionObstacle[]): readonly unknown[] {
   return found.map((obstacle) => (obstacle.kind === 'catalogs' ? obstacle.database : obstacle));
 }
 
-/** The databases that have slots. Only a superuser can open all their catalogs. */
-function databasesIn({ slots, privileges }: ServerLook): readonly string[] {
+/** The databases of the consumers. Each further one delays their checks. Only a superuser can open all their catalogs. */
+export function databasesIn({ slots, privileges }: ServerLook): readonly string[] {
   if (!privileges.superuser) return [];
-  const used = slots.flatMap((slot) => (slot.type === 'logical' && !slot.temporary ? slot.database : []));
+  const used = slots.flatMap((slot) =>
+    slot.type === 'logical' && !slot.temporary && !isTemplateName(slot.name) ? slot.database : [],
+  );
   return [...new Set(used)].sort();
 }

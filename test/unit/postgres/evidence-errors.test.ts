@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
+import type { ServerLook } from '../../../src/domain/server.ts';
+import { templateName } from '../../../src/domain/template.ts';
 import type { Connection } from '../../../src/postgres/connection/client.ts';
 import type { Pool } from '../../../src/postgres/connection/pool.ts';
 import { watchCatalogs } from '../../../src/postgres/look/catalog-watch.ts';
+import { databasesIn } from '../../../src/postgres/look/promotion-watch.ts';
 import { ServerError } from '../../../src/postgres/port.ts';
 import { createProber } from '../../../src/postgres/slots/probe.ts';
 import type { LookRow } from '../../../src/postgres/sql/look.ts';
@@ -64,6 +67,14 @@ test('the first call checks every database, and one that runs out of time says s
   const slowly = catalogsWith(errors, { ...systemClock, monotonicMs: () => (nowMs += 900) });
   expect(await slowly(databases)).toMatchObject({ found: [], isPartial: true });
   expect(await slowly(databases)).toEqual({ found: [{ kind: 'catalogs', database: 'c', message: 'refused' }] });
+});
+
+test("a template's database takes no turn from those of the consumers", () => {
+  const slots = [
+    { type: 'logical', name: 'orders', database: 'shop' },
+    { type: 'logical', name: templateName('postgres'), database: 'postgres' },
+  ];
+  expect(databasesIn({ slots, privileges: { superuser: true } } as unknown as ServerLook)).toEqual(['shop']);
 });
 
 const slot = { name: 'orders', database: 'shop', target: 1n };
