@@ -123,7 +123,7 @@ function refusalOf(login: ConsumerLogin, admission: Admission, listeners: Listen
   if (isMd5 && method === 'scram-sha-256') return { login, by: 'md5' };
   const isOther = method !== null && login.method !== null && credentialsFor(method) !== credentialsFor(login.method);
   if (isOther && method !== 'trust') return { login, by: 'method', method };
-  return admission.isLoaded === false ? { login, by: 'pg_hba_changed' } : null;
+  return admission.isLoaded ? null : { login, by: 'pg_hba_changed' };
 }
 
 function credentialsFor(method: string): string {
