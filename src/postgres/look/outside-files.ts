@@ -50,7 +50,9 @@ export async function outsideObstacles(
   for (const command of commands) if (!(await mayExecute(files, command.program))) found.push(command);
   for (const name of tablespaces) {
     const path = `pg_tblspc/${name}`;
-    const use = await mayUseTablespace(files, await readlink(join(root, path)).catch(() => path), major);
+    const target = await readlink(join(root, path)).catch(() => path);
+    // The kernel would resolve an absolute link in the agent's mounts, but a relative one in the server's.
+    const use = await mayUseTablespace(files, isAbsolute(target) ? target : path, major);
     if (use !== 'yes') found.push({ kind: use, path });
   }
   return { found };

@@ -10,7 +10,7 @@ import {
   utimes,
   writeFile,
 } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -233,6 +233,9 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       onTestFinished(() => rm(link));
       await untilObstacles([{ kind: 'missing', path: 'pg_tblspc/99999' }]);
       await run('cp', ['-a', join(standby.dataDir, 'pg_twophase'), version]);
+      expect(await obstacles()).toEqual([]);
+      await rm(link);
+      await symlink(relative(dirname(link), folder), link);
       expect(await obstacles()).toEqual([]);
       await chmod(version, 0o500);
       await untilObstacles([{ kind: 'denied', path: 'pg_tblspc/99999' }]);
