@@ -25,15 +25,18 @@ export interface Findings {
 const longestCallMs = 2_000;
 
 export function together(parts: readonly Findings[]): Findings {
+  const unchecked = parts.find((part) => part.unchecked !== undefined)?.unchecked;
   return {
-    ...parts.reduce((sum, part) => ({ ...part, ...sum }), { found: [] }),
     found: parts.flatMap(({ found }) => found),
+    ...(unchecked === undefined ? {} : { unchecked }),
+    ...(parts.some(({ isPartial }) => isPartial === true) ? { isPartial: true } : {}),
   };
 }
 
 /**
  * Returns a function that tells whether the server can use the catalogs of these databases, also for a new session. A call
- * checks those that are new. Without any it checks the one that has failed, or else the next in turn. What was found in a database stays until it passes.
+ * checks those that are new. Without any it checks the one that has failed, or else the next in turn. What was found in a
+ * database stays until it passes.
  */
 export function watchCatalogs(
   { run, connect }: CatalogAccess,
