@@ -5,9 +5,11 @@ import { isAboutSession } from '../../domain/session-error.ts';
 import type { Connection } from '../connection/client.ts';
 import type { Pool } from '../connection/pool.ts';
 import { ServerError } from '../port.ts';
-import { openCatalogs } from '../sql/open-catalogs.ts';
+import type { Ask } from '../required-version.ts';
+import { catalogFiles, openFiles } from '../sql/open-catalogs.ts';
 
 export interface CatalogAccess {
+  readonly ask: Ask;
   readonly run: Pool['run'];
   /** A new session with the server's own defaults, which the caller closes. */
   readonly connect: (database: string, signal: AbortSignal) => Promise<Connection>;
@@ -39,24 +41,31 @@ export function together(parts: readonly Findings[]): Findings {
  * database stays until it passes.
  */
 export function watchCatalogs(
-  { run, connect }: CatalogAccess,
+  { ask, run, connect }: CatalogAccess,
   clock: Clock,
   signal: AbortSignal,
 ): (databases: readonly string[], configReadAt: number | undefined) => Promise<Findings> {
-  const stamps = new Map<string, string>();
+  const passed = new Map<string, { readonly files: readonly string[]; readonly stamp: string }>();
   const known = new Map<string, Findings>();
   const foundIn = (database: string): Findings['found'] => known.get(database)?.found ?? [];
   let turn = 0;
 
   const check = async (database: string, configReadAt: number | undefined): Promise<Findings> => {
+    const last = passed.get(database);
+    // A login costs more than all other checks together, so it is repeated only after a change.
+    if (last !== undefined) {
+      const stamp = await ask(openFiles(last.files), signal).catch(() => null);
+      if (last.stamp === `${configReadAt} ${stamp}`) return { found: [] };
+    }
+    passed.delete(database);
     try {
-      const stamp = `${configReadAt} ${await run(database, openCatalogs(), signal)}`;
+      const files = await run(database, catalogFiles(), signal);
+      const stamp = `${configReadAt} ${await run(database, openFiles(files), signal)}`;
       // A session reads some files and settings only when it begins, and the pool's may be old.
-      if (stamps.get(database) !== stamp) await (await connect(database, signal)).close();
-      stamps.set(database, stamp);
+      await (await connect(database, signal)).close();
+      passed.set(database, { files, stamp });
       return { found: [] };
     } catch (error) {
-      stamps.delete(database);
       return error instanceof ServerError && error.sqlstate !== null && !isAboutSession(error.sqlstate)
         ? { found: [{ kind: 'catalogs', database, message: error.message }] }
         : { found: foundIn(database), unchecked: `the catalogs of database ${database}: ${describeError(error)}` };
@@ -64,7 +73,8 @@ export function watchCatalogs(
   };
 
   return async (databases, configReadAt) => {
-    for (const name of known.keys()) if (!databases.includes(name)) known.delete(name);
+    for (const kept of [known, passed])
+      for (const name of kept.keys()) if (!databases.includes(name)) kept.delete(name);
     const endMs = clock.monotonicMs() + longestCallMs;
     const added = databases.filter((name) => !known.has(name));
     const next = (): string | undefined =>

@@ -9,7 +9,6 @@ import { standbyMinimumsIn } from '../files/control-data.ts';
 import type { DataDirectory } from '../files/data-directory.ts';
 import { nullWhenMissing } from '../files/durable-file.ts';
 import { diskObstacles, fileObstacles } from '../files/promotion-files.ts';
-import type { Ask } from '../required-version.ts';
 import { recoverySettings, recoveryTargets } from '../sql/recovery-settings.ts';
 import { type CatalogAccess, type Findings, together, watchCatalogs } from './catalog-watch.ts';
 import { type Latest, NotPossible, occasionally, type Pace } from './occasional.ts';
@@ -35,7 +34,7 @@ const firstAwaitedMs = 1_000;
 /** Returns a function that tells what stands in the way of a standby's promotion (S2.28). A result ends with the run of the server. */
 export function watchPromotion(
   directory: DataDirectory | null,
-  { ask, ...access }: CatalogAccess & { readonly ask: Ask },
+  access: CatalogAccess,
   pace: Pace,
   signal: AbortSignal,
 ): (look: ServerLook) => Promise<Latest<Pick<ServerLook, 'promotionObstacles'>>> {
@@ -48,7 +47,7 @@ export function watchPromotion(
       throw new NotPossible('the data directory is not visible to this process');
     const { configReadAtWallMs: configReadAt, startedAtWallMs } = look;
     const isKnown = before !== null && before.configReadAt === configReadAt;
-    const settings = isKnown ? before.settings : await ask(recoverySettings(), signal);
+    const settings = isKnown ? before.settings : await access.ask(recoverySettings(), signal);
     const round = before?.round ?? 0;
     const ofFiles = await fileObstacles(directory, look, round);
     const [lasting, outside] = await Promise.all([

@@ -4,17 +4,21 @@
 // moving slot proves itself, and an idle one is advanced to where it is. A copy that PostgreSQL synchronizes cannot be advanced.
 // PostgreSQL has read it before making it persistent, and a probe reads a temporary copy of it from then on.
 
+import { onceForEach } from '../../base/once.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { isAboutSession } from '../../domain/session-error.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { keepsFailing } from '../refusals.ts';
-import { followedSlots } from '../select.ts';
+import { type FollowedSlot, followedSlots } from '../select.ts';
 import type { View } from '../view.ts';
 
 const usualPauseMs = 30_000;
-/** With these two, reading idle copies costs the same small share of the time, however many and however long they are. */
+/** With these, reading idle copies costs the same small share of the time, however many, long and scattered they are. */
+const pausePerLoginMs = 60_000;
 const pausePerSlotMs = 3_000;
 const pausePerReadMs = 100;
+/** So many sessions stay open from one usual pause to the next. */
+const keptSessions = 3;
 /** A read that is due may take this long, on top of a second pause, before the last one no longer counts. */
 const overdueMs = 5 * 60_000;
 
@@ -38,7 +42,11 @@ export function isReadDue(view: View, copy: LogicalSlot): boolean {
 function pausesSinceRead(view: View, { name, synced }: LogicalSlot, graceMs: number): number {
   const last = view.memory.slots.get(name)?.lastAdvance ?? null;
   const readAtMs = last?.endedAtMs ?? (synced ? view.memory.native.synced.get(name)?.sinceMs : undefined) ?? -Infinity;
-  const slots = followedSlots(view)?.length ?? 0;
-  const pauseMs = Math.max(usualPauseMs, slots * pausePerSlotMs, (last?.tookMs ?? 0) * pausePerReadMs);
+  const pauseMs = Math.max(usualPauseMs, pauseFor(followedSlots(view)), (last?.tookMs ?? 0) * pausePerReadMs);
   return (view.nowMs - readAtMs - graceMs) / pauseMs;
 }
+
+const pauseFor = onceForEach((followed: readonly FollowedSlot[] | null): number => {
+  const databases = new Set(followed?.map(({ report }) => report.database));
+  return (followed?.length ?? 0) * pausePerSlotMs + Math.max(0, databases.size - keptSessions) * pausePerLoginMs;
+});

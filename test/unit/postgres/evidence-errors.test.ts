@@ -3,7 +3,8 @@ import type { ServerLook } from '../../../src/domain/server.ts';
 import { templateName } from '../../../src/domain/template.ts';
 import type { Connection } from '../../../src/postgres/connection/client.ts';
 import type { Pool } from '../../../src/postgres/connection/pool.ts';
-import { watchCatalogs } from '../../../src/postgres/look/catalog-watch.ts';
+import type { Statement } from '../../../src/postgres/connection/statement.ts';
+import { type CatalogAccess, watchCatalogs } from '../../../src/postgres/look/catalog-watch.ts';
 import { databasesIn } from '../../../src/postgres/look/promotion-watch.ts';
 import { ServerError } from '../../../src/postgres/port.ts';
 import { createProber } from '../../../src/postgres/slots/probe.ts';
@@ -23,20 +24,42 @@ test.each([
   [null, 'no evidence'],
 ])('an error %s in the catalogs is %s', async (state, meaning) => {
   const fail = () => Promise.reject(errorWith(state));
-  expect(await watchCatalogs({ run: fail, connect: fail }, systemClock, never)(['shop'], 0)).toEqual(
+  expect(await watchCatalogs({ ask: fail, run: fail, connect: fail }, systemClock, never)(['shop'], 0)).toEqual(
     meaning === 'an obstacle'
       ? { found: [{ kind: 'catalogs', database: 'shop', message: 'refused' }] }
       : { found: [], unchecked: 'the catalogs of database shop: refused' },
   );
 });
 
-function catalogsWith(errors: Map<string, string>, clock = systemClock) {
-  const run = (database: string) =>
-    errors.has(database) ? Promise.reject(errorWith(errors.get(database)!)) : Promise.resolve('stamp');
-  const connect = () => Promise.resolve({ close: () => Promise.resolve() } as Connection);
-  const watch = watchCatalogs({ run: run as Pool['run'], connect }, clock, never);
-  return (databases = ['billing', 'shop']) => watch(databases, 0);
+/** Each database has one file, of its own name. */
+function catalogsWith(errors: Map<string, string>, clock = systemClock, stamps = new Map<string, string>()) {
+  const run = (database: string, { values }: Statement<unknown>) =>
+    errors.has(database)
+      ? Promise.reject(errorWith(errors.get(database)!))
+      : Promise.resolve(values.length === 0 ? [database] : (stamps.get(database) ?? 'first'));
+  const ask = (statement: Statement<unknown>) => run(String(statement.values[0]), statement);
+  const logins: string[] = [];
+  const connect = (database: string) => {
+    logins.push(database);
+    return Promise.resolve({ close: () => Promise.resolve() } as Connection);
+  };
+  const watch = watchCatalogs({ ask, run, connect } as CatalogAccess, clock, never);
+  return Object.assign((databases = ['billing', 'shop'], configReadAt = 0) => watch(databases, configReadAt), {
+    logins,
+  });
 }
+
+test('the login to a database is repeated only after a change of its files or a reload', async () => {
+  const stamps = new Map<string, string>();
+  const check = catalogsWith(new Map(), systemClock, stamps);
+  for (let round = 0; round < 5; round++) await check();
+  expect(check.logins.splice(0)).toEqual(['billing', 'shop']);
+  stamps.set('shop', 'second');
+  for (let round = 0; round < 4; round++) await check();
+  expect(check.logins.splice(0)).toEqual(['shop']);
+  for (let round = 0; round < 4; round++) await check(undefined, 1);
+  expect(check.logins).toEqual(['billing', 'shop']);
+});
 
 test('an obstacle in the catalogs outlasts a refused session, and ends when they pass', async () => {
   const errors = new Map([['billing', '58P01']]);
