@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.scope }} has no primary'
-          description: 'Start the last leader. If it is lost, promote a standby, which loses the commits that it lacks. With `ha: manage`, run `slotkeeper failover --candidate <member>`. With `ha: observe`, run `slotkeeper promote` on the standby that `slotkeeper status` names. Beside Patroni, run `patronictl failover`. If the cluster is paused, run `slotkeeper resume`.'
+          description: 'Start the last leader. If it is lost, promote a standby, which loses the commits that it lacks. With `ha: manage`, run the `slotkeeper failover` command that `slotkeeper status` prints. With `ha: observe`, run `slotkeeper promote` on the standby that `slotkeeper status` names. Beside Patroni, run `patronictl failover`. If the cluster is paused, run `slotkeeper resume`.'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#no_leader'
       - alert: SlotkeeperTwoPrimaries
         expr: max by (scope) (slotkeeper_problems{code="two_primaries"}) > 0

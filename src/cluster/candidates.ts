@@ -73,6 +73,7 @@ const lasting: ReadonlySet<string | null> = new Set<ReasonCode>([
   'watchdog_required',
   'lifeline_required',
   'promotion_failed',
+  'no_room',
   'server_too_old',
   'foreign_to_scope',
   'foreign_to_leader',

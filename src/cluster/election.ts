@@ -1,5 +1,5 @@
 import type { ClusterKeys } from '../domain/cluster.ts';
-import type { Bid } from '../domain/lead.ts';
+import type { Bid, WalEnd } from '../domain/lead.ts';
 import { requestIn } from './handover.ts';
 
 /** How long members wait for bids. */
@@ -46,7 +46,7 @@ export function isBefore(a: Rival, b: Rival, { asked, home }: FavouredSites): bo
 }
 
 /** Above 0 = the first one has newer data. */
-export function compareData(a: Bid, b: Bid): number {
+export function compareData(a: WalEnd, b: WalEnd): number {
   if (a.timeline !== b.timeline) return a.timeline - b.timeline;
   return a.position === b.position ? 0 : a.position > b.position ? 1 : -1;
 }

@@ -10,6 +10,7 @@ import { currentStatus } from './members.ts';
 import { fixInRunbook } from './outlook-fixes.ts';
 import { fateOf, isHarmless, type Outlook, type SlotOutlook } from './outlook.ts';
 import { isBesidePatroni } from './patroni-election.ts';
+import { rescueHint } from './rescue.ts';
 import { missingMembersIn } from './roster.ts';
 import { hidesStream } from './silent-standbys.ts';
 
@@ -50,9 +51,11 @@ function leaderConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[]
   return [{ ...ofCluster('status', 'error', `${leader} has not published its slots`), code: 'primary_status_unknown' }];
 }
 
-function leaderFix(keys: ClusterKeys, { promotes, successor, promotion }: Outlook): string | null {
+function leaderFix(keys: ClusterKeys, { promotes, successor, promotion, rescue, takesOverMs }: Outlook): string | null {
+  if (rescue !== undefined) return rescueHint(rescue);
+  if (promotes === 'slotkeeper' && successor === null) return fixInRunbook('no_leader');
   if (promotes === 'slotkeeper')
-    return successor === null ? fixInRunbook('no_leader') : `wait: ${inProse(successor)} is about to take over`;
+    return `wait: ${inProse(successor ?? '')} ${takesOverMs === null ? 'is next' : 'is about to take over'}`;
   const hasAgent = [...keys.members.values()].some(
     ({ session, value }) => session !== null && value?.role === 'primary',
   );

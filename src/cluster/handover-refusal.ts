@@ -64,7 +64,14 @@ export function heldBackBecause(keys: ClusterKeys | null): string | null {
     const why = extrasOf(name)?.bid?.unfit ?? null;
     return why === null ? [] : [`${name} cannot become the leader: ${why}`];
   });
-  return unfit.length === 0 ? null : unfit.join('; ');
+  return candidateWaits(keys) ?? (unfit.length === 0 ? null : unfit.join('; '));
+}
+
+/** Why the candidate of a request, which can lead, has not taken the vacant key; null = it gives no reason. */
+export function candidateWaits(keys: ClusterKeys): string | null {
+  const candidate = leaderName(keys) === null ? keys.failover?.value?.candidate : null;
+  const waits = keys.members.get(candidate ?? '')?.value?.extras?.bid?.waits;
+  return waits === undefined ? null : `${candidate} cannot take over yet: ${waits}`;
 }
 
 /** Patroni's text for a result, and the reason, which Patroni leaves out. */

@@ -2,6 +2,7 @@ import { inProse, shell, typed } from '../base/command.ts';
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
+import { lagBehind } from '../domain/lag.ts';
 import { maxLsn } from '../domain/lsn.ts';
 import { type Reason, sentenceOf } from '../domain/reason.ts';
 import { isPausedIn } from './config.ts';
@@ -52,10 +53,11 @@ function standbysDown(keys: ClusterKeys): readonly string[] {
   return [...stopped.map(([name]) => name), ...missing.map(({ name }) => name)].sort();
 }
 
-function lackedBy({ members, status }: ClusterKeys, standby: string): bigint | null {
-  const member = members.get(standby)?.value;
+function lackedBy(keys: ClusterKeys, standby: string): bigint | null {
+  const [member, status] = [keys.members.get(standby)?.value, keys.status?.value];
   const received = member == null ? 0n : furthestInKey(member);
-  return received === 0n || status?.value == null ? null : maxLsn(status.value.optime, received) - received;
+  if (received === 0n || status == null) return null;
+  return isBesidePatroni(keys) ? maxLsn(status.optime, received) - received : lagBehind(status, received);
 }
 
 export function promotionHint(promotion: ManualPromotion, standby: string): string {

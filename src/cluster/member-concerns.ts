@@ -95,7 +95,9 @@ function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }
     const fix = 'start slotkeeper there; until then its slots are not kept';
     add('agent', 'warning', 'no slotkeeper agent: another tool wrote its key', fix);
   } else if (session === null) add('agent', 'error', 'its Consul session has ended', 'start the agent there');
-  if (state !== 'running' && !isRebuilding({ session, value })) {
+  if (isRebuilding({ session, value }))
+    add('server', 'warning', `its data is being rebuilt (${state})`, 'wait until it streams');
+  else if (state !== 'running') {
     // A managed member without data has never started its server.
     const isEmpty = value.role === 'uninitialized' && extras !== null && extras.observes !== true;
     const logs = isBesidePatroni(keys)

@@ -1,5 +1,6 @@
 import { onceForEach } from '../base/once.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
+import { lagBehind } from '../domain/lag.ts';
 import type { Bid, ReplayDelay } from '../domain/lead.ts';
 import { type Lsn, maxLsn, minLsn } from '../domain/lsn.ts';
 import { codeOf, type Reason } from '../domain/reason.ts';
@@ -17,7 +18,8 @@ import { furthestInKey } from './member-position.ts';
 import { currentStatus, flushedThrough, primariesIn, seesNoKeys } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { slotFix } from './outlook-fixes.ts';
-import { patroniRefuses } from './patroni-election.ts';
+import { isBesidePatroni, patroniRefuses } from './patroni-election.ts';
+import { type Rescue, rescueIn } from './rescue.ts';
 import { hidesStream, replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
 import { slotRiskOf } from './slot-risk.ts';
 import { columnOf, lastSlotsOf } from './slot-table.ts';
@@ -102,6 +104,10 @@ export interface Outlook {
   readonly failsafeLeader?: string;
   /** Present while there is no primary and slotkeeper only observes. `slots` then has the standbys' last verdicts. */
   readonly promotion?: ManualPromotion;
+  /** While nobody leads: why `successor` has not taken over in the usual time. `takesOverMs` is null then. */
+  readonly waits?: string;
+  /** Present while there is no primary, and no member may take over by itself (`ha: manage`). */
+  readonly rescue?: Rescue;
   /** `takesOverMs` if the whole host fails: Consul must notice that first. */
   readonly afterHostLossMs: number | null;
   /** How many bytes of the newest WAL `successor` lacks; null = none, or too few to report. */
@@ -130,8 +136,23 @@ export function withoutConsul(keys: ClusterKeys | null, writing: Writing | null)
   return { ...nobody(keys, reason), writing, slotsUnknown: reason };
 }
 
-/** The result of the next election, computed from the member keys in the order of the race for the leader key. */
 export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
+  const outlook = electionIn(keys);
+  if (outlook.leader !== null || outlook.promotes === 'others' || outlook.failsafeLeader !== undefined) return outlook;
+  const next = keys.members.get(outlook.successor ?? '')?.value?.extras;
+  const isLate = next?.problems.includes('no_leader') === true;
+  const waits = next?.bid?.waits ?? (isLate ? 'its log has the reason' : undefined);
+  const rescue = next?.bid?.unfit === null && !isLate ? null : rescueIn(keys);
+  const isImminent = outlook.takesOverMs !== null && waits === undefined;
+  return {
+    ...outlook,
+    ...(waits === undefined ? {} : { waits, takesOverMs: null }),
+    ...(rescue === null || isImminent ? {} : { rescue }),
+  };
+});
+
+/** The result of the next election, computed from the member keys in the order of the race for the leader key. */
+function electionIn(keys: ClusterKeys): Outlook {
   if (seesNoKeys(keys)) return { ...nobody(null, noKeys), slotsUnknown: noKeys };
   const leader = leaderName(keys);
   const status = currentStatus(keys);
@@ -196,7 +217,7 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
     orElse: isOpen ? [...orElse, ...returning] : [],
     slots: worstOf(said.filter(({ member }) => member === first.name || orElse.includes(member))),
   };
-});
+}
 
 /**
  * Why this member would not be elected. A frozen agent cannot withdraw its candidacy, so the key `sync` overrules that. An
@@ -296,7 +317,9 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
   const member = keys.members.get(name)?.value ?? null;
   if (status === null || member === null) return null;
   const lead = configIn(keys)?.lead;
-  const lacks = status.optime - receivedBy(keys, name, member);
+  const received = receivedBy(keys, name, member);
+  // Patroni counts skipped WAL as lag.
+  const lacks = isBesidePatroni(keys) ? status.optime - received : lagBehind(status, received);
   const unconfirmed = silentStandbysIn(keys).get(name);
   if (unconfirmed !== undefined && !isSyncStandby(keys, name)) return lacks > unconfirmed ? lacks : unconfirmed;
   // Commits that a synchronous standby lacks were never acknowledged. A standby that lacks more than is allowed does not take

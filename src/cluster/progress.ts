@@ -4,7 +4,7 @@ import type { Progress } from '../domain/progress.ts';
 /** Patroni's states of a server whose data is being created, cloned, restored or rewound. */
 const rebuildingStates: readonly string[] = ['initializing new cluster', 'creating replica', 'running pg_rewind'];
 
-/** Whether a live agent is replacing the member's data. That is planned work and no fault, and a restart would undo it. */
+/** Whether a live agent is replacing the member's data. That is planned work, and a restart would undo it. */
 export function isRebuilding(key: Pick<Key<Member>, 'session' | 'value'> | undefined): boolean {
   return key?.session != null && rebuildingStates.includes(key.value?.state ?? '');
 }

@@ -104,7 +104,7 @@ export function mayBeReliedOn(keys: Keys, name: string): boolean {
 
 /** Why electing this member could lose a synchronous commit; null = it could not. After quorum commit it also needs votes. */
 export function mayLackCommits(keys: ClusterKeys | null, config: DynamicConfig | null, name: string): Reason | null {
-  // In synchronous mode every leader writes the key. If the list of terms is gone as well, Consul has lost everything.
+  // In synchronous mode every leader writes the key. Without a list of terms, `no-record.ts` decides.
   const isDeleted =
     config?.lead.synchronousMode === true && keys?.sync === null && keys.terms?.value?.[0] !== undefined;
   const synchrony: Synchrony = isDeleted ? { kind: 'unknown' } : synchronyIn(keys, config);

@@ -1,4 +1,4 @@
-import type { DiscardOptions, RewindOptions } from './disk.ts';
+import type { DiscardOptions, RewindOptions, Led } from './disk.ts';
 import type { HistoryEntry, Member, SlotHistoryEntry, Status } from './cluster.ts';
 import type { FailsafeAnswer, FailsafeCall } from './failsafe.ts';
 import type { CheckpointFound, RemoteLine, SyncState, Term, Upstream } from './lead.ts';
@@ -219,7 +219,7 @@ export interface ActionKinds {
   /** On a primary that will hand over: writes a checkpoint, so that the one at its shutdown is short. */
   checkpoint: { fields: object; result: null };
   /** Records next to the data in which term the running server may accept writes (L7). */
-  record_term: { fields: { term: number }; result: null };
+  record_term: { fields: { term: number; led: Led }; result: null };
   /** Records next to the data in which scope it is led. */
   record_scope: { fields: { scope: string }; result: null };
   /** Saves the cluster's configuration next to the data. */

@@ -18,7 +18,7 @@ import type { Gap, SlotVerdict, Undone } from './slot.ts';
 import type { NewerFormat } from './stored-format.ts';
 import type { TableSync } from './table-sync.ts';
 import type { UrlAddress } from './url.ts';
-import type { WalReserve } from './wal-skip.ts';
+import type { SkippedWal, WalReserve } from './wal-skip.ts';
 import type { Xid } from './xid.ts';
 
 /** Consul's metadata of a key. The indexes are Raft indexes; they serve for fencing, and to tell new values from old. */
@@ -113,6 +113,8 @@ export interface StatusExtras {
   readonly ceiling: Lsn | null;
   /** The promotions that `slotkeeper promote` has begun since the leader wrote this, oldest first; absent = none. */
   readonly successors?: readonly { readonly member: string; readonly beyond: Lsn }[];
+  /** The last skips of WAL on the leader's timeline history, oldest first; absent = none is known. */
+  readonly skipped?: readonly SkippedWal[];
   /** Skipped WAL that slots on the primary still retain, and that standbys must keep too; absent = none. */
   readonly walReserve?: WalReserve;
   /** The state of the gate on the primary; null = none is kept. */

@@ -33,6 +33,15 @@ export interface TermOnDisk {
   readonly term: number;
   /** The term was noted in another directory, from which these files were copied. Its server may still run. */
   readonly isCopied?: true;
+  /** Absent = the server was not seen as a primary in that term, or an older release noted it. */
+  readonly led?: Led;
+}
+
+/** What a primary's data must know to lead again when Consul has no record of it (L2.3). */
+export interface Led {
+  readonly timeline: number;
+  /** The members that could have succeeded it; sorted. */
+  readonly heirs: readonly string[];
 }
 
 /** What earlier runs of the agent have recorded next to the data. It is read whether or not the server runs. */

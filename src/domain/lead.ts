@@ -53,6 +53,8 @@ export interface Bid {
   readonly replay?: ReplayDelay;
   /** Whether it still waits for the former leader's return; older agents do not say. */
   readonly awaitsFormer?: boolean;
+  /** Why it has not taken the key, although it can lead and an election would be over by now. */
+  readonly waits?: string;
   /** The leader that has lost its keys, but still calls this member in failsafe mode. */
   readonly failsafeLeader?: MemberAddress;
 }

@@ -97,7 +97,7 @@ export const storedFiles = {
     format: 'term',
     afterCopy: 'deleted',
     afterRestore: 'deleted_by_bootstrap',
-    contents: 'the last term in which the server accepted writes',
+    contents: 'the last term in which the server accepted writes, its timeline, and who could have succeeded it',
     ifNewer: 'the server is not promoted, and not started once it has stopped',
   },
   walSkip: {

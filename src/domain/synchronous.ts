@@ -1,4 +1,4 @@
-import { parseCommitRule } from './commit-rule.ts';
+import { type CommitRule, implies, parseCommitRule } from './commit-rule.ts';
 import type { ServerLook } from './server.ts';
 import { confirmsCommits } from './service.ts';
 
@@ -37,4 +37,14 @@ export function synchronousStandbys(look: ServerLook): ReadonlySet<string> {
       );
     }),
   );
+}
+
+/** Whether no commit completes under this `synchronous_standby_names`. */
+export function waitsForever(setting: string): boolean {
+  return setting === namesToWaitFor([]);
+}
+
+/** Whether every commit that completes under this `synchronous_standby_names` satisfies the promise. */
+export function keepsPromise(setting: string, promise: CommitRule): boolean {
+  return waitsForever(setting) || implies(parseCommitRule(setting), promise);
 }

@@ -49,3 +49,9 @@ export function reserveWithSkip(held: WalReserve | undefined, end: Lsn, beyond: 
 
 /** Reports a precaution that failed. The promotion continues, because the cluster needs a primary. */
 export type SkipWarning = (text: string) => void;
+
+/** WAL that a new primary has skipped (S9). Standbys must receive it, but it holds no change. */
+export interface SkippedWal {
+  readonly from: Lsn;
+  readonly to: Lsn;
+}

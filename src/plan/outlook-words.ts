@@ -13,6 +13,7 @@ import {
   type StandbyOutlook,
   type Writing,
 } from '../cluster/outlook.ts';
+import { rescueHint } from '../cluster/rescue.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 
 /**
@@ -20,7 +21,7 @@ import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
  * node2 takes over in about a second (30 s if the host is gone); all 8 slots survive.`
  */
 export const sayOutlook = onceForEach((outlook: Outlook): string => {
-  const { split, writing, leader, reason } = outlook;
+  const { split, writing, leader, reason, rescue } = outlook;
   if (split !== null)
     return printable(
       `${listed(split.primaries)} are primaries at the same time. Writes to one do not reach the others. Hint: ${split.fix}.`,
@@ -39,7 +40,8 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
     ...(outlook.excluded.length === 0 ? [] : [`The configuration leaves ${slotNames(outlook.excluded)} unprotected`]),
     ...othersIn(outlook),
     ...promotionIn(outlook),
-    ...(reason?.code === 'paused' ? ['Hint: `slotkeeper resume`'] : []),
+    ...(rescue === undefined ? [] : [`Hint: ${rescueHint(rescue)}`]),
+    ...(reason?.code === 'paused' && rescue === undefined ? ['Hint: `slotkeeper resume`'] : []),
     ...(writing === null ? [] : [writingWords[writing](leader ?? 'the primary')]),
   ];
   return printable(`${sentences.join('. ')}.`);
@@ -69,6 +71,7 @@ function whoIn({ leader, promotes, successor, orElse, reason, lacks, ...times }:
   const without = lacks === null ? '' : `, losing the last ${sizeText(lacks)} of WAL`;
   if (promotes === 'others') return `${successor} is the best standby to promote${without}`;
   const others = orElse.length === 0 ? '' : ` (or ${listed(orElse, 'or')}, if it has more WAL by then)`;
+  if (times.waits !== undefined) return `${successor}${others} is next, but cannot take over yet (${times.waits})`;
   if (times.replay !== undefined)
     return `${successor}${others} takes over after replaying its WAL (replay is ${times.replay} on ${successor})${without}`;
   const { takesOverMs, afterHostLossMs } = times;

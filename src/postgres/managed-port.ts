@@ -1,4 +1,4 @@
-import type { DiscardOptions, DiskState, NotesOnDisk, RewindOptions } from '../domain/disk.ts';
+import type { DiscardOptions, DiskState, Led, NotesOnDisk, RewindOptions } from '../domain/disk.ts';
 import type { DataSource } from '../domain/source.ts';
 import type { CheckpointFound, Guard, Leaving, RemoteLine, Upstream } from '../domain/lead.ts';
 import type { WatchdogNeeds, WitnessConnection } from '../domain/lease.ts';
@@ -90,7 +90,7 @@ export interface ManagedServer {
   /** Runs a checkpoint on a running server, however long that takes. Then throws 28P01 if a configured password is rejected. */
   checkpoint(signal: AbortSignal): Promise<void>;
   /** Records the term in which a running primary may accept writes (L7). Takes only a moment. */
-  recordTerm(term: number, signal: AbortSignal): Promise<void>;
+  recordTerm(term: number, led: Led, signal: AbortSignal): Promise<void>;
   /** Records the scope that a running server's data belongs to. Takes only a moment. */
   recordScope(scope: string, signal: AbortSignal): Promise<void>;
   /** Writes the replication settings of a standby; a reload, or (below PostgreSQL 13) a restart. */

@@ -165,7 +165,7 @@ export function createManagedServer(
     passPositions: (beyond, signal, warn) =>
       fenced('allow writes', signal, (work, limited) => openForWrites(work, beyond, limited, warn)),
     checkpoint: (signal) => doing('write a checkpoint', (work) => checkpointForHandover(work, signal)),
-    recordTerm: (term) => doing('record the term', () => writeTerm(place.directory, settings.member, term)),
+    recordTerm: (term, led) => doing('record the term', () => writeTerm(place.directory, settings.member, term, led)),
     recordScope: (scope) => doing('record the scope', () => writeScope(place.directory, scope)),
     follow: (plan, signal) => fenced('follow', signal, (work, limited) => followUpstream(work, plan, limited)),
     readLine: (source, identifier, signal) =>

@@ -24,6 +24,7 @@ import { noNativeMemory } from './slots/native-memory.ts';
 import { olderCopyAfterLook } from './slots/older-copy.ts';
 import { noPositions, positionsAfterLook, positionsAfterOutcome } from './slots/positions.ts';
 import { ledgerWithConsumed } from './slots/consumed.ts';
+import { skipAfterStart } from './slots/skipped-wal.ts';
 import { slotMemoriesAfter, unknownSlot } from './slots/slot-memory.ts';
 import { gateAfterChange, gateAfterLook } from './slots/standby-gate.ts';
 import { followedTableSyncs, readyTableSyncs } from './slots/table-syncs.ts';
@@ -60,6 +61,7 @@ export function noMemory(nowMs: number): Memory {
     requests: noRequests,
     lead: noLeadMemory(nowMs),
     restored: null,
+    lastSkip: null,
     slots: new Map(),
     marksTimeline: null,
     movedAtMs: null,
@@ -200,7 +202,8 @@ export function memoryAfterStart(view: View, action: Action): Memory {
     };
   }
   if (action.kind === 'publish_member') return { ...memory, memberWrittenAtMs: view.nowMs };
-  return memory;
+  const lastSkip = skipAfterStart(view, action);
+  return lastSkip === memory.lastSkip ? memory : { ...memory, lastSkip };
 }
 
 /** Standbys could not follow a burst of writes that together move more slots than this. */
@@ -291,6 +294,7 @@ export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
 /** The change may be in force although its answer was lost. So the memory of the last change is no longer valid. */
 export function memoryAfterFailure(memory: Memory, { kind }: Action): Memory {
   if (kind === 'set_feedback') return { ...memory, feedback: null };
+  if (kind === 'promote' || kind === 'pass_positions') return { ...memory, lastSkip: null };
   return kind === 'alter_settings' ? { ...memory, gate: { ...memory.gate, lastChange: null } } : memory;
 }
 

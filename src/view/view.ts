@@ -23,6 +23,7 @@ import type { FeedbackMode, MemberStream, ServerLook, ServerTrouble, SettingChan
 import type { ServiceState } from '../domain/service.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import type { Xid } from '../domain/xid.ts';
+import type { SkippedWal } from '../domain/wal-skip.ts';
 import type { DataMemory } from './lead/data-memory.ts';
 import type { ReplacedSync, SeenRequest } from './lead/handover-memory.ts';
 import type { Replies } from './lead/sync-memory.ts';
@@ -301,6 +302,8 @@ export interface LeadMemory {
   readonly vacant: Vacancy | null;
   /** The last member seen to hold the leader key. `isPatroni`: no lifeline stops its server when its Patroni is gone. */
   readonly lastLeader: { readonly name: string; readonly term: number; readonly isPatroni: boolean } | null;
+  /** The last keys that listed a term, and until when this agent went by them. */
+  readonly lastRecord: { readonly keys: ClusterKeys; readonly untilMs: number } | null;
   /** The newest term of this member that has ended. It stays ended, whatever is read later (L1). */
   readonly deposed: { readonly term: number; readonly why: 'lease' | 'session' | 'key' | 'released' } | null;
   /** The last jump of the wall clock; null = none. Leases from before it end earlier. */
@@ -396,6 +399,8 @@ export interface Memory {
   readonly lead: LeadMemory;
   /** Null = no snapshot of Consul was restored, as far as is known. */
   readonly restored: Restored | null;
+  /** The WAL that this agent has skipped, or is skipping, in that run of the server; null = none, or the skip failed. */
+  readonly lastSkip: (SkippedWal & { readonly startedAtWallMs: number }) | null;
   readonly slots: ReadonlyMap<string, SlotMemory>;
   /** The primary's timeline when the marks `protectedFrom` were taken: another primary protected other rows. */
   readonly marksTimeline: number | null;

@@ -61,7 +61,7 @@ describe('what a managed cluster reports', { timeout: 4 * timeoutMs }, () => {
     expect(consumers).toMatchObject([{ slot: 'orders', connected: true, since_exact: true, client_addr: '127.0.0.1' }]);
   });
 
-  test('a running clone with its progress, as no problem and as no time for a restart', async () => {
+  test('a running clone with its progress, as something to await and as no time for a restart', async () => {
     await editFile(beta(), ({ postgresql }) => (postgresql['basebackup'] = { 'max-rate': '64k' }));
     await cluster().startAgents('beta');
     await eventually(
@@ -70,9 +70,10 @@ describe('what a managed cluster reports', { timeout: 4 * timeoutMs }, () => {
     );
     const listed = await slotkeeper(alpha(), 'list');
     expect(listed).toMatch(/Cloning beta from alpha: [\d.]+ [kM]B of \d+ MB \(\d+%\), [\d.]+ \w+\/s, about .+ left/);
-    expect(listed).not.toMatch(/! .*beta/);
     const { problems } = await json<{ problems: readonly Json[] }>('status');
-    expect(problems.filter(({ member }) => member === 'beta')).toEqual([]);
+    expect(problems.filter(({ member }) => member === 'beta')).toMatchObject([
+      { state: 'warning', fix: 'wait until it streams' },
+    ]);
     expect(await slotkeeper(alpha(), 'status')).toContain('its data is being copied');
     expect(await askAgent(beta(), '/patroni')).toMatchObject({ slotkeeper: { progress: { operation: 'clone' } } });
   });

@@ -46,6 +46,11 @@ export class ConsulState {
     this.#committed = committed;
   }
 
+  /** As after long use: far above the indexes of a new Consul. */
+  age(): void {
+    this.#index += 1_000_000;
+  }
+
   /** A Consul that starts again without its data: indexes start low. */
   wipe(): void {
     this.keys.clear();

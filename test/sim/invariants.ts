@@ -53,6 +53,7 @@ const table = {
   physicalBeforeLogical: { rule: 'gate', premise: 'a consumer reads behind the gate', least: { slots: 1 } },
   noLoop: { rule: 'loop', premise: 'an action is repeated', least: { slots: 66 } },
   comesToRest: { rule: 'liveness', premise: 'the faults end', least: { slots: 66, lead: 40 } },
+  waitEnds: { rule: 'liveness', premise: 'the operator is called', least: { lead: 10 } },
   staysAtRest: { rule: 'restless', premise: 'a cluster is left at rest', least: { lead: 2 } },
   onePrimary: { rule: 'two primaries', premise: 'the primary has changed', least: { lead: 15 } },
   noWriterEvicted: { rule: 'two primaries', premise: 'a leader is evicted', least: { lead: 3 } },

@@ -5,7 +5,9 @@ import type { ControlData, DiskState } from '../../src/domain/disk.ts';
 import type { Bid, FailoverRequest, Term } from '../../src/domain/lead.ts';
 import type { ManagedSelf, ServerPlan } from '../../src/domain/managed.ts';
 import type { ServerLook } from '../../src/domain/server.ts';
+import { ownBid } from '../../src/plan/lead/race.ts';
 import { wantedServerPlan } from '../../src/plan/lead/server-plan.ts';
+import { planTermRecord } from '../../src/plan/lead/terms.ts';
 import { noLeadMemory } from '../../src/view/lead/lead-memory.ts';
 import { configOf } from '../../src/view/select.ts';
 import { verdictsOf } from '../../src/view/slots/verdict.ts';
@@ -164,12 +166,22 @@ export function managed(name: string, pieces: Pieces = {}): View {
     memory: { ...usual.memory, lead: noLeadMemory(nowMs - 60_000) },
     ...pieces.view,
   };
-  const known = withLead(view, usualLead);
+  const unrecorded = withLead(view, usualLead);
+  const [record] = planTermRecord(unrecorded);
+  const recordedLed = record?.kind === 'act' && record.action.kind === 'record_term' ? record.action.led : undefined;
+  const known = isPrimary ? withLead(unrecorded, { data: { recordedLed } }) : unrecorded;
   const whole = withLead(
     known,
     joined({ configured: { plan: wantedServerPlan(known, configOf(known) ?? defaultConfig) } }, pieces.lead),
   );
   return { ...whole, verdicts: verdictsOf(whole) };
+}
+
+/** The view once this member has read its own bid. */
+export function withBidRead(view: View): View {
+  const keys = view.consul.keys!;
+  const members = new Map(keys.members).set(view.self.name, bidding(view.self.name, ownBid(view)!));
+  return { ...view, consul: { ...view.consul, keys: { ...keys, members } } };
 }
 
 /** A server that is known not to run, with this on its disk. */

@@ -29,6 +29,7 @@ import { removalNotices } from './removal-notice.ts';
 import { configText } from './show-config.ts';
 import { paint } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
+import { waitForKeys } from '../waiting.ts';
 import { patchConfigDocument, readConfigDocument, writeObstacle } from '../../domain/config-document.ts';
 
 export interface EditOptions extends AccessOptions {
@@ -58,7 +59,8 @@ interface Edit {
  * wrong with it, and what somebody else changed meanwhile is not overwritten.
  */
 export function editConfig(options: EditOptions, terminal: Terminal): Promise<ExitCode> {
-  return withCluster(options, terminal, async (reading) => {
+  const reader = options.replace === null ? withConfigured : withCluster;
+  return reader(options, terminal, async (reading) => {
     if (options.replace === null) refuseLost(reading);
     const present = readConfigDocument(reading.config?.value ?? '{}');
     const before = 'error' in present ? null : present.document;
@@ -187,6 +189,28 @@ function refuseMistakes(errors: readonly Problem[]): void {
   throw new ConfigurationError(`the new configuration has ${mistakes(errors)}; nothing was written`, errors);
 }
 
+const leadersKeyMs = 10_000;
+
+/** Like `withCluster`, but first waits for a leader that is about to write the key `config`, as after a bootstrap. */
+export async function withConfigured<T>(
+  options: AccessOptions,
+  terminal: Terminal,
+  use: (reading: ClusterReading) => T | Promise<T>,
+): Promise<T> {
+  const first = await withCluster(options, terminal, async (reading) => {
+    const { members } = reading.keys;
+    const isManaged = [...members.values()].some(
+      ({ value }) => (value?.extras?.bid ?? value?.extras?.candidacy) != null,
+    );
+    if (!reading.isConfigLost || !isManaged) return { result: await use(reading) };
+    return waitForKeys(reading, leadersKeyMs, terminal.stop, ({ config }) => ({
+      isEnough: config !== null,
+      seen: null,
+    }));
+  });
+  return first === null ? withCluster(options, terminal, use) : first.result;
+}
+
 /**
  * If Consul has lost the configuration, a change would become the whole of it. The leader would then not restore the
  * rest, such as `standby_cluster`, and two sites could accept writes.
@@ -195,7 +219,7 @@ function refuseLost({ isConfigLost, access }: Pick<ClusterReading, 'isConfigLost
   if (!isConfigLost) return;
   throw new Error(
     `Consul has no configuration for ${access.scope}, and a change would replace all of the lost one; nothing was written. With ` +
-      'ha: manage or Patroni, the leader restores the key, so try again in a few seconds. Otherwise write a complete configuration with ' +
+      'ha: manage or Patroni, the next leader restores the key. Otherwise write a complete configuration with ' +
       'slotkeeper edit-config --replace FILE; slotkeeper show-config prints the values that a running agent remembers',
   );
 }

@@ -1,8 +1,10 @@
 import { shell } from '../../base/command.ts';
+import { printable } from '../../base/printable.ts';
 import { titled } from '../../base/titled.ts';
 import { assess } from '../../cluster/assessment.ts';
 import { configIn, isPausedIn } from '../../cluster/config.ts';
 import {
+  candidateWaits,
   heldBackBecause,
   impossibleBecause,
   isOnlyObserved,
@@ -40,6 +42,8 @@ type Action = 'switchover' | 'failover';
 
 /** As long as Patroni's REST API waits for the result, with its default `loop_wait`. */
 const timeoutMs = 20_000;
+/** A candidate may have to wait for the end of the former leader's lease. */
+const leaseWaitMs = 60_000;
 /** A new leader has no successor until a standby follows it. The final list waits this long for that. */
 const settlingMs = 3_000;
 
@@ -121,12 +125,17 @@ async function untilDone(
 ): Promise<ExitCode> {
   const before = leaderName(reading.keys);
   let heldBack: string | null = null;
-  const keys = await waitForKeys(reading, timeoutMs, terminal.stop, (seen) => {
-    heldBack = heldBackBecause(seen) ?? heldBack;
-    const leader = leaderName(seen);
-    const isOver = (leader !== null && leader !== before && !isPromotionOpen(seen)) || seen.failover === null;
-    return { isEnough: isOver && seen.index >= index, seen };
-  });
+  const until = (ms: number): Promise<ClusterKeys> =>
+    waitForKeys(reading, ms, terminal.stop, (seen) => {
+      heldBack = heldBackBecause(seen) ?? heldBack;
+      const leader = leaderName(seen);
+      const isOver = (leader !== null && leader !== before && !isPromotionOpen(seen)) || seen.failover === null;
+      return { isEnough: isOver && seen.index >= index, seen };
+    });
+  const first = await until(timeoutMs);
+  const waits = candidateWaits(first);
+  if (waits !== null) terminal.err(printable(waits));
+  const keys = waits !== null || (before === null && isPromotionOpen(first)) ? await until(leaseWaitMs) : first;
   const leader = leaderName(keys);
   const { access } = reading;
   if (leader === null || leader === before || isPromotionOpen(keys)) {

@@ -1,8 +1,10 @@
+import { printable } from '../../base/printable.ts';
 import { configIn, isPausedIn, timesIn } from '../../cluster/config.ts';
+import { resumeWarning } from '../../cluster/rescue.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { scopeKeys } from '../../consul/keys.ts';
-import { noKeysText, withCluster, type ClusterReading } from '../cluster.ts';
-import { presentConfig, writeConfig } from '../config/edit-config.ts';
+import { noKeysText, type ClusterReading } from '../cluster.ts';
+import { presentConfig, withConfigured, writeConfig } from '../config/edit-config.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { ConfigurationError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
@@ -25,12 +27,14 @@ export function resume(options: PauseOptions, terminal: Terminal): Promise<ExitC
 }
 
 function setPause(options: PauseOptions, wanted: boolean, terminal: Terminal): Promise<ExitCode> {
-  return withCluster(options, terminal, async (reading) => {
+  return withConfigured(options, terminal, async (reading) => {
     if (reading.isNew) throw new Error(noKeysText(reading));
     const present = presentConfig(reading);
     const { keys } = reading;
     if (isPausedIn(keys) === wanted) throw new Error(`Cluster is ${wanted ? 'already' : 'not'} paused`);
     if (!wanted) refuseUnconfigured(reading);
+    const warning = wanted ? null : resumeWarning(keys);
+    if (warning !== null) terminal.err(printable(`Warning: ${warning}`));
     // In an invalid configuration, only an explicit value takes effect.
     const value = wanted || (configIn(keys) === null ? false : null);
     await writeConfig(reading, JSON.stringify(patchConfigDocument(present, { pause: value })), terminal.stop);

@@ -157,10 +157,12 @@ export function readBid(object: JsonObject | null, complain: Complain): Bid | nu
   const timeline = timelineField(object, 'timeline', complain, place);
   if (after === null || position === null || timeline === null) return null;
   const awaitsFormer = flagField(object, 'awaits_former', complain, place);
+  const waits = textField(object, 'waits', complain, place);
   const name = textField(object, 'failsafe_leader', complain, place);
   const connUrl = withoutCredentials(textField(object, 'failsafe_conn_url', complain, place) ?? '');
   return {
     ...(awaitsFormer === null ? {} : { awaitsFormer }),
+    ...(waits === null ? {} : { waits }),
     ...(name === null ? {} : { failsafeLeader: { name, connUrl } }),
     after,
     position,
@@ -211,6 +213,7 @@ export function bidToJson(bid: Bid): JsonObject {
     ...candidacyToJson(bid),
     ...withoutNulls({
       awaits_former: bid.awaitsFormer ?? null,
+      waits: bid.waits ?? null,
       failsafe_leader: bid.failsafeLeader?.name ?? null,
       failsafe_conn_url: bid.failsafeLeader?.connUrl ?? null,
     }),

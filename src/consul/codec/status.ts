@@ -129,6 +129,7 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
   const until = lsnField(object, 'reserve_until', complain, place);
   const bytes = lsnField(object, 'reserve_bytes', complain, place);
   const successors = readSuccessors(object, complain);
+  const skipped = readSkipped(object, complain);
   const declared = readNames(object, 'declared', complain);
   const consumerLogins = readConsumerLogins(object, complain);
   const retiring = readMap(section('retiring'), `${place}.retiring`, (value, name, at) =>
@@ -154,6 +155,7 @@ function readExtras(object: JsonObject, complain: Complain): StatusExtras | null
     templateLsn: lsnField(object, 'template_lsn', complain, place),
     ceiling: lsnField(object, 'ceiling', complain, place),
     ...(successors.length === 0 ? {} : { successors }),
+    ...(skipped.length === 0 ? {} : { skipped }),
     ...(until === null || bytes === null ? {} : { walReserve: { until, bytes } }),
     gate: gate === null ? null : readGateReport(gate, complain, `${place}.gate`),
     ...(remote === null ? {} : { remote: readRemote(remote, complain, `${place}.remote`) }),
@@ -174,6 +176,16 @@ function readSuccessors(object: JsonObject, complain: Complain): NonNullable<Sta
     const beyond = isObject(value) ? lsnField(value, 'beyond', complain, place) : null;
     if (member !== null && beyond !== null) return [{ member, beyond }];
     complain(place, describe(value), 'an object with member and beyond');
+    return [];
+  });
+}
+
+function readSkipped(object: JsonObject, complain: Complain): NonNullable<StatusExtras['skipped']> {
+  return (arrayField(object, 'wal_skips', complain) ?? []).flatMap((value, index) => {
+    const place = `slotkeeper.wal_skips[${index}]`;
+    const [from, to] = ['from', 'to'].map((name) => (isObject(value) ? lsnField(value, name, complain, place) : null));
+    if (from != null && to != null) return [{ from, to }];
+    complain(place, describe(value), 'an object with from and to');
     return [];
   });
 }
@@ -244,6 +256,9 @@ function extrasToJson(extras: StatusExtras): JsonObject {
     ...(extras.successors === undefined
       ? {}
       : { successors: extras.successors.map(({ member, beyond }) => ({ member, beyond: lsnToJson(beyond) })) }),
+    ...(extras.skipped === undefined
+      ? {}
+      : { wal_skips: extras.skipped.map(({ from, to }) => ({ from: lsnToJson(from), to: lsnToJson(to) })) }),
     ...(extras.walReserve === undefined
       ? {}
       : { reserve_until: lsnToJson(extras.walReserve.until), reserve_bytes: lsnToJson(extras.walReserve.bytes) }),

@@ -1,4 +1,3 @@
-import { shell } from '../../base/command.ts';
 import { sizeText } from '../../base/size.ts';
 import { formatLsn, type Lsn } from '../lsn.ts';
 import type { Cause, Say } from './cause.ts';
@@ -39,6 +38,8 @@ export const leaderReasons = {
     `its data last belonged to ${ledUnder}, but this agent's file specifies ${here}`,
   not_taken_over: ({ source }: { readonly source: string }) =>
     `it streams from ${source}, which no agent of this scope manages`,
+  no_leader_record: ({ members }: Members) =>
+    `Consul has no record of a leader, and ${members.length === 0 ? 'its data is not known to have last run as the primary' : `${members.join(', ')} may have newer data`}`,
 
   // The lease, and what replaces it.
   lease_short: () => 'the lease is too close to expiry',
@@ -51,7 +52,7 @@ export const leaderReasons = {
   term_not_listed: ({ term }: Term) => `term ${term} is not recorded yet`,
   standby_cluster_unreadable: () =>
     'the key config is invalid and names a remote primary; a promotion could leave two sites accepting writes',
-  sync_key_awaited: () => 'the key sync does not name this leader alone yet',
+  sync_key_awaited: () => 'the key sync does not name this leader yet, or commits would not wait for its standbys',
   other_leads: ({ leader }: Leader) => `${leader} is the leader`,
   led_since: ({ leader }: Leader) => `${leader} has been the leader in the meantime`,
   positions_to_pass: () =>
@@ -96,8 +97,8 @@ export const leaderReasons = {
   behind_offer: ({ timeline, offered }: { readonly timeline: number; readonly offered: number }) =>
     `its server is on timeline ${timeline}, but was on ${offered} when it entered the election`,
   has_handed_over: () => 'it has handed over',
-  lacks_data: ({ cause, member }: { readonly cause: Cause; readonly member: string }, say: Say) =>
-    `${say(cause)} (${shell`slotkeeper failover --candidate ${member}`.text} promotes it anyway, and loses the data that it lacks)`,
+  lacks_data: ({ cause }: { readonly cause: Cause }, say: Say) => say(cause),
+  no_room: () => 'its disk has no room for a promotion',
   slots_required: ({ unready }: Unready) => `${unready} of its slots are not ready, and promotion_guard is require`,
   lags: ({ bytes, allowed }: { readonly bytes: bigint | null; readonly allowed: number }) =>
     `${bytes === null ? 'its lag is unknown, because the key status is missing or invalid' : `it is ${sizeText(bytes)} behind`}, and maximum_lag_on_failover allows ${sizeText(allowed)}`,

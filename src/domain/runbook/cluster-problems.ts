@@ -6,7 +6,7 @@ export const clusterProblems = {
     means: 'There is no leader, so the cluster accepts no writes. The message says why this member cannot take over.',
     byItself:
       'With `ha: manage`, a member takes over as soon as one is eligible. In the other modes slotkeeper promotes nothing.',
-    toDo: 'Start the last leader. If it is lost, promote a standby, which loses the commits that it lacks. With `ha: manage`, run `slotkeeper failover --candidate <member>`. With `ha: observe`, run `slotkeeper promote` on the standby that `slotkeeper status` names. Beside Patroni, run `patronictl failover`. If the cluster is paused, run `slotkeeper resume`.',
+    toDo: 'Start the last leader. If it is lost, promote a standby, which loses the commits that it lacks. With `ha: manage`, run the `slotkeeper failover` command that `slotkeeper status` prints. With `ha: observe`, run `slotkeeper promote` on the standby that `slotkeeper status` names. Beside Patroni, run `patronictl failover`. If the cluster is paused, run `slotkeeper resume`.',
     over: '`slotkeeper list` shows a leader.',
   },
   lifeline_unavailable: {
@@ -122,7 +122,7 @@ export const clusterProblems = {
     means:
       'This member cannot become the leader, because it is not in the member list of failsafe mode. The former leader may continue without its consent.',
     byItself: 'A listed member takes over.',
-    toDo: 'Start a member that the key `failsafe` lists. If none of them is running any longer, run `consul kv delete <namespace>/<scope>/failsafe`.',
+    toDo: 'Start a member that the key `failsafe` lists. If none of them is running any longer, run the command that `slotkeeper status` prints.',
     over: '`slotkeeper list` shows a leader.',
   },
   session_renewal: {

@@ -189,6 +189,17 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
     means: 'This member lacks committed data, or may lack it. It does not become the leader automatically.',
     toDo: 'Start the member that has the data. If that member is lost, run `slotkeeper failover --candidate <member>`, which loses the missing data.',
   },
+  no_leader_record: {
+    means:
+      'Consul has no record of a leader: it is new, its keys were deleted, or this agent uses the wrong one. A primary may run elsewhere, and an absent member may have newer data.',
+    byItself:
+      'The data that last ran as the primary leads again, once the members that could have succeeded it have shown that they have no more.',
+    toDo: 'Check which Consul, scope and namespace the agent uses, and start the agents of all members. If one is lost, run the command that `slotkeeper status` prints.',
+  },
+  no_room: {
+    means: 'A promotion needs room for one more WAL file, and would end this server.',
+    toDo: 'Enlarge that file system, or remove files that are not in the data directory. Never remove files in `pg_wal`.',
+  },
   slots_required: {
     means: 'Slots on this member are not ready, so `promotion_guard: require` prevents its promotion.',
     byItself: noNeed,
@@ -272,7 +283,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   others_first: { means: 'An election is in progress, and a better candidate takes precedence.' },
 
   switchover: { means: 'An operator has requested a switchover.' },
-  no_data: { means: 'The leader has lost its data, and releases the leader key for another member.' },
+  no_data: { means: 'The member has no data, so it cannot lead. A leader releases the leader key.' },
   down_too_long: {
     means: "The leader's server did not recover within `primary_start_timeout`. Another member takes over.",
   },

@@ -146,6 +146,12 @@ export const serverProblems = {
       'The server is running, but would fail to restart with the files that slotkeeper found. Only `plan` and `doctor` report this.',
     toDo: "Correct what the message names, or `postgresql.config_dir` in the agent's file, before the agent manages this server.",
   },
+  start_stalled: {
+    means:
+      'This standby has been starting for a minute without a stream. After a rewind or a copy it needs WAL from its upstream before it accepts connections.',
+    toDo: 'Read the PostgreSQL log on this host. If a requested WAL segment has been removed, run `slotkeeper reinit <member>`. If the server is still replaying WAL, wait.',
+    over: '`slotkeeper list` shows the member as streaming.',
+  },
   server_start_failed: {
     means: 'PostgreSQL fails to start.',
     byItself:

@@ -29,7 +29,9 @@ export const symptoms: readonly Symptom[] = [
       'slots_required',
       'paused',
       'promotion_failed',
+      'no_room',
       'unproven_data',
+      'no_leader_record',
       'not_taken_over',
       'led_elsewhere',
       'failsafe_unlisted',
@@ -86,6 +88,7 @@ export const symptoms: readonly Symptom[] = [
     check: 'the PostgreSQL log on that host',
     codes: [
       'server_start_failed',
+      'start_stalled',
       'server_stop_failed',
       'server_silent',
       'login_refused',

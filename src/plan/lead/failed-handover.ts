@@ -29,14 +29,14 @@ export function haveAllDeclined(view: View): boolean {
 }
 
 /**
- * Restores the key `sync` after a failed promotion. It names this member alone by then, so nobody else could ever be elected.
- * The former list is still true if this very run of the server has never left recovery.
+ * Restores the key `sync` after a failed promotion, if it names this member alone: nobody else could ever be elected. The former
+ * list is still true if the server has never left recovery, even if it has crashed.
  */
 export function planSyncRestore(view: View, session: string): readonly Intent[] {
   const { replacedSync } = view.memory.lead;
-  const [{ keys }, look] = [view.consul, freshLook(view.local)];
-  if (replacedSync?.term !== leasedTerm(view) || !view.failures.has('promote') || mayWrite(view)) return [];
-  if (look?.role !== 'standby' || look.startedAtWallMs !== replacedSync.startedAtWallMs) return [];
+  const { keys } = view.consul;
+  if (replacedSync?.term !== leasedTerm(view) || mayWrite(view)) return [];
+  if ((freshLook(view.local) ?? view.local.disk) === null) return [];
   if (!syncSays(keys, { leader: view.self.name, standbys: [] })) return [];
   const index = keys?.sync?.modifyIndex ?? 0;
   return [act({ kind: 'publish_sync', session, sync: replacedSync.state, index, settles: false })];

@@ -2,10 +2,9 @@ import { equal } from '../../base/equal.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { FailsafeCall } from '../../domain/failsafe.ts';
 import type { Problem } from '../../domain/problem.ts';
-import { sentenceOf } from '../../domain/reason.ts';
 import { servingServer } from '../../view/health.ts';
 import { silentAfterTtls } from '../../view/lead/acceptance.ts';
-import { failsafeOthers, unlistedBecause } from '../../view/lead/failsafe.ts';
+import { failsafeOthers } from '../../view/lead/failsafe.ts';
 import { agreedTerm, leadingTerm, leaseMs, leasedTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { needsRewrite } from '../../view/restored.ts';
@@ -92,21 +91,8 @@ function callOf(view: View, ttlSeconds: number): FailsafeCall {
   };
 }
 
-/** Problems for operators while Consul is down, and when this member is kept from leading. */
-/** `isStuck`: the cluster has had no leader for longer than an election takes. */
-export function failsafeProblems(view: View, isStuck: boolean): readonly Problem[] {
-  const unlisted = isStuck ? unlistedBecause(view) : null;
-  if (unlisted !== null) {
-    const fix = 'start a listed member; if none of them is running any longer, delete the key failsafe';
-    return [
-      {
-        code: 'failsafe_unlisted',
-        severity: 'error',
-        what: `this member cannot become the leader: ${sentenceOf(unlisted)}`,
-        fix,
-      },
-    ];
-  }
+/** Problems for operators while Consul is down. */
+export function failsafeProblems(view: View): readonly Problem[] {
   if (ttlAtStake(view) === null || leadingTerm(view) === null) return [];
   const { objections } = view.memory.lead.failsafe;
   if (objections.size > 0) {

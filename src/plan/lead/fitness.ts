@@ -4,6 +4,7 @@ import { flushedThrough } from '../../cluster/members.ts';
 import { slotsToKeep } from '../../cluster/slot-risk.ts';
 import { mayLackCommits, synchronyIn } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
+import { lagBehind } from '../../domain/lag.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import { codeOf, type Reason, type ReasonCode } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -15,6 +16,7 @@ import { dueRequest, isManualFailover } from '../../view/lead/handover.ts';
 import { mayWrite } from '../../view/lead/lease.ts';
 import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { unprovenWalBecause } from '../../view/lead/receives-no-wal.ts';
+import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
 import { isStatusLost } from '../../view/lost-status.ts';
 import { configOf, freshLook, holdsLeader, isPaused, logicalSlots, ownUpstream } from '../../view/select.ts';
@@ -39,23 +41,30 @@ export function unfitBecause(view: View): Reason | null {
   if (isTakenByAnother(view)) return { code: 'name_taken_by_agent', member: view.self.name };
   const look = freshLook(view.local);
   if (isLockedOut(view.local)) return { code: 'locked_out' };
+  if (look === null && (view.local.disk?.kind ?? 'cluster') !== 'cluster') return { code: 'no_data' };
   if (look === null || confirmedFault(view.local) !== null) return { code: 'server_down' };
   if (look.role === 'primary' || mayWrite(view)) return { code: 'not_known_standby' };
   // While nobody leads, this may be the only data left, and the operator decides. While somebody leads, promoting it would undo
   // that leader's writes.
   const isLast = view.memory.lead.vacant !== null && isManualFailover(view);
+  // Only the first reason is published. Those that an operator's failover does not overrule come first (`cluster/rescue.ts`).
   const why =
     refusalOf(view) ??
     unconfigured(view) ??
     unfitByFormat(view) ??
-    (isLast ? null : (conflictOfStandby(view) ?? unprovenWalBecause(view))) ??
-    notTakenOverBecause(view) ??
-    unlistedBecause(view) ??
     tagged(view) ??
     unguarded(view) ??
     failedPromotion(view) ??
-    paused(view);
-  return why ?? handedOver(view) ?? behind(view, look);
+    withoutRoom(view, look) ??
+    (isLast ? null : (conflictOfStandby(view) ?? unprovenWalBecause(view))) ??
+    unlistedBecause(view) ??
+    notTakenOverBecause(view);
+  return why ?? handedOver(view) ?? behind(view, look) ?? paused(view);
+}
+
+function withoutRoom(view: View, { promotionObstacles = [] }: ServerLook): Reason | null {
+  const isFull = promotionObstacles.some(({ kind }) => kind === 'disk');
+  return isFull && standbyClusterOf(view) === null && !isManualFailover(view) ? { code: 'no_room' } : null;
 }
 
 /** The member that an operator's request names as the next leader; null = none. */
@@ -166,7 +175,7 @@ function behind(view: View, look: ServerLook): Reason | null {
   if (isManualFailover(view)) return null;
   const unready = configOf(view)?.lead.promotionGuard === 'require' ? missingSlots(view).size : 0;
   const cause = lacksBecause(view, look) ?? (unready > 0 ? { code: 'slots_required', unready } : null);
-  return cause === null ? null : { code: 'lacks_data', cause, member: view.self.name };
+  return cause === null ? null : { code: 'lacks_data', cause };
 }
 
 /** The leader's `status` can be newer than the last look here. In an election, only that look counts. */
@@ -186,7 +195,7 @@ export function lacksBecause(view: View, look: ServerLook): Reason | null {
   if (isManualFailover(view)) return null;
   const { maximumLagOnFailoverBytes, checkTimeline } = config.lead;
   const position = furthest(look);
-  const lag = (view.memory.lastStatus?.optime ?? 0n) - maxLsn(position, flushedAtLeader(view, look));
+  const lag = lagBehind(view.memory.lastStatus, maxLsn(position, flushedAtLeader(view, look)));
   // Commits that a synchronous standby lacks were never acknowledged.
   const mayBeLost = synchronyIn(view.consul.keys, view.config).kind === 'off';
   if (mayBeLost && isStatusLost(view)) return { code: 'lags', bytes: null, allowed: maximumLagOnFailoverBytes };

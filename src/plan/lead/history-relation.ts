@@ -153,7 +153,10 @@ export function conflictWithoutLeader(view: View, disk: Cluster): Reason | null 
     const isLater = own.timeline !== null && timelineOf(view.consul, disk) > own.timeline;
     return supersededBecause(view.self, own, listedTerms(view.consul)) ?? (isLater ? doubtOf(view, disk) : null);
   }
-  const isNewest = disk.term !== null && listedTerms(view.consul).every(({ term }) => term < (disk.term?.term ?? 0));
+  // A higher term may also be from a Consul that was lost.
+  const isEarlier = ({ term, leader, timeline }: Term): boolean =>
+    term < (disk.term?.term ?? 0) && (leader === view.self.name || (timeline ?? 0) < timelineOf(view.consul, disk));
+  const isNewest = disk.term !== null && listedTerms(view.consul).every(isEarlier);
   return isNewest ? null : doubtOf(view, disk);
 }
 
@@ -169,7 +172,7 @@ function isOwnTerm(self: Self, onDisk: TermOnDisk | null, systemIdentifier: stri
 /** The list's entry for the term under which the data was written; null = none, or it is not listed. */
 function listedTerm(view: View, onDisk: TermOnDisk | null, systemIdentifier: string): Term | null {
   if (!isOwnTerm(view.self, onDisk, systemIdentifier)) return null;
-  return listedTerms(view.consul).find(({ term }) => term === onDisk?.term) ?? null;
+  return listedTerms(view.consul).find(({ term, leader }) => term === onDisk?.term && leader === onDisk.member) ?? null;
 }
 
 /**
@@ -182,7 +185,7 @@ export function conflictOfStandby(view: View): Reason | null {
   if (writtenUnder === null || freshLook(view.local)?.role !== 'standby' || standbyClusterOf(view) !== null)
     return null;
   const terms = view.consul.keys?.terms?.value ?? [];
-  const own = terms.find(({ term }) => term === writtenUnder.term);
+  const own = terms.find(({ term, leader }) => term === writtenUnder.term && leader === writtenUnder.member);
   const isOwn = writtenUnder.member === view.self.name;
   return own === undefined || !isOwn ? null : supersededBecause(view.self, own, terms);
 }
@@ -199,7 +202,9 @@ function supersededBecause(self: Self, own: Term, terms: readonly Term[]): Reaso
 
 /** The newest timeline of the data. After a promotion the history file shows it before any checkpoint does. */
 function timelineOf(consul: ConsulView, { control, switches, term }: Cluster): number {
-  const listed = consul.keys?.terms?.value?.find((entry) => entry.term === term?.term)?.timeline ?? 1;
+  const listed =
+    consul.keys?.terms?.value?.find((entry) => entry.term === term?.term && entry.leader === term.member)?.timeline ??
+    1;
   const afterSwitch = (switches.at(-1)?.timeline ?? 0) + 1;
   return Math.max(control.timeline, control.minRecoveryEndTimeline ?? 1, afterSwitch, listed);
 }

@@ -1,15 +1,17 @@
 import { shell, typed } from '../../base/command.ts';
+import { rescueHint, rescueIn } from '../../cluster/rescue.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import { foreignTimelineFix } from '../../domain/foreign-timeline.ts';
 import type { Problem } from '../../domain/problem.ts';
-import { type Reason, sentenceOf } from '../../domain/reason.ts';
+import { sentenceOf } from '../../domain/reason.ts';
 import { leadingTerm, mayWrite } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
+import { hasLeaderRecord, unrecordedBecause } from '../../view/lead/no-record.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
-import { isLeftUnfenced, unfencedLeader } from '../../view/lead/unfenced.ts';
-import { answeredFailure, freshLook, isPaused, timesOf } from '../../view/select.ts';
+import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
+import { answeredFailure, freshLook, timesOf } from '../../view/select.ts';
 import { declaredUnderPatroni } from '../../view/slots/declared-under-patroni.ts';
 import type { Failure, View } from '../../view/view.ts';
 import { restartCommand } from '../advice.ts';
@@ -38,6 +40,7 @@ export function leadProblems(view: View): readonly Problem[] {
   ];
   return [
     ...obstacles,
+    ...startProblems(view),
     ...remoteProblems(view),
     ...remoteSlotProblems(view),
     ...pendingWalProblems(ongoingFailures(view)),
@@ -48,22 +51,32 @@ export function leadProblems(view: View): readonly Problem[] {
     ...restartProblems(view),
     ...settingsProblems(view),
     ...strangerProblems(view),
-    ...failsafeProblems(view, isStuck(view)),
+    ...failsafeProblems(view),
   ];
 }
 
+const firstRemedies = {
+  led_elsewhere: "correct scope or namespace in the agent's file",
+  not_taken_over: 'start the agent beside that server, with the same scope, namespace and datacenter',
+  failsafe_unlisted: 'start a listed member',
+} as const;
+
 /** While nobody leads: what an operator must do or decide. */
 function takeoverProblems(view: View): readonly Problem[] {
-  const unled = view.memory.lead.vacant === null ? null : notTakenOverBecause(view);
-  if (unled === null) return [];
-  const { scope, name } = view.self;
-  const anyhow = `to continue the cluster from this member, run ${typed(shell`slotkeeper failover ${scope} --candidate ${name}`)}`;
-  const first =
-    unled.code === 'led_elsewhere'
-      ? "correct scope or namespace in the agent's file"
-      : 'start the agent beside that server, with the same scope, namespace and datacenter';
+  if (view.memory.lead.vacant === null) return [];
+  const unled = (isStuck(view) ? unlistedBecause(view) : null) ?? notTakenOverBecause(view);
+  if (unled === null || unled.code === 'no_leader_record') return [];
+  const first = firstRemedies[unled.code];
+  const otherwise = rescueFix(view);
   const what = `this member cannot become the leader: ${sentenceOf(unled)}`;
-  return [{ code: unled.code, severity: 'error', what, fix: `${first}; ${anyhow}` }];
+  return [
+    {
+      code: unled.code,
+      severity: 'error',
+      what,
+      fix: otherwise === null ? first : `${first}; otherwise: ${otherwise}`,
+    },
+  ];
 }
 
 function diskProblems(view: View, disk: DiskState): readonly Problem[] {
@@ -87,9 +100,8 @@ function diskProblems(view: View, disk: DiskState): readonly Problem[] {
   const isOpen = isStuck(view) && standbyClusterOf(view) === null;
   const conflict = isOpen ? conflictWithoutLeader(view, disk) : null;
   if (conflict !== null) {
-    const { scope, name } = view.self;
     const what = `the server is not started until another member is the leader: ${sentenceOf(conflict)}`;
-    const fix = `start the last leader; if it is lost, run ${typed(shell`slotkeeper failover ${scope} --candidate ${name}`)}`;
+    const fix = rescueFix(view);
     return [{ code: 'unproven_data', severity: 'error', what, fix }];
   }
   const relation = relationOnDisk(view, disk);
@@ -101,6 +113,21 @@ function diskProblems(view: View, disk: DiskState): readonly Problem[] {
 function diverged({ self: { scope, name } }: View, why: string): Problem {
   const what = `the data has diverged from the leader's: ${why}`;
   return { code: 'diverged', severity: 'error', what, fix: typed(shell`slotkeeper reinit ${scope} ${name}`) };
+}
+
+/** A standby normally connects to its upstream within seconds of its start. */
+const startStalledMs = 60_000;
+
+/** A rewound or copied standby accepts no connections before it has received WAL that its upstream may have removed. */
+function startProblems({ consul: { keys }, local, memory: { lead }, nowMs, running, self }: View): readonly Problem[] {
+  const { plan, atMs } = lead.configured;
+  const upstream = keys?.members.get(plan?.upstream?.member ?? '')?.value;
+  const isStalled = nowMs - Math.max(atMs, lead.downSinceMs ?? nowMs) >= startStalledMs;
+  if (local.trouble !== 'starting' || running.has('server') || !isStalled || upstream?.state !== 'running') return [];
+  if (upstream.extras?.physical.get(plan?.upstream?.slot ?? '')?.active === true) return [];
+  const what = `the server has accepted no connection for a minute, and is not known to stream from ${plan?.upstream?.member}; it may need WAL that was removed there`;
+  const fix = `if its log says that a requested WAL segment has been removed, run ${typed(shell`slotkeeper reinit ${self.scope} ${self.name}`)}; if it is still replaying WAL, wait`;
+  return [{ code: 'start_stalled', severity: 'error', what, fix }];
 }
 
 /** A member of a standby cluster that runs but receives nothing from the remote primary. */
@@ -224,35 +251,18 @@ function isStuck(view: View): boolean {
 
 /** Tells an operator why this member does not lead while nobody does. */
 function vacancyProblems(view: View): readonly Problem[] {
-  const { keys } = view.consul;
-  const { vacant } = view.memory.lead;
-  const wasLed = view.memory.lead.lastLeader !== null || (keys?.terms?.value ?? []).length > 0;
-  if (vacant === null || !wasLed) return [];
+  if (!isStuck(view) || !(hasLeaderRecord(view) || unrecordedBecause(view) !== null)) return [];
   const isPrimary = freshLook(view.local)?.role === 'primary';
   const held = (isPrimary ? planPrimaryAcquires(view) : planRace(view)).find((intent) => intent.kind === 'hold');
-  // `failsafe_unlisted` reports this already.
-  const isTold = unlistedBecause(view) !== null;
-  if (held === undefined || isTold || !isStuck(view)) return [];
+  if (held === undefined) return [];
   const what = `there is no leader, and this member cannot take over: ${sentenceOf(held.hold.why)}`;
-  const fix = vacancyFix(view, held.hold.why);
-  return [{ code: 'no_leader', subject: held.hold.why.code, severity: 'error', what, fix }];
+  return [{ code: 'no_leader', subject: held.hold.why.code, severity: 'error', what, fix: rescueFix(view) }];
 }
 
-function vacancyFix(view: View, why: Reason): string | null {
-  const { scope, name } = view.self;
-  const plain = typed(shell`slotkeeper failover ${scope} --candidate ${name}`);
-  const forced = typed(shell`slotkeeper failover ${scope} --candidate ${name} --unready-slots`);
-  const unfenced = unfencedLeader(view)?.leader;
-  const isSilent = unfenced !== undefined && view.consul.keys?.members.get(unfenced)?.session == null;
-  if (isPaused(view)) {
-    const failover = isSilent ? `stop PostgreSQL on ${unfenced} and run ${forced}` : plain;
-    return `${typed(shell`slotkeeper resume ${scope}`)}, or ${failover}`;
-  }
-  if (why.code === 'former_starts') return `wait, or run ${plain}, which can lose the last commits`;
-  if (why.code !== 'former_unfenced') return null;
-  // Repeating a request that is already there would change nothing.
-  const failover = view.consul.keys?.failover == null ? plain : forced;
-  return `let the agent of ${why.leader} reach Consul, or make sure that its server is stopped and run ${failover}`;
+/** Every member gives the same advice, so that an operator promotes the furthest one. */
+function rescueFix({ consul: { keys }, self }: View): string | null {
+  const rescue = keys === null ? null : rescueIn(keys);
+  return rescue === null ? null : rescueHint(rescue, self.scope);
 }
 
 function pauseProblems(view: View): readonly Problem[] {

@@ -4,6 +4,7 @@ import type { Term } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { boundBecause } from '../../view/lead/failsafe.ts';
 import { hasLeaseLeft, leadingTerm } from '../../view/lead/lease.ts';
+import { succeedsUnknownLeader } from '../../view/lead/no-record.ts';
 import { freshLook, sessionId } from '../../view/select.ts';
 import { beyondAtPromotion, extensionAtPromotion } from '../../view/slots/positions.ts';
 import type { View } from '../../view/view.ts';
@@ -35,6 +36,9 @@ export function planPromotion(view: View, config: DynamicConfig): readonly Inten
     : [hold('promotion', why)];
 }
 
+/** Absent members may have been promoted after this data was, and a lost Consul does not say how often. */
+const unknownTimelines = 5;
+
 /**
  * The highest timeline number that any leader may have used. A listed leader without a timeline may have been promoted unnoticed.
  * A second timeline with the same number could not be told from the first (L7).
@@ -46,7 +50,8 @@ function newestTaken(view: View): number {
   const terms = (view.consul.keys?.terms?.value ?? []).filter(
     ({ timeline, term }) => timeline !== null || term !== leadingTerm(view),
   );
-  const newest = newestTimeline(view.consul);
+  const isAfterLoss = view.memory.lead.data.ledUnder !== null && succeedsUnknownLeader(view);
+  const newest = isAfterLoss ? (freshLook(view.local)?.timeline ?? 1) + unknownTimelines : newestTimeline(view.consul);
   const listed = (some: readonly Term[]): readonly number[] => some.flatMap(({ timeline }) => timeline ?? []);
   const last = terms.findLastIndex(({ timeline }) => timeline === null);
   if (last < 0) return newest;

@@ -1,9 +1,10 @@
+import { redact } from '../../base/redact.ts';
 import { reportOf } from '../../cluster/candidates.ts';
 import { anySite, bidsMs, compareData, favouredSites, guardMs, isBefore } from '../../cluster/election.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
 import type { Member } from '../../domain/cluster.ts';
 import type { Bid, Candidacy } from '../../domain/lead.ts';
-import { type Reason } from '../../domain/reason.ts';
+import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { failsafeReport } from '../../view/lead/failsafe-report.ts';
 import { boundInRace } from '../../view/lead/failsafe.ts';
 import { formerLeaderLives } from '../../view/lead/former-leader.ts';
@@ -22,6 +23,8 @@ import { withholdsBid } from './withheld-bid.ts';
 
 /** How long each candidate waits for a better one. */
 const turnMs = 1_000;
+/** How long an election takes if nothing is in its way. */
+const electionMs = bidsMs + guardMs + turnMs;
 /**
  * A Patroni makes no bids. It asks the other members, for up to two seconds each, and then takes the key or leaves it. By then
  * its member key also has its position.
@@ -35,7 +38,15 @@ const patroniMs = 5_000;
 export function ownBid(view: View): Bid | null {
   const bid = dataBid(view);
   if (bid === null || withholdsBid(view) !== null) return null;
-  return { ...bid, awaitsFormer: awaitsFormerLeader(view) !== null, ...failsafeReport(view) };
+  return { ...bid, awaitsFormer: awaitsFormerLeader(view) !== null, ...failsafeReport(view), ...delayOf(view, bid) };
+}
+
+/** The keys have no clock, so only the candidate can tell that its takeover is overdue. */
+function delayOf(view: View, own: Bid): Pick<Bid, 'waits'> {
+  if (own.unfit !== null || view.nowMs - (view.memory.lead.vacant?.sinceMs ?? view.nowMs) < electionMs) return {};
+  const why = waitsBecause(view, own);
+  const other = view.failures.get('acquire_leader')?.message ?? 'Consul has not granted the leader key yet';
+  return { waits: redact(why === null ? other : sentenceOf(why)) };
 }
 
 /** The part of the bid that decides the order. */

@@ -9,7 +9,7 @@ import { act, type Intent } from '../intent.ts';
 /** Why the data here must not serve as the primary (L9.17); null = it may, or an operator has accepted the loss. */
 export function replacedDataBecause(view: View): Reason | null {
   const cause = isManualFailover(view) ? null : ownDataReplaced(view);
-  return cause === null ? null : { code: 'lacks_data', cause, member: view.self.name };
+  return cause === null ? null : { code: 'lacks_data', cause };
 }
 
 /** Stops a primary that runs on replaced data, even without a successor: its writes would diverge from the commits that it lacks. */

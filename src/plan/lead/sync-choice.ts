@@ -3,6 +3,7 @@ import { membersWithoutQuorum } from '../../cluster/quorum.ts';
 import { slotRiskOf } from '../../cluster/slot-risk.ts';
 import { standbysUnder } from '../../cluster/sync.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
+import { lagBehind } from '../../domain/lag.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isOwnStream } from '../../view/lead/member-streams.ts';
@@ -114,5 +115,7 @@ function eligibleStandbys(view: View, config: DynamicConfig, look: ServerLook): 
   });
   const { maximumLagOnSyncnodeBytes: allowed } = config.lead;
   const end = streaming.length > 1 ? streaming.map(({ position }) => position).reduce(maxLsn) : (look.currentLsn ?? 0n);
-  return streaming.filter(({ position }) => allowed <= 0 || Number(end - position) <= allowed);
+  return streaming.filter(
+    ({ position }) => allowed <= 0 || lagBehind(view.memory.lastStatus, position, end) <= allowed,
+  );
 }

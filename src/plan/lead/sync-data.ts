@@ -1,7 +1,8 @@
 import { equal } from '../../base/equal.ts';
-import { dataIdIn, listedDataOf, syncLeaderIn, syncStateIn } from '../../cluster/sync.ts';
+import { dataIdIn, listedDataOf, syncStateIn } from '../../cluster/sync.ts';
 import type { ListedData, SyncState } from '../../domain/lead.ts';
-import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { furthestOf } from '../../domain/server.ts';
 import { answeringServer } from '../../view/health.ts';
 import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { isReplacedStandby, ownStreamOf } from '../../view/lead/replaced-standbys.ts';
@@ -41,7 +42,10 @@ function standbyData(view: View, name: string): ListedData {
   const { keys } = view.consul;
   const { memberStreams } = view.memory.lead;
   const look = freshLook(view.local);
-  const before = syncLeaderIn(keys) === view.self.name ? listedDataOf(keys, name) : null;
+  const before = listedDataOf(keys, name);
+  // What an inherited member has beyond this server's WAL is lost when it is rewound.
+  if (look?.role === 'standby' && before !== null)
+    return { ...before, position: minLsn(before.position, furthestOf(look) ?? 0n) };
   const row = look === null || isReplacedStandby(view, name) ? null : ownStreamOf(look, memberStreams, name);
   if (row?.state !== 'streaming') return advanced(before, null, 0n);
   return advanced(before, dataIdIn(keys, name), maxLsn(row.replayLsn ?? 0n, recordEnd(row.flushLsn)));

@@ -1,12 +1,15 @@
-import { standbysUnder, synchronyIn, syncLeaderIn, syncSays } from '../../cluster/sync.ts';
-import { implies, parseCommitRule, promiseOf, syncStateOf } from '../../domain/commit-rule.ts';
+import { standbysUnder, synchronyIn, syncLeaderIn, syncSays, syncStateIn } from '../../cluster/sync.ts';
+import { type CommitRule, commitRule, promiseOf, syncStateOf } from '../../domain/commit-rule.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { SyncState } from '../../domain/lead.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { namesToWaitFor, synchronousStandbys } from '../../domain/synchronous.ts';
+import { keepsPromise, namesToWaitFor, synchronousStandbys, waitsForever } from '../../domain/synchronous.ts';
+import { answeringServer } from '../../view/health.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
 import { ownDataReplaced } from '../../view/lead/own-data.ts';
+import { possiblePromises } from '../../view/lead/quorum-proof.ts';
 import { isSilent } from '../../view/lead/replies.ts';
+import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { needsRewrite } from '../../view/restored.ts';
 import { freshLook, sessionId } from '../../view/select.ts';
 import type { View, Memory } from '../../view/view.ts';
@@ -32,23 +35,40 @@ export function planSync(view: View, config: DynamicConfig): readonly Intent[] {
   const isSaid = syncSays(view.consul.keys, wanted) && !isListedDataDue(view, wanted);
   // A new write over the same version makes sure that no earlier one can still succeed.
   const isSettled = view.memory.lead.syncAttempted === null && !needsRewrite(view, 'sync');
-  if ((isSaid && isSettled) || isBeingWeakened(view.running, wanted)) return [];
+  if ((isSaid && isSettled) || isBeingWeakened(view.running, promiseOf(wanted))) return [];
   return [act({ kind: 'publish_sync', session, sync: wanted, index, settles: isSaid })];
 }
 
 /** Whether a setting that does not keep this promise is on its way to the server. */
-function isBeingWeakened(running: View['running'], sync: SyncState): boolean {
+function isBeingWeakened(running: View['running'], promise: CommitRule): boolean {
   return [...running.values()].some(
     ({ action }) =>
-      action.kind === 'configure_server' &&
-      !implies(parseCommitRule(action.plan.synchronousStandbyNames ?? ''), promiseOf(sync)),
+      action.kind === 'configure_server' && !keepsPromise(action.plan.synchronousStandbyNames ?? '', promise),
   );
 }
 
-/** Whether this leader may be promoted: the key must name it alone. Nobody else has its commits until standbys are synchronous. */
+/** Whether this leader may be promoted: the key must name it, and no commit may complete without the standbys that it lists. */
 export function isSyncReady(view: View, config: DynamicConfig): boolean {
   if (!config.lead.synchronousMode) return true;
-  return syncSays(view.consul.keys, { leader: view.self.name, standbys: [] }) && ownDataReplaced(view) === null;
+  const isOurs = syncLeaderIn(view.consul.keys) === view.self.name && ownDataReplaced(view) === null;
+  return isOurs && possiblePromises(view).every((promise) => waitsFor(view, promise));
+}
+
+function waitsFor(view: View, promise: CommitRule): boolean {
+  const setting = freshLook(view.local)?.settings.synchronousStandbyNames ?? '';
+  return keepsPromise(setting, promise) && !isBeingWeakened(view.running, promise);
+}
+
+/**
+ * The key of an elected standby (L5.16). In strict mode its commits wait already, so the other members stay listed, the former
+ * leader among them. They can then be elected if this host fails before it has acknowledged anything.
+ */
+function inheritedSync(view: View, { lead }: DynamicConfig): SyncState | null {
+  const [state, { name }] = [syncStateIn(view.consul.keys), view.self];
+  if (!lead.synchronousModeStrict || state?.leader == null || standbyClusterOf(view) !== null) return null;
+  const others = [...new Set([state.leader, ...state.standbys])].filter((member) => member !== name);
+  const promise = commitRule(others.length - (state.quorum ?? 0), others);
+  return ownDataReplaced(view) === null && waitsFor(view, promise) ? syncStateOf(name, promise) : null;
 }
 
 /** The next value of the key; null = it may stay as it is. */
@@ -62,8 +82,9 @@ function wantedSync(view: View, config: DynamicConfig): SyncState | null {
   }
   const alone: SyncState = { leader: view.self.name, standbys: [] };
   const look = freshLook(view.local);
-  if (look === null) return isOurs ? lockedOutSync(view, config) : alone;
-  if (look.role === 'standby' || !isOurs || ownDataReplaced(view) !== null) return alone;
+  if (look === null) return isOurs ? lockedOutSync(view, config) : answeringServer(view.local) === null ? null : alone;
+  if (look.role === 'standby') return inheritedSync(view, config) ?? alone;
+  if (!isOurs || ownDataReplaced(view) !== null) return alone;
   if (plansQuorum(view, config)) return syncStateOf(view.self.name, nextPromise(view, config));
   const wanted = wantedStandbys(view, config, look);
   const isReady = (name: string): boolean => hasEveryCommit(view, look, name);
@@ -98,11 +119,14 @@ function hasCaughtUp(memory: Memory, name: string): boolean {
  * strict mode a promoted server waits from its first commit on.
  */
 export function synchronousNames(view: View, config: DynamicConfig): string | null {
-  if (plansQuorum(view, config)) return quorumNames(view, config);
   const { synchronousMode, synchronousModeStrict } = config.lead;
+  const look = freshLook(view.local);
+  // A change would only delay the promotion.
+  const isWaiting = look?.role === 'standby' && waitsForever(look.settings.synchronousStandbyNames);
+  if (isWaiting && synchronousMode && synchronousModeStrict) return namesToWaitFor([]);
+  if (plansQuorum(view, config)) return quorumNames(view, config);
   const listed = [...listedStandbys(view), ...(view.memory.lead.syncAttempted?.standbys ?? [])];
   if (!synchronousMode && listed.length === 0) return null;
-  const look = freshLook(view.local);
   const isLeading = leadingTerm(view) !== null && look?.role === 'primary';
   const wanted = synchronousMode && isLeading ? wantedStandbys(view, config, look) : [];
   const names = [...new Set([...listed, ...wanted])].sort();

@@ -1,4 +1,6 @@
 import { equal } from '../../base/equal.ts';
+import { isTaggedOut } from '../../cluster/candidates.ts';
+import { standbysUnder } from '../../cluster/sync.ts';
 import type { Term } from '../../domain/lead.ts';
 import { answeringServer } from '../../view/health.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
@@ -45,9 +47,20 @@ export function ledSince(view: View): string | null {
  * too.
  */
 export function planTermRecord(view: View): readonly Intent[] {
-  const term = leadingTerm(view);
-  if (term === null || answeringServer(view.local)?.role !== 'primary' || !isListed(view, term)) return [];
-  return view.memory.lead.data.recordedTerm === term ? [] : [act({ kind: 'record_term', term })];
+  const [term, server] = [leadingTerm(view), answeringServer(view.local)];
+  if (term === null || server?.role !== 'primary' || !isListed(view, term)) return [];
+  const { recordedTerm, recordedLed } = view.memory.lead.data;
+  // Without a login the timeline is that of the last checkpoint, which may precede the promotion.
+  const led = { timeline: Math.max(server.timeline, recordedLed?.timeline ?? 1), heirs: heirsOf(view) };
+  return recordedTerm === term && equal(recordedLed, led) ? [] : [act({ kind: 'record_term', term, led })];
+}
+
+/** In strict mode the last synchronous standby can be elected whenever it returns. */
+function heirsOf({ consul: { keys }, self }: View): readonly string[] {
+  const live = [...(keys?.members ?? [])]
+    .filter(([name, { value }]) => name !== self.name && (value === null || !isTaggedOut(value.tags)))
+    .map(([name]) => name);
+  return [...new Set([...live, ...standbysUnder(keys, self.name)])].sort();
 }
 
 /** The list as it should be; null = no change is needed. */

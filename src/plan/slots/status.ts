@@ -33,6 +33,7 @@ import { hasMemberSlots, wantedPhysicalSlots } from '../../view/slots/physical-s
 import { wantedCeiling } from '../../view/slots/positions.ts';
 import { incarnationOf } from '../../view/slots/retirement.ts';
 import { unprotectedSlots } from '../../view/slots/unprotected.ts';
+import { skippedWal } from '../../view/slots/skipped-wal.ts';
 import type { View } from '../../view/view.ts';
 import { loginsToPublish } from './consumer-logins.ts';
 import { isMade, isWanted, retirementReport, retiringSlots } from './retiring-slots.ts';
@@ -76,6 +77,7 @@ export function wantedStatus(view: View): Status | null {
   const tableSyncs = wantedTableSyncs(view, look);
   const logical = remote?.logical ?? new Map(followed.map((slot) => [slot.name, reportOf(view, look, slot)]));
   const logins = loginsToPublish(view.memory.lastStatus?.extras?.consumerLogins, look.consumerLogins, logical);
+  const skipped = look.role === 'primary' ? skippedWal(view, look, end) : [];
   const extras: StatusExtras = {
     term: leader.modifyIndex,
     timeline: look.timeline,
@@ -89,6 +91,7 @@ export function wantedStatus(view: View): Status | null {
     templateLsn: remote === null ? templateLsn(view, look, end) : remote.templateLsn,
     ceiling: remote === null ? wantedCeiling(view, look, end) : remote.ceiling,
     ...(reserve === undefined ? {} : { walReserve: { until: reserve.until, bytes: reserve.bytes } }),
+    ...(skipped.length === 0 ? {} : { skipped }),
     gate: gateReport(view),
     ...serviceNamesReport(view.self.scope, view.memory.lastStatus),
     ...retirementReport(view),

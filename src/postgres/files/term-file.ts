@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import type { NotesOnDisk } from '../../domain/disk.ts';
+import type { Led, NotesOnDisk } from '../../domain/disk.ts';
 import { parseStored, stamped } from '../../domain/stored-format.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, ownershipOf, postmasterPid } from './data-directory.ts';
@@ -21,6 +21,7 @@ const termFile = z.object({
   postmaster: z.string().optional(),
   /** Of the directory in which it was noted. A backup has the file, too. */
   dataId: z.string().optional(),
+  led: z.object({ timeline: z.number().int().positive(), heirs: z.array(z.string()).readonly() }).optional(),
 });
 
 type TermFile = z.infer<typeof termFile>;
@@ -43,13 +44,13 @@ export async function readLastTerm(
   await refuseNewerFile('term', path);
   const file = parse(text);
   if (file === null) throw new Error(`${path} has an invalid format`);
-  const { term, postmaster, dataId, ...place } = file;
+  const { term, postmaster, dataId, led, ...place } = file;
   const isOurs = file.member === member && file.systemIdentifier === (await systemIdentifierIn(directory));
   if (!isOurs || term === null) return { term: null, isUnled: isOurs };
   const isPromoted = postmaster !== undefined && postmaster === (await postmasterOf(directory));
   const isCopied = dataId !== undefined && dataId !== ((await dataIdOf(directory.root)).dataId ?? dataId);
   return {
-    term: { ...place, term, ...(isCopied ? { isCopied } : {}) },
+    term: { ...place, term, ...(isCopied ? { isCopied } : {}), ...(led === undefined ? {} : { led }) },
     isUnled: false,
     ...(isPromoted ? { isPromoted } : {}),
   };
@@ -62,10 +63,15 @@ async function postmasterOf({ root }: DataDirectory): Promise<string | undefined
 }
 
 /** On disk when this resolves. `term`: null = made here by initdb, and led by nobody yet. */
-export async function writeTerm(directory: DataDirectory, member: string, term: number | null): Promise<void> {
+export async function writeTerm(
+  directory: DataDirectory,
+  member: string,
+  term: number | null,
+  led?: Led,
+): Promise<void> {
   const postmaster = await postmasterOf(directory);
   const systemIdentifier = await systemIdentifierIn(directory);
-  const contents: TermFile = { member, systemIdentifier, term, postmaster, ...(await dataIdOf(directory.root)) };
+  const contents: TermFile = { member, systemIdentifier, term, postmaster, led, ...(await dataIdOf(directory.root)) };
   const path = join(directory.root, storedFiles.term.name);
   await replaceStored('term', path, `${JSON.stringify(stamped('term', contents))}\n`, await ownershipOf(directory));
 }

@@ -2,6 +2,7 @@ import { maximumLagOf } from '../../cluster/config.ts';
 import { patroniNameOf } from '../../cluster/patroni-election.ts';
 import { listedRole } from '../../cluster/quorum.ts';
 import { isSyncStandby } from '../../cluster/sync.ts';
+import { lagBehind } from '../../domain/lag.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { replicationStateOf } from '../../domain/server.ts';
@@ -145,11 +146,11 @@ export function replicationState(local: LocalView): string | null {
 
 /** Whether a standby is within `mostBytes` of the leader's last published position; null = any distance will do. */
 function isNear(view: View, mode: 'apply' | 'write', mostBytes: bigint | null): HealthAnswer {
-  const optime = view.consul.keys?.status?.value?.optime ?? null;
   const look = view.local.look;
   const reached = (mode === 'write' ? look?.receivedLsn : look?.replayedLsn) ?? 0n;
-  if (mostBytes === null || optime === null || optime - reached <= mostBytes) return yes;
-  return no(`the standby is ${optime - reached} bytes behind (${mode}); the limit is ${mostBytes}`);
+  const lag = lagBehind(view.consul.keys?.status?.value ?? null, reached);
+  if (mostBytes === null || lag <= mostBytes) return yes;
+  return no(`the standby is ${lag} bytes behind (${mode}); the limit is ${mostBytes}`);
 }
 
 /**

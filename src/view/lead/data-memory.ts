@@ -1,4 +1,4 @@
-import type { TermOnDisk } from '../../domain/disk.ts';
+import type { Led, TermOnDisk } from '../../domain/disk.ts';
 import type { Compared, RemoteLine } from '../../domain/lead.ts';
 import type { RemoteSlotsMemory, RemoteStandby } from '../../domain/remote-slots.ts';
 
@@ -11,6 +11,10 @@ export interface DataMemory {
    * It identifies a former primary that now runs as a standby.
    */
   readonly writtenUnder: TermOnDisk | null;
+  /** What this run has recorded with that term; absent = nothing. */
+  readonly recordedLed?: Led | undefined;
+  /** The data was found stopped as that of a primary, and has not streamed since. */
+  readonly wasStoppedPrimary?: boolean;
   /** The namespace and scope in which the data was last led; null = none, as far as is known. */
   readonly ledUnder: string | null;
   /** The data was initialised here as a new cluster, and nobody has led with it since. */

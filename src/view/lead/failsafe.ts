@@ -1,13 +1,15 @@
 import { equal } from '../../base/equal.ts';
+import { failsafeLeaderIn } from '../../cluster/failsafe-leader.ts';
 import type { Action, Outcome } from '../../domain/action.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { FailsafeCall, FailsafeMemory } from '../../domain/failsafe.ts';
-import type { Reason } from '../../domain/reason.ts';
+import type { Reason, ReasonOf } from '../../domain/reason.ts';
 import type { AgentRequest } from '../../domain/request.ts';
 import { restAddressOf } from '../../domain/url.ts';
 import { freshLook, hasBidSinceVacant, isUnconfirmed, timesOf } from '../select.ts';
 import type { View } from '../view.ts';
 import { acceptanceOf } from './acceptance.ts';
+import { dueRequest, isManualFailover } from './handover.ts';
 import { heldTerm, leadingTerm, leasedTerm, leaseDeadlineMs, mayWrite, promisedUntilMs } from './lease.ts';
 import { believedCeiling, believedPositions } from './told-positions.ts';
 import { wasPrimarySince } from './unfenced.ts';
@@ -60,12 +62,18 @@ export function isSameAgent(a: string | null | undefined, b: string | null | und
  * Why this member must not lead although nobody does: the key `failsafe` does not list it, or only a host that it has replaced. So a
  * leader that goes on without Consul has not asked it. As in Patroni, an empty or unreadable key excludes nobody.
  */
-export function unlistedBecause(view: View): Reason | null {
+export function unlistedBecause(view: View): ReasonOf<'failsafe_unlisted'> | null {
   const listed = view.consul.keys?.failsafe?.value ?? null;
   if (listed === null || listed.size === 0) return null;
   const url = listed.get(view.self.name);
   const isListed = url !== undefined && (isSameAgent(url, view.self.apiUrl) || hasLastLeadersData(view));
-  return isListed ? null : { code: 'failsafe_unlisted' };
+  // The operator has made sure that the last leader's server is stopped.
+  const isForced = isManualFailover(view) && dueRequest(view)?.force === true && !isFailsafeLeaderSeen(view);
+  return isListed || isForced ? null : { code: 'failsafe_unlisted' };
+}
+
+function isFailsafeLeaderSeen({ consul: { keys } }: View): boolean {
+  return keys !== null && failsafeLeaderIn(keys) !== null;
 }
 
 /** Then no other server can be the one that continues, so a cluster also starts after all its addresses have changed. */

@@ -6,6 +6,7 @@ import type { View } from '../view.ts';
 import { boundByEarlierRun } from './failsafe.ts';
 import { dueRequest } from './handover.ts';
 import { usualLeaseMs } from './lease.ts';
+import { hasLeaderRecord } from './no-record.ts';
 import { holderOf, isEvicted, mayLeaseLast } from './seen-lease.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 import { unfencedLeader, wasPrimarySince } from './unfenced.ts';
@@ -79,6 +80,10 @@ function lastLeaderLives(view: View): Reason | null {
   // The former leader's member key and session may be missing because the snapshot is older than they are.
   if (restored !== null && view.nowMs - restored.atMs < usualLeaseMs(view))
     return { code: 'former_may_write_restored', leader: former };
+  // A new Consul has no lock delay for the lease that the lost one granted.
+  const { lastRecord } = view.memory.lead;
+  if (lastRecord !== null && !hasLeaderRecord(view) && view.nowMs - lastRecord.untilMs < usualLeaseMs(view))
+    return { code: 'former_lease_lasts', leader: former };
   const bound = boundByEarlierRun(view);
   if (bound !== null) return bound;
   const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;

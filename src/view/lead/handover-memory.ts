@@ -21,10 +21,8 @@ export interface RollCall {
   readonly position: Lsn;
 }
 
-/** The former leader's key `sync`, which an elected standby has replaced before its promotion. */
+/** The former leader's key `sync`, which an elected standby has replaced before its promotion. It is forgotten once the server leaves recovery. */
 export interface ReplacedSync {
   readonly term: number;
-  /** Identifies the run of the server. One that is still a standby has committed nothing. */
-  readonly startedAtWallMs: number;
   readonly state: SyncState;
 }

@@ -58,7 +58,7 @@ export function replacedSyncAfter(view: View): ReplacedSync | null {
   if (look?.role !== 'standby' || term === null) return null;
   if (!('leader' in synchrony) || synchrony.leader === view.self.name) return view.memory.lead.replacedSync;
   const state = syncStateIn(view.consul.keys);
-  return state === null ? null : { term, startedAtWallMs: look.startedAtWallMs, state };
+  return state === null ? null : { term, state };
 }
 
 /** A handover is over when another primary runs, or when a new leader has no request left to complete. */

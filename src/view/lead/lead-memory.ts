@@ -46,6 +46,7 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     deposed: null,
     clockJump: null,
     lastLeader: null,
+    lastRecord: null,
     vacant: null,
     guard: null,
     hasStoppedFencing: false,
@@ -146,11 +147,18 @@ function dataAfter(view: View, { done, startedAtMs }: Extract<Outcome, { kind: '
   switch (action.kind) {
     case 'promote':
     case 'record_term':
-      return { ...data, recordedTerm: action.term, writtenUnder: null, mayHavePendingWal: true };
+      return {
+        ...data,
+        recordedTerm: action.term,
+        recordedLed: action.kind === 'promote' ? undefined : action.led,
+        writtenUnder: null,
+        mayHavePendingWal: true,
+      };
     case 'start_server':
       return {
         ...data,
         recordedTerm: action.term,
+        recordedLed: undefined,
         writtenUnder: action.term === null ? data.writtenUnder : null,
         mayHavePendingWal: true,
       };
@@ -231,7 +239,7 @@ export function leadAfterLook(view: View, look: ServerLook, startedAtMs: number)
     slotAdvantages: slotAdvantagesAfter(view, look),
   };
   // A server that streams has the same cluster as its upstream, so its data is not a new cluster of its own.
-  const data = { ...before.data, rewound: null, isUnled: false };
+  const data = { ...before.data, rewound: null, isUnled: false, wasStoppedPrimary: false };
   const lead = isStreaming ? { ...known, data, streamedRun: look.startedAtWallMs } : known;
   if (look.role === 'primary')
     return { ...lead, mayWriteSinceMs: lead.mayWriteSinceMs ?? view.nowMs, isPromoting: false };
@@ -284,12 +292,18 @@ export function leadAfterDisk(memory: Memory, disk: DiskState): LeadMemory {
   const term = disk.kind === 'cluster' ? disk.term : null;
   // A custom bootstrap method leaves no note, and its data may be a copy that other members have too.
   const isUnled = disk.kind === 'cluster' && term === null && (disk.isUnled || lead.data.isUnled);
+  // The agent starts every server as a standby, after which the control file no longer shows this.
+  const wasStoppedPrimary = disk.kind === 'cluster' && (isOfPrimary(disk) || lead.data.wasStoppedPrimary === true);
   return {
     ...lead,
     mayWriteSinceMs: null,
     isPromoting: false,
-    data: { ...lead.data, recordedTerm: null, writtenUnder: term, isUnled },
+    data: { ...lead.data, recordedTerm: null, recordedLed: undefined, writtenUnder: term, isUnled, wasStoppedPrimary },
   };
+}
+
+function isOfPrimary({ control, isStandby, isCopy }: Extract<DiskState, { kind: 'cluster' }>): boolean {
+  return !isStandby && !isCopy && control.state !== 'shut down in recovery' && control.state !== 'in archive recovery';
 }
 
 /**
@@ -303,6 +317,7 @@ export function rememberLead(before: View, view: View): View {
     ...afterClocks(before, view),
     deposed: deposedAfter(before, view),
     lastLeader: lastLeaderAfter(view),
+    lastRecord: lastRecordAfter(view),
     unfenced: unfencedAfter(view),
     downSinceMs: downSinceAfter(before, view),
     interruption: interruptionAfter(before, view),
@@ -310,6 +325,7 @@ export function rememberLead(before: View, view: View): View {
     starving: starvingAfter(view),
     followingRun: followingRunAfter(before, view),
     request: requestAfter(view),
+    replacedSync: hasLeftRecovery(view) ? null : view.memory.lead.replacedSync,
     unfinishedHandover: unfinishedHandoverAfter(view),
     syncAttempted: syncAttemptedAfter(view),
     synchronous: freshLook(view.local) === null ? null : view.memory.lead.synchronous,
@@ -324,6 +340,13 @@ export function rememberLead(before: View, view: View): View {
       memory: { ...led.memory, lead: { ...lead, failsafe, leaderAddress: leaderAddressOf(led) } },
     }),
   );
+}
+
+/** PostgreSQL removes `standby.signal` before it accepts writes, and the agent writes none before it has seen that. */
+function hasLeftRecovery({ local }: View): boolean {
+  const { disk, health } = local;
+  const isPrimary = (freshLook(local) ?? health.probe?.identity)?.role === 'primary';
+  return isPrimary || (disk !== null && (disk.kind !== 'cluster' || !disk.isStandby));
 }
 
 /** No server is started during a pause, so the time for a start counts from its end. */
@@ -379,8 +402,15 @@ function lastLeaderAfter(view: View): LeadMemory['lastLeader'] {
   const { keys } = view.consul;
   const name = keys === null ? null : leaderName(keys);
   const term = keys?.leader?.modifyIndex ?? null;
-  if (name === null || term === null) return view.memory.lead.lastLeader;
-  return { name, term, isPatroni: keys?.members.get(name)?.value?.extras === null };
+  if (name !== null && term !== null) return { name, term, isPatroni: keys?.members.get(name)?.value?.extras === null };
+  const { lastLeader } = view.memory.lead;
+  // A term beyond the index is from a Consul that was lost. It precedes every term of the present one.
+  const isOfLost = keys !== null && view.memory.restored === null && (lastLeader?.term ?? 0) > keys.index;
+  return isOfLost && lastLeader !== null ? { ...lastLeader, term: noTerm } : lastLeader;
+}
+
+function lastRecordAfter({ consul: { keys }, memory, nowMs }: View): LeadMemory['lastRecord'] {
+  return keys?.terms?.value?.[0] === undefined ? memory.lead.lastRecord : { keys, untilMs: nowMs };
 }
 
 /**

@@ -2,6 +2,7 @@ import { promiseUnder } from '../../cluster/sync.ts';
 import { type CommitRule, commitRule, implies, parseCommitRule } from '../../domain/commit-rule.ts';
 import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
 import { confirmsCommits } from '../../domain/service.ts';
+import { waitsForever } from '../../domain/synchronous.ts';
 import { freshLook } from '../select.ts';
 import type { LeadMemory, View } from '../view.ts';
 import { isOwnStream } from './member-streams.ts';
@@ -43,7 +44,9 @@ export function quorumAfter(view: View, look: ServerLook, startedAtMs: number, s
     isProvable && !rule.names.some((name) => replaced.includes(name)) ? proofAfter(view.memory.lead, look, rule) : null;
   const enforced = commitRule(rule.count - strangers, rule.names);
   const isInDoubt = quorum.isBreached && proof?.isComplete !== true;
-  const isBroken = (promise: CommitRule): boolean => promise.count > 0 && (isInDoubt || !implies(enforced, promise));
+  const isKept = (promise: CommitRule): boolean =>
+    waitsForever(look.settings.synchronousStandbyNames) || implies(enforced, promise);
+  const isBroken = (promise: CommitRule): boolean => promise.count > 0 && (isInDoubt || !isKept(promise));
   const refresh =
     quorum.refresh !== undefined && view.nowMs - quorum.refresh.atMs < refreshMs
       ? quorum.refresh

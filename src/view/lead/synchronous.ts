@@ -3,7 +3,7 @@ import { parseCommitRule } from '../../domain/commit-rule.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { namesWaitedFor, synchronousStandbys } from '../../domain/synchronous.ts';
+import { namesWaitedFor, synchronousStandbys, waitsForever } from '../../domain/synchronous.ts';
 import type { LeadMemory, View } from '../view.ts';
 import { isOwnStream } from './member-streams.ts';
 import { provenRule } from './quorum-proof.ts';
@@ -33,7 +33,7 @@ export function synchronousAfter(
   const confirming = synchronousStandbys(look);
   const replaced = replacedStandbysAfter(view, look, memberStreams);
   const after = new Map<string, Lsn | null>();
-  for (const name of namesWaitedFor(look)) {
+  for (const name of waitsForever(look.settings.synchronousStandbyNames) ? known.keys() : namesWaitedFor(look)) {
     if (replaced.includes(name)) continue;
     const row = look.replication.find(({ applicationName }) => applicationName === name);
     // Another server streams under this member's name and confirms in its place. What the member itself lacks is not known.
@@ -54,6 +54,7 @@ export function synchronousAfter(
  */
 export function stillWaitedFor(known: LeadMemory['synchronous'], plan: ServerPlan | null): LeadMemory['synchronous'] {
   if (known === null || known.size === 0 || plan?.synchronousStandbyNames == null) return known;
+  if (waitsForever(plan.synchronousStandbyNames)) return known;
   const { count, names } = parseCommitRule(plan.synchronousStandbyNames);
   return new Map([...known].filter(([name]) => count === names.length && names.includes(name)));
 }

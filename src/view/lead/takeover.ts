@@ -2,13 +2,14 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { NotesOnDisk } from '../../domain/disk.ts';
 import type { ReasonOf } from '../../domain/reason.ts';
-import { freshLook, ownUpstream } from '../select.ts';
+import { freshLook } from '../select.ts';
 import type { View } from '../view.ts';
 import { isManualFailover } from './handover.ts';
+import { unrecordedBecause } from './no-record.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 
 /** Why this member must not lead with its data before an operator says so, although nobody leads in this scope. */
-export type NotTakenOver = ReasonOf<'led_elsewhere' | 'not_taken_over'>;
+export type NotTakenOver = ReasonOf<'led_elsewhere' | 'no_leader_record' | 'not_taken_over'>;
 
 /**
  * Protects data that belongs to another scope, or is not taken over yet. This happens when a cluster is taken over host by host,
@@ -19,17 +20,7 @@ export function notTakenOverBecause(view: View): NotTakenOver | null {
   if (isManualFailover(view)) return null;
   // The leader of a standby cluster accepts no writes.
   if (standbyClusterOf(view) !== null) return null;
-  const elsewhere = ledElsewhere(view);
-  if (elsewhere !== null) return elsewhere;
-  const { keys } = view.consul;
-  const wasLed = view.memory.lead.lastLeader !== null || (keys?.terms?.value ?? []).length > 0;
-  if (wasLed) return null;
-  const source = sourceOutside(view);
-  if (source === null) return null;
-  // If Consul has lost all keys, a cluster that was led here before goes on once the stream has ended.
-  const isFed = freshLook(view.local)?.receiver?.status === 'streaming';
-  if (!isFed && view.memory.lead.data.ledUnder !== null) return null;
-  return { code: 'not_taken_over', source };
+  return ledElsewhere(view) ?? unrecordedBecause(view);
 }
 
 /** The scope or namespace that last led this data, if the agent's file names another one; null = it is the same. */
@@ -38,30 +29,6 @@ export function ledElsewhere(view: View): ReasonOf<'led_elsewhere'> | null {
   const here = view.self.managed?.home ?? null;
   if (ledUnder === null || here === null || ledUnder === here || isManualFailover(view)) return null;
   return { code: 'led_elsewhere', ledUnder, here };
-}
-
-/**
- * The topmost server from which this standby gets its WAL, directly or through other members. Null = there is none, or the
- * topmost one is a standby of this scope that receives nothing.
- */
-function sourceOutside(view: View): string | null {
-  const look = freshLook(view.local);
-  if (look?.role !== 'standby') return null;
-  const host = look.receiver?.senderHost ?? look.settings.upstreamHost;
-  if (host === null || host === '') return null;
-  const port = look.receiver?.senderPort ?? look.settings.upstreamPort ?? 5432;
-  const seen = new Set([view.self.name]);
-  for (let at = ownUpstream(view); ;) {
-    if (at === null) return `${host}:${port}`;
-    if (seen.has(at)) return null;
-    seen.add(at);
-    const key = view.consul.keys?.members.get(at);
-    // A member whose agent has just started does not know its server's role yet.
-    if (key?.session == null || key.value?.role !== 'replica' || key.value.state !== 'running') return at;
-    const above: string | null = key.value.extras?.upstream ?? null;
-    if (above === null && key.value.replicationState !== 'streaming') return null;
-    at = above;
-  }
 }
 
 /** The scope to record next to the data; null = none. Somebody must lead in it, and this server must be the leader's or stream. */

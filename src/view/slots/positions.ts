@@ -11,6 +11,7 @@ import type { SkipTarget } from '../../domain/skip-target.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { leastAheadBytes, mostAheadBytes } from '../../domain/wal-skip.ts';
 import { leaseMs, longestLeaseMs } from '../lead/lease.ts';
+import { succeedsUnknownLeader } from '../lead/no-record.ts';
 import { isStatusLost } from '../lost-status.ts';
 import { freshLook, logicalSlots } from '../select.ts';
 import type { Promotion, View, Failure } from '../view.ts';
@@ -67,7 +68,8 @@ export function readOfLeader({ memory }: View, status: Status | null): Lsn | nul
 /** The position that a standby must pass if it is promoted now, before clients may write. Null = none, or it is too far ahead. */
 export function dueAtPromotion(view: View): Lsn | null {
   const look = freshLook(view.local);
-  if (look !== null && isStatusLost(view) && hasConsumerSlots(look))
+  const isUnknown = isStatusLost(view) || (view.memory.lastStatus === null && succeedsUnknownLeader(view));
+  if (look !== null && isUnknown && hasConsumerSlots(look))
     return maxLsn((furthestOf(look) ?? 0n) + mostAheadBytes, readHere(view).read);
   const timeline = look?.timeline;
   return dueHere(view, (status, read, lsn) =>

@@ -30,7 +30,9 @@ export interface Succession {
 /** Oldest first. */
 export function successorsOf({ consul: { keys } }: View, { extras }: Status): readonly Successor[] {
   // A term is a Raft index, so it also compares with the index of a Patroni's `status`.
-  const since = extras?.term ?? keys?.status?.modifyIndex ?? Infinity;
+  // A `status` that only this agent remembers may be from a lost Consul, whose terms all precede the listed ones.
+  const isOfLost = keys?.status == null && keys?.terms?.value?.every(({ term }) => term !== extras?.term) === true;
+  const since = isOfLost && extras !== null ? 0 : (extras?.term ?? keys?.status?.modifyIndex ?? Infinity);
   const terms = (keys?.terms?.value ?? []).filter(({ term }) => term > since);
   return [...(extras?.successors ?? []), ...terms.map(({ leader, term }) => ({ member: leader, term }))];
 }

@@ -52,7 +52,7 @@ describe.each(oneInCi('last', await completePostgres()))('a managed server, Post
     await one.query('create table t (i int)');
     await one.query('insert into t values (1)');
     expect(await one.server.recall(never)).toEqual({ term: null, isUnled: true, ledUnder: null, configText: null });
-    await one.server.recordTerm(7, never);
+    await one.server.recordTerm(7, { timeline: 1, heirs: [] }, never);
     await one.server.recordScope('service/shop', never);
     await one.server.saveConfig('{"ttl":30}', never);
     const led = { term: { term: 7, member: 'one' }, isUnled: false, ledUnder: 'service/shop' };

@@ -231,7 +231,7 @@ describe.each(tested)('replacing the data of a member, PostgreSQL $version', (po
     const name = '000000010000000000000001';
     await clone(member);
     await member.server.configure(plan, never);
-    await member.server.recordTerm(1, never);
+    await member.server.recordTerm(1, { timeline: 1, heirs: [] }, never);
     await shell(member, `mkdir archive; cd data/pg_wal; echo owed > ${name}; touch archive_status/${name}.ready`);
     await member.server.removeData(never, { hasStrayWal });
     await clone(member);

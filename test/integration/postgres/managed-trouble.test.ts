@@ -170,7 +170,7 @@ describe.each(tested)('a managed server in trouble, PostgreSQL $version', (postg
     const copier = await managedMember(sandbox, postgres, 'copier', { dataDir: backup });
     await copier.server.clone(upstreamOf(primary), primary.url, never);
     await runAsServer('/bin/sh', ['-c', 'echo {} > patroni.dynamic.json'], backup);
-    await copier.server.recordTerm(7, never);
+    await copier.server.recordTerm(7, { timeline: 1, heirs: [] }, never);
     const member = await managedMember(sandbox, postgres, 'restored', {
       credentials: { ...primary.settings.credentials, password: 'another one' },
       bootstrap: {

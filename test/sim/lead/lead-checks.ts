@@ -94,6 +94,7 @@ export class LeadChecks {
   #checkSlots(): void {
     const { slots, time } = this.#world;
     if (!slots.isUsed) return;
+    this.#slots.consulLostData = this.#world.hasLostConsul;
     const isDue = time.nowMs() - this.#sampledAtMs >= sampleMs;
     if (this.#turned === null && !isDue) return;
     slots.observe();

@@ -2,6 +2,7 @@ import { unaidedMs } from '../at-rest.ts';
 import { healthyLink } from '../link.ts';
 import type { Random } from '../random.ts';
 import { simKeys } from '../sim-agent.ts';
+import { disasters } from './disasters.ts';
 import { usualFaults } from './host.ts';
 import type { LeadChecks } from './lead-checks.ts';
 import type { LeadEvent } from './lead-event.ts';
@@ -27,6 +28,7 @@ import {
 import type { LeadScene } from './lead-scenes.ts';
 import type { LeadWorld } from './lead-world.ts';
 import { hostReplaced, memberLeaves, timeoutEdited } from './membership-events.ts';
+import { callOperator } from './operator.ts';
 import {
   agentsApart,
   consulLinkFails,
@@ -74,7 +76,9 @@ const totalWeight = events.reduce((sum, [, weight]) => sum + weight, 0);
 /** Without any of these a history is not one of leadership: each has to have happened somewhere in a sweep. */
 export const expectedInSweep: readonly string[] = [
   ...events.map(([what]) => what),
+  ...Object.keys(disasters),
   'acknowledged writes in synchronous mode',
+  'the operator ran failover',
   'clusters made',
   'copies of a server',
   'evictions',
@@ -122,7 +126,13 @@ const lookEveryMs = 250;
 
 export type RunUntil = (untilMs: number) => Promise<void>;
 
-export async function wholeHistory(world: LeadWorld, random: Random, checks: LeadChecks, run: RunUntil): Promise<void> {
+export async function wholeHistory(
+  world: LeadWorld,
+  random: Random,
+  checks: LeadChecks,
+  run: RunUntil,
+  disaster: number | null,
+): Promise<void> {
   const { time } = world;
   const troubleMs = random.chance(longestShare) ? longestTroubleMs : random.pick(troubleLengthsMs);
   // In the others there is trouble while the cluster is made.
@@ -132,10 +142,43 @@ export async function wholeHistory(world: LeadWorld, random: Random, checks: Lea
   trouble(world, random, endMs);
   await run(endMs);
   if (checks.violation === null) heal(world, random.chance(pauseGoesOnShare));
+  // An agent that died during the first takeover has left no sign of which data was the primary's.
+  if (!world.consul.state.keys.has(simKeys.terms)) await untilPrimary(world, 30_000, checks, run);
   await comeToRest(checks, run, world, restMs, () => checks.unfinished());
+  if (disaster !== null) await survive(world, random, disaster, checks, run);
   if (world.slots.isUsed && world.config.withSlots && random.chance(readyShare)) await becomeReady(world, checks, run);
   if (random.chance(stillShare)) await stayStill(world, checks, run);
   if (world.slots.isUsed && world.config.withSlots) await becomeReadyUnaided(world, checks, run);
+}
+
+/** The kinds of disasters take turns by `number`, so that a short sweep has each. */
+async function survive(
+  world: LeadWorld,
+  random: Random,
+  number: number,
+  checks: LeadChecks,
+  run: RunUntil,
+): Promise<void> {
+  await comeToRest(checks, run, world, restMs, () => frozenAgent(world) ?? checks.unfinished());
+  // The faults that were still planned are over by then, and every member has saved the configuration.
+  await run(world.time.nowMs() + lateAnswersMs);
+  await comeToRest(checks, run, world, restMs, () => checks.unfinished());
+  if (checks.violation !== null) return;
+  const [what, disaster] = Object.entries(disasters)[number % Object.keys(disasters).length]!;
+  world.trace.add('disaster', what);
+  world.tally.count(what);
+  await run(world.time.nowMs() + disaster(world, random, leaderOf(world)!) + 1_000);
+  await untilPrimary(world, random.pick([3_000, 3_000, 16_000, 40_000]), checks, run);
+  if (checks.judge.violation === null) heal(world, false);
+  await untilPrimary(world, 50_000, checks, run);
+  await comeToRest(checks, run, world, restMs, () => checks.unfinished());
+}
+
+async function untilPrimary(world: LeadWorld, patienceMs: number, checks: LeadChecks, run: RunUntil): Promise<void> {
+  const operator = callOperator(world, patienceMs);
+  while (checks.violation === null && !operator.isDone() && operator.complaint() === null)
+    await run(world.time.nowMs() + lookEveryMs);
+  checks.judge.check('waitEnds', operator.complaint() ?? false);
 }
 
 /**

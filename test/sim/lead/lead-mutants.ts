@@ -41,6 +41,7 @@ import { basicLease, leaseMutants } from './lease-mutants.ts';
 import { livenessMutants } from './liveness-mutants.ts';
 import { noHarmMutants } from './no-harm-mutants.ts';
 import { pauseMutants } from './pause-mutants.ts';
+import { rescueMutants } from './rescue-mutants.ts';
 import { restoreMutants } from './restore-mutants.ts';
 import { quorumMutants } from './quorum-mutants.ts';
 import { replacedMutants } from './replaced-mutants.ts';
@@ -422,6 +423,7 @@ export const leadMutants: readonly LeadMutant[] = [
   ...successionMutants,
   ...leaseMutants,
   ...pauseMutants,
+  ...rescueMutants,
   ...restoreMutants,
   ...livenessMutants,
   ...electionMutants,

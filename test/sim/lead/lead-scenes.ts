@@ -10,6 +10,7 @@ import { outlookScenes } from './outlook-scenes.ts';
 import { pauseScenes } from './pause-scenes.ts';
 import { quorumScenes } from './quorum-scenes.ts';
 import { replacedScenes } from './replaced-scenes.ts';
+import { rescueScenes } from './rescue-scenes.ts';
 import { restoreScenes } from './restore-scenes.ts';
 import { returnScenes } from './return-scenes.ts';
 import { ruleScenes } from './rule-scenes.ts';
@@ -64,6 +65,7 @@ export const leadScenes = {
   ...tableSyncScenes,
   ...sidecarScenes,
   ...successionScenes,
+  ...rescueScenes,
 
   /** Its agent stands still for longer than any lease. */
   leaderFrozen: {

@@ -57,6 +57,8 @@ export interface LeadMember {
   readonly tags: Partial<Tags>;
   /** The name in its agent's file, if that is another member's. Such a host never leads. */
   alias?: string | undefined;
+  /** Its server is not managed. */
+  hasNoAgent?: boolean;
   readonly consulLink: LinkFaults;
   readonly serverLink: LinkFaults;
   /** No other agent is reached, and none gets here. */
@@ -119,6 +121,7 @@ export class LeadWorld {
   kept: { readonly branch: Branch; readonly end: Lsn; readonly copies: number; readonly leader: string } | null = null;
   /** An operator has told PostgreSQL to wait for nobody: until then no agent need have put that right. */
   switchedOffUntilMs = 0;
+  hasLostConsul = false;
   #systems = 0;
   readonly #serverTripMs: number;
   readonly #lifelineMode: LifelineMode;
@@ -141,6 +144,7 @@ export class LeadWorld {
     this.consul = new FreezableConsul(time, random.fork(), (commit) => {
       this.#witness.committed(commit);
     });
+    this.consul.state.age();
     // The shorter a lease, the more happens in a history: most of Consuls here let sessions be shorter than usual.
     this.consul.sessionTtlMinSeconds = random.pick([5, 5, 5, 10, 15]);
     this.cluster = new LeadCluster(
@@ -201,7 +205,7 @@ export class LeadWorld {
   }
 
   startAgent(member: LeadMember): void {
-    if (member.agent?.life.alive === true) return;
+    if (member.agent?.life.alive === true || member.hasNoAgent === true) return;
     const { time, random } = this;
     const process = new SimProcess(time, random.int(1_000, 1_000_000), member.machine);
     if (member.machine.isSuspended) process.freeze();

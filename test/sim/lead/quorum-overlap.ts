@@ -1,4 +1,5 @@
 import { decodeSync } from '../../../src/consul/codec/lead.ts';
+import { strictPlaceholder } from '../../../src/domain/synchronous.ts';
 import { simKeys } from '../sim-agent.ts';
 import type { LeadWorld } from './lead-world.ts';
 import { parsedNames } from './writers.ts';
@@ -36,7 +37,10 @@ export function brokenOverlap(world: LeadWorld): string | false | null {
     return (listed?.id ?? dataId) === dataId && (listed?.position ?? 0n) <= received;
   };
   for (const voters of subsets(sync.standbys, (sync.quorum ?? 0) + 1)) {
-    const apart = subsets(names, count).find((confirming) => !confirming.some((name) => voters.includes(name)));
+    // No standby has the placeholder's name, so nothing is acknowledged under it.
+    const apart = subsets(setting === strictPlaceholder ? [] : names, count).find(
+      (confirming) => !confirming.some((name) => voters.includes(name)),
+    );
     if (apart !== undefined)
       return `[${voters.join()}] can elect, and [${apart.join()}] can acknowledge by '${setting}'`;
     if (voters.every(isListed) && voters.every(lacksCommits))

@@ -43,7 +43,9 @@ function hasPrimary(world: LeadWorld): SceneEnd {
 function waitsForOperator(world: LeadWorld): SceneEnd {
   return () => {
     const problems = world.members.flatMap(({ agent }) => agent?.turn?.plan.problems ?? []);
-    const isTold = problems.some(({ what }) => /key sync.*slotkeeper failover --candidate/.test(what));
+    const isTold = problems.some(({ what, fix }) =>
+      /key sync.*slotkeeper failover \w+ --candidate/.test(`${what} ${fix}`),
+    );
     return leaderOf(world) === null && isTold ? null : 'no problem says that replaced data prevents the election';
   };
 }

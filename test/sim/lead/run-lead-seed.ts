@@ -28,6 +28,8 @@ export interface LeadRunning {
 
 /** One seed in so many begins with an eviction. */
 const evictionEvery = 12;
+/** One in so many ends in a disaster. */
+const disasterEvery = 4;
 
 /** One whole history. Never throws for what the history finds: the report says it. */
 export async function runLeadSeed(
@@ -62,7 +64,8 @@ export async function runLeadSeed(
     });
   }
   if (scene === null && seed % evictionEvery === 0) await openWithEviction(world, random, checks, run);
-  if (scene === null) await wholeHistory(world, random, checks, run);
+  if (scene === null)
+    await wholeHistory(world, random, checks, run, seed % disasterEvery === 1 ? (seed - 1) / disasterEvery : null);
   else await play(world, random, scene, checks, run);
   for (const member of world.members) world.killAgent(member);
   await new Promise((resolve) => setImmediate(resolve));

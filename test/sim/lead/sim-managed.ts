@@ -1,3 +1,4 @@
+import type { Led } from '../../../src/domain/disk.ts';
 import type { Upstream } from '../../../src/domain/lead.ts';
 import type { Lsn } from '../../../src/domain/lsn.ts';
 import { beyondAtBranch } from '../../../src/domain/skip-target.ts';
@@ -73,8 +74,8 @@ export function simManaged({ time, random, cluster, host, process, newSystemIden
     server.primarySlotName = upstream?.slot ?? '';
     server.upstreamDatabase = 'postgres';
   };
-  const written = (term: number): void => {
-    host.term = { member: host.name, systemIdentifier: host.systemIdentifier, term };
+  const written = (term: number, led?: Led): void => {
+    host.term = { member: host.name, systemIdentifier: host.systemIdentifier, term, ...(led && { led }) };
     host.termRun = server.state === 'up' ? server.starts : null;
     host.isUnled = false;
   };
@@ -197,8 +198,8 @@ export function simManaged({ time, random, cluster, host, process, newSystemIden
     },
     passPositions: opened,
     checkpoint: (signal) => passed(signal, 300 * random.next()),
-    recordTerm: (term) => {
-      written(term);
+    recordTerm: (term, led) => {
+      written(term, led);
       return Promise.resolve();
     },
     recordScope: (scope) => {

@@ -40,6 +40,11 @@ export class Writers {
     this.#go(random.int(60, 400));
   }
 
+  /** An operator has accepted the loss of what was acknowledged so far. */
+  forgive(): void {
+    this.acknowledged.clear();
+  }
+
   #go(paceMs: number): void {
     this.#write();
     this.#acknowledge();

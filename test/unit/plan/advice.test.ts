@@ -118,6 +118,7 @@ describe('the runbook', () => {
       ...Object.keys(situationEntries),
       ...['no_leader', 'not_created_by_leader', 'primary_status_unknown', 'upstream_unknown', 'does_not_lead'],
       ...['nobody_at_site', 'candidate_not_synchronous', 'reinitialize_without_leader'],
+      ...['failsafe_unlisted', 'no_leader_record'],
     ];
     expect(matching(onlyShows).filter((code) => !lookUps.includes(code))).toEqual([]);
   });

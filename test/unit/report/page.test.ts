@@ -84,13 +84,13 @@ describe('the first glance', () => {
     expect(titleOf(seenIn('Consul gone'))).toBe('shop: leader unknown');
   });
 
-  test('has a bar for a running clone, which is no problem and is not to be restarted', () => {
+  test('has a bar for a running clone, which is to be awaited and not restarted', () => {
     const { progress = '', todo = '', members = '' } = pageOf('cloning');
     expect(withoutTags(progress)).toContain(
       'Cloning node4 from node1 12 GB of 30 GB (40%), 120 MB/s, about 3 min left',
     );
     expect(progress).toContain('value="40"');
-    expect(todo).toContain('No action is needed.');
+    expect(withoutTags(todo)).toMatch(/its data is being rebuilt.*wait until it streams/is);
     expect(withoutTags(members.split('id="member-node4"')[1] ?? '')).toContain('its data is being copied');
   });
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { candidacyToJson, readCandidacy } from '../../../../src/consul/codec/lead.ts';
+import { planSyncRestore } from '../../../../src/plan/lead/failed-handover.ts';
 import { ownCandidacy } from '../../../../src/plan/lead/race.ts';
 import { decodeFailover, decodeSync } from '../../../../src/consul/codec/lead.ts';
 import { readWith } from '../../../../src/consul/codec/reading.ts';
@@ -211,7 +212,7 @@ describe('the election', () => {
   });
 });
 
-test('a failed promotion restores the key sync, unless the server was restarted', () => {
+test('a failed promotion restores the key sync, unless the server has left recovery', () => {
   const state = { leader: 'alpha', standbys: ['beta'] };
   const session = sessionOf('beta');
   const config = leadConfig({ synchronousMode: true });
@@ -224,16 +225,23 @@ test('a failed promotion restores the key sync, unless the server was restarted'
   const elected = managed('beta', { keys, config });
   const action = actionsOf(elected, 'publish_sync')[0]!;
   const look = elected.local.look!;
-  const afterFailure = (startedAtWallMs: number): View =>
+  const afterFailure = (...seen: Parameters<typeof after>[1]): View =>
     after(elected, [
       { kind: 'started', action },
       done(action, { createIndex: 1, modifyIndex: 101 }),
       { kind: 'keys', keys: { ...keys, index: 101, sync: aKey(action.sync, { modifyIndex: 101 }) } },
       failed({ kind: 'promote', session, term: 40, newestTimeline: 1, beyond: null }),
-      { kind: 'look', startedAtMs: nowMs + 450, look: { ...look, startedAtWallMs } },
+      ...seen,
     ]);
-  expect(actionsOf(afterFailure(look.startedAtWallMs), 'publish_sync')).toMatchObject([{ sync: state, index: 101 }]);
-  expect(kindsOf(afterFailure(nowWallMs))).not.toContain('publish_sync');
+  const crashed = (isStandby: boolean): View =>
+    afterFailure(
+      { kind: 'server_trouble', trouble: 'not_running', why: 'down', copyInterrupted: false },
+      { kind: 'disk', startedAtMs: nowMs + 950, disk: aDisk({ state: 'in archive recovery' }, { isStandby }) },
+    );
+  const running = afterFailure({ kind: 'look', startedAtMs: nowMs + 450, look });
+  expect(actionsOf(running, 'publish_sync')).toMatchObject([{ sync: state, index: 101 }]);
+  expect(planSyncRestore(crashed(true), session)).toMatchObject([{ action: { sync: state } }]);
+  expect(planSyncRestore(crashed(false), session)).toEqual([]);
 });
 
 describe('after the primary was stopped for a handover', () => {

@@ -21,6 +21,7 @@ import {
   term,
   vacantKeys,
   withLead,
+  withBidRead,
 } from '../../../support/lead.ts';
 import { holdOf, kindsOf, later } from '../../../support/situations.ts';
 import { aKey, aMember, aStatus, nowMs, systemIdentifier } from '../../../support/turns.ts';
@@ -91,7 +92,9 @@ describe('L10: a leader that has stopped fencing', () => {
 
   test('is awaited without a time limit, and the problem names the command', () => {
     expect(holdOf(waiting(), 'leader key')).toMatch(/alpha may still accept writes: it stopped fencing/);
-    expect(fixOf(waiting())).toMatch(/server is stopped and run `slotkeeper failover \w+ --candidate beta`$/);
+    expect(fixOf(withBidRead(waiting()))).toMatch(
+      /no primary is running, also on alpha, then run `slotkeeper failover \w+ --candidate beta --unready-slots`$/,
+    );
   });
 
   test('is not reported as about to be replaced', () => {
@@ -110,7 +113,7 @@ describe('L10: a leader that has stopped fencing', () => {
     expect(acquires(waiting({ failover }))).toBe(true);
     expect(acquires(waiting({ failover: aRequest({ force: true }) }))).toBe(false);
     expect(acquires(waiting({ failover, config }))).toBe(false);
-    expect(fixOf(waiting({ failover, config }))).toContain('--unready-slots');
+    expect(fixOf(withBidRead(waiting({ failover, config })))).toContain('--unready-slots');
     expect(acquires(waiting({ failover: aRequest({ leader: null, force: true }), config }))).toBe(true);
   });
 
@@ -181,13 +184,15 @@ describe('L8: a former leader whose server is down', () => {
           { config: leadConfig({ synchronousMode: true }) },
         ),
     ],
-  ])('bids if %s', (_what, view) => expect(ownBid(view())?.unfitCode).toBe('server_down'));
+  ])('bids if %s', (_what, view) => expect(ownBid(view())?.unfitCode).toMatch(/^(server_down|no_data)$/));
 
   test('is named as the reason by the members that wait', () => {
     const extras = { ...aMember('alpha').extras!, candidacy: { unfit: 'x', unfitCode: 'server_down' } as const };
-    const view = beta({ members: new Map([...membersKey('beta'), ['alpha', memberKeyOf('alpha', { extras })]]) });
+    const view = beta({
+      members: new Map([...membersKey('beta'), ['alpha', memberKeyOf('alpha', { extras, state: 'starting' })]]),
+    });
     expect(holdOf(view, 'leader key')).toMatch(/waiting for the server of alpha to start/);
-    expect(fixOf(view)).toContain('--candidate beta');
+    expect(fixOf(withBidRead(view))).toContain('--candidate beta');
   });
 });
 

@@ -172,6 +172,8 @@ describe('a promotion', () => {
     expect(actionsOf(view, 'publish_terms')).toMatchObject([
       { terms: [aTerm(), aTerm({ term: 40, leader: 'beta', timeline: 2, from: 0x5000n })] },
     ]);
-    expect(actionsOf(view, 'record_term')).toEqual([{ kind: 'record_term', term: 40 }]);
+    expect(actionsOf(view, 'record_term')).toEqual([
+      { kind: 'record_term', term: 40, led: { timeline: 2, heirs: ['alpha'] } },
+    ]);
   });
 });

@@ -19,6 +19,7 @@ import {
   membersKey,
   term,
   vacantKeys,
+  withBidRead,
 } from '../../../support/lead.ts';
 import { after, failed, holdOf, kindsOf, later, type Undated } from '../../../support/situations.ts';
 import { aKey, aStatus, because, nowMs, sessionOf } from '../../../support/turns.ts';
@@ -242,7 +243,7 @@ describe('L2: who can not lead', () => {
 
   test('a standby whose lag is unknown, because the status of another leader is lost', () => {
     const ledBy = (leader: string): View => beta({ status: null, terms: aKey([aTerm({ leader })]) });
-    expect(unfit(ledBy('alpha'))).toMatch(/its lag is unknown.*slotkeeper failover --candidate beta/);
+    expect(unfit(ledBy('alpha'))).toMatch(/its lag is unknown/);
     expect(unfit(ledBy('beta'))).toBeNull();
     expect(dueAtPromotion(ledBy('alpha'))).toBe(0x5000n + 512n * 1024n * 1024n);
     expect(dueAtPromotion(ledBy('beta'))).toBeNull();
@@ -264,7 +265,8 @@ describe('L2: who can not lead', () => {
         config: leadConfig({ synchronousMode: true }),
       });
     expect(noLeader(stuck(14_000))).toBeUndefined();
-    expect(noLeader(stuck(15_000))?.what).toMatch(/not synchronous \(slotkeeper failover --candidate beta/);
+    expect(noLeader(stuck(15_000))?.what).toMatch(/not synchronous$/);
+    expect(noLeader(withBidRead(stuck(15_000)))?.fix).toMatch(/run `slotkeeper failover demo --candidate beta`$/);
     // Somebody else is about to lead, and has thirty seconds.
     expect(noLeader(stuck(15_000, withGamma({})))).toBeUndefined();
     expect(noLeader(stuck(30_000, withGamma({})))).toBeDefined();

@@ -22,6 +22,7 @@ import {
   term,
   vacantKeys,
   withLead,
+  withBidRead,
 } from '../../../support/lead.ts';
 import { actionsOf, after, kindsOf } from '../../../support/situations.ts';
 import { aKey, aMember, aPrimaryLook, nowMs, sessionOf } from '../../../support/turns.ts';
@@ -72,8 +73,10 @@ describe('in an election', () => {
   });
 
   test('a problem names the cause and the failover that overrules it', () => {
-    const { problems } = plan(beta({ dataId: 'a copy' }, {}, nowMs - 60_000));
-    expect(problems.find(({ code }) => code === 'no_leader')?.what).toMatch(/was replaced.*failover --candidate beta/);
+    const { problems } = plan(withBidRead(beta({ dataId: 'a copy' }, {}, nowMs - 60_000)));
+    const { what, fix } = problems.find(({ code }) => code === 'no_leader')!;
+    expect(what).toMatch(/was replaced/);
+    expect(fix).toContain('failover demo --candidate beta');
     expect(unfitBecause(beta({ dataId: 'a copy' }, { failover: aRequest({ leader: null }) }))).toBeNull();
   });
 

@@ -128,7 +128,7 @@ describe('where there is no data', () => {
     };
     const stopped = managed('beta', {
       keys: vacantKeys(),
-      local: { ...down(aDisk({}, { term: { member: 'beta', systemIdentifier, term: 50 } })), look: null },
+      local: { ...down(aDisk({ timeline: 2 }, { term: { member: 'beta', systemIdentifier, term: 50 } })), look: null },
       lead: { vacant },
     });
     const codes = (view: View): readonly string[] => problemsOf(view).map(({ code }) => code);

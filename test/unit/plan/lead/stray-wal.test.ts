@@ -86,7 +86,9 @@ describe('L7: data that may hold WAL of no term', () => {
     const failover = aRequest({ leader: null, candidate: 'beta' });
     expect(kindsOf(stopped(ranAlone, null, vacantKeys({ failover })))).toContain('start_server');
     expect(kindsOf(stopped(aDisk({}, { term: wrote(29) }), null, vacantKeys()))).not.toContain('start_server');
-    expect(kindsOf(stopped(aDisk({}, { term: wrote(50) }), null, vacantKeys()))).toContain('start_server');
+    expect(kindsOf(stopped(aDisk({ timeline: 2 }, { term: wrote(50) }), null, vacantKeys()))).toContain('start_server');
+    // A term of a lost Consul is higher, too, but another member has led on its timeline since.
+    expect(kindsOf(stopped(aDisk({}, { term: wrote(50) }), null, vacantKeys()))).not.toContain('start_server');
   });
 });
 

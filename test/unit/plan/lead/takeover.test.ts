@@ -1,20 +1,22 @@
 import { describe, expect, test } from 'vitest';
 import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
+import type { Led } from '../../../../src/domain/disk.ts';
+import type { Bid } from '../../../../src/domain/lead.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
 import { noLeadMemory } from '../../../../src/view/lead/lead-memory.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
   aRequest,
+  bidding,
   joined,
   type LeadPieces,
   managed,
-  managedKeys,
-  memberKeyOf,
   membersKey,
   vacantKeys,
+  withBidRead,
 } from '../../../support/lead.ts';
 import { actionsOf, after, done, holdOf, kindsOf, later } from '../../../support/situations.ts';
-import { aKey, aStandbyLook, nowMs } from '../../../support/turns.ts';
+import { aKey, aStandbyLook, nowMs, systemIdentifier } from '../../../support/turns.ts';
 
 /** A scope in which nobody has ever led, and whom its members' keys are of. */
 const unledKeys = (over: Partial<ClusterKeys> = {}): ClusterKeys =>
@@ -37,7 +39,7 @@ describe('a standby that is taken over before its primary', () => {
     expect(kindsOf(view)).not.toContain('acquire_leader');
     expect(holdOf(view, 'leader key')).toContain('it streams from alpha.test:5432, which no agent');
     expect(bidOf(view)?.unfit).toContain('it streams from alpha.test:5432');
-    const problem = problemsOf(view).find(({ code }) => code === 'not_taken_over');
+    const problem = problemsOf(withBidRead(view)).find(({ code }) => code === 'not_taken_over');
     expect(problem?.fix).toContain('slotkeeper failover demo --candidate beta');
   });
 
@@ -45,17 +47,11 @@ describe('a standby that is taken over before its primary', () => {
     expect(kindsOf(beta({}, { look: cut }))).not.toContain('acquire_leader');
   });
 
-  test('waits in a cascade, for whoever is at its upper end', () => {
-    const alpha = (over: Parameters<typeof memberKeyOf>[1]) => {
-      const extras = { ...managedKeys().members.get('beta')!.value!.extras!, upstream: null };
-      const key = memberKeyOf('alpha', { role: 'replica', replicationState: null, extras, ...over });
-      return beta({ members: new Map([...membersKey('beta'), ['alpha', key]]) });
-    };
-    expect(kindsOf(alpha({ replicationState: 'streaming' }))).not.toContain('acquire_leader');
-    // Its agent has only just been started.
-    expect(kindsOf(alpha({ role: 'uninitialized', state: 'stopped' }))).not.toContain('acquire_leader');
-    // All were stopped, and are standbys now: somebody has to begin.
-    expect(kindsOf(alpha({}))).toContain('acquire_leader');
+  test('waits also if its agent has started it without an upstream', () => {
+    const settings = { ...aStandbyLook().settings, upstreamHost: null };
+    const view = beta({}, { look: { ...cut, settings } });
+    expect(holdOf(view, 'leader key')).toContain('its data is not known to have last run as the primary');
+    expect(problemsOf(withBidRead(view)).find(({ code }) => code === 'no_leader')?.fix).toContain('--candidate beta');
   });
 
   test('leads when an operator says so', () => {
@@ -63,12 +59,48 @@ describe('a standby that is taken over before its primary', () => {
   });
 });
 
-describe('data that was led here, in a Consul that has lost everything', () => {
-  const lead = { data: { ledUnder: 'service/shop' } };
+describe('in a Consul that has lost everything', () => {
+  const wrote = (led?: Led, isCopied?: true): LeadPieces => ({
+    data: {
+      ledUnder: 'service/shop',
+      writtenUnder: {
+        member: 'beta',
+        systemIdentifier,
+        term: 5_000,
+        ...(led && { led }),
+        ...(isCopied && { isCopied }),
+      },
+    },
+  });
+  const leads = (lead: LeadPieces, gamma?: Partial<Bid>): boolean => {
+    const key = bidding('gamma', { after: 0, ...gamma });
+    const value = { ...key.value!, extras: { ...key.value!.extras!, knowsQuorum: true as const } };
+    const members = new Map([...membersKey('beta'), ...(gamma ? [['gamma', { ...key, value }] as const] : [])]);
+    return kindsOf(beta({ members }, { lead, look: cut })).includes('acquire_leader');
+  };
+  const unfit = { unfit: 'not by itself' };
 
-  test('waits while the stream goes on, and no longer', () => {
-    expect(kindsOf(beta({}, { lead }))).not.toContain('acquire_leader');
-    expect(kindsOf(beta({}, { lead, look: cut }))).toContain('acquire_leader');
+  test('data that last ran as the primary leads once its heirs have shown no more', () => {
+    const lead = wrote({ timeline: 1, heirs: ['gamma'] });
+    expect(leads(wrote({ timeline: 1, heirs: [] }))).toBe(true);
+    expect(leads(lead)).toBe(false);
+    expect(leads(lead, unfit)).toBe(true);
+    expect(leads(lead, { ...unfit, isProvisional: true })).toBe(false);
+    expect(leads(lead, { ...unfit, position: 0n })).toBe(false);
+    expect(leads(lead, { ...unfit, position: 0n, unfitCode: 'no_data' })).toBe(true);
+    expect(leads(wrote({ timeline: 1, heirs: [] }), { ...unfit, timeline: 2 })).toBe(false);
+  });
+
+  test.each<[string, LeadPieces]>([
+    ['a standby', { data: { ledUnder: 'service/shop' } }],
+    ['a former primary that has followed another', wrote({ timeline: 0, heirs: [] })],
+    ["a copy of a primary's data", wrote({ timeline: 1, heirs: [] }, true)],
+    ['a standby whose promotion was interrupted', wrote()],
+    ['a standby that was run alone by hand', { data: { ledUnder: 'service/shop', wasStoppedPrimary: true } }],
+  ])('%s does not lead by itself', (_what, lead) => expect(leads(lead)).toBe(false));
+
+  test('a stopped primary that no agent has managed yet leads', () => {
+    expect(leads({ data: { wasStoppedPrimary: true } })).toBe(true);
   });
 });
 

@@ -117,7 +117,7 @@ describe('that nobody has led with what was bootstrapped here', () => {
   });
 
   test('is over with the first term under which it may be written to, whatever comes of that', () => {
-    expect(isUnled(begun({ kind: 'record_term', term: 7 }))).toBe(false);
+    expect(isUnled(begun({ kind: 'record_term', term: 7, led: { timeline: 1, heirs: [] } }))).toBe(false);
     expect(isUnled(begun({ kind: 'start_server', plan, term: 7 }))).toBe(false);
     expect(isUnled(begun({ kind: 'start_server', plan, term: null }))).toBe(true);
     const term = { member: 'gamma', systemIdentifier: '99', term: 7 };

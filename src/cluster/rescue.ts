@@ -1,0 +1,204 @@
+// `ha: manage` without a primary: the one command that ends the wait, and what it costs (L2.11).
+
+import { type Command, inProse, shell, typed } from '../base/command.ts';
+import { listed } from '../base/listed.ts';
+import { sizeText } from '../base/size.ts';
+import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts';
+import { lagBehind } from '../domain/lag.ts';
+import type { WalEnd } from '../domain/lead.ts';
+import { formatLsn } from '../domain/lsn.ts';
+import type { ReasonCode } from '../domain/reason.ts';
+import { isTaggedOut } from './candidates.ts';
+import { configIn, isPausedIn } from './config.ts';
+import { compareData } from './election.ts';
+import { unfencedIn } from './former-leader.ts';
+import { primariesIn } from './members.ts';
+import { missingMembersIn } from './roster.ts';
+import { knownReplaced, mayLackCommits, synchronyIn } from './sync.ts';
+
+/** A live member with data. */
+interface Holder {
+  readonly member: string;
+  /** Null = its server is not running. */
+  readonly end: WalEnd | null;
+  readonly unreadySlots: number;
+  /** It reports a stream from a server that no running agent manages. */
+  readonly isFed: boolean;
+  /** Its own reason not to lead. */
+  readonly code: string | null;
+  /** Why not even an operator's failover makes it the leader; null = that does. */
+  readonly obstacle: string | null;
+}
+
+export interface Rescue {
+  /** `repair`: no member can lead before its obstacle is removed. */
+  readonly step: 'failover' | 'forced_failover' | 'resume' | 'repair';
+  /** The member to name; null = no command names one. */
+  readonly candidate: Holder | null;
+  /** The one with the most data first. */
+  readonly holders: readonly Holder[];
+  /** The members that have not shown their data, and may have more; sorted. */
+  readonly unheard: readonly string[];
+  /** The bytes of the last leader's WAL that the candidate lacks at least; `none` = no acknowledged commit, null = unknown. */
+  readonly lacks: bigint | 'none' | null;
+}
+
+/** Such WAL may reach further, but leading with it would undo a later leader's writes. */
+const strayCodes: ReadonlySet<string | null> = new Set<ReasonCode>([
+  ...(['superseded_wal', 'stray_wal_of_last', 'term_without_timeline', 'timeline_written_twice'] as const),
+]);
+
+/** The reasons that an operator's failover overrules. */
+const overruledCodes: ReadonlySet<string | null> = new Set<ReasonCode>([
+  ...([
+    'lags',
+    'starved',
+    'old_timeline',
+    'own_timeline_unknown',
+    'slots_required',
+    'data_replaced',
+    'data_older',
+  ] as const),
+  ...(['not_synchronous', 'sync_unreadable', 'no_leader_record', 'not_taken_over', 'led_elsewhere'] as const),
+  ...(['failsafe_unlisted', 'has_handed_over', 'paused'] as const),
+]);
+
+/** Null = a member leads, reports a running primary, or is about to create the cluster. */
+export function rescueIn(keys: ClusterKeys): Rescue | null {
+  if (leaderName(keys) !== null || primariesIn(keys).length > 0 || keys.initialize?.session != null) return null;
+  const isPaused = isPausedIn(keys);
+  const holders = [...keys.members]
+    .flatMap(([name, { session, value }]) =>
+      session === null || value === null ? [] : holderOf(name, value, isPaused),
+    )
+    .sort(byData);
+  const last = keys.terms?.value?.at(-1)?.leader;
+  if (holders.length === 0 && keys.initialize === null) return null;
+  const unheard = unheardIn(keys, holders, last);
+  const candidate = holders.find(({ obstacle }) => obstacle === null) ?? null;
+  const canReturn = ({ member, code }: Holder): boolean =>
+    (candidate === null || member === last) && (code === 'paused' || code === 'server_down');
+  if (isPaused && holders.some(canReturn)) return { step: 'resume', candidate: null, holders, unheard, lacks: null };
+  if (candidate === null) return { step: 'repair', candidate, holders, unheard, lacks: null };
+  const isListed = keys.failsafe?.value == null || candidate.code === null || keys.failsafe.value.has(candidate.member);
+  const isForced = isPaused || unfencedIn(keys) !== null || !isListed || candidate.code === 'failsafe_unlisted';
+  return {
+    step: isForced ? 'forced_failover' : 'failover',
+    candidate,
+    holders,
+    unheard,
+    lacks: lackedBy(keys, candidate),
+  };
+}
+
+function holderOf(
+  member: string,
+  { extras, tags, state, replicationState }: Member,
+  isPaused: boolean,
+): readonly Holder[] {
+  const [bid, report] = [extras?.bid ?? null, extras?.bid ?? extras?.candidacy ?? null];
+  if (report === null || report.unfitCode === 'no_data') return [];
+  const code = report.unfitCode ?? null;
+  // Such a server stays stopped until an operator names it.
+  const isKeptStopped = state === 'stopped' && !isPaused && extras?.problems.includes('unproven_data') === true;
+  const isOverruled = report.unfit === null || overruledCodes.has(code) || strayCodes.has(code) || isKeptStopped;
+  const obstacle = isTaggedOut(tags) ? 'it is tagged nofailover' : isOverruled ? null : report.unfit;
+  const end = bid === null || bid.position === 0n ? null : bid;
+  const isFed = replicationState === 'streaming' && code === 'not_taken_over';
+  return [{ member, end, unreadySlots: bid?.unreadySlots ?? 0, isFed, code, obstacle }];
+}
+
+function byData(a: Holder, b: Holder): number {
+  const doubt = ({ end, code }: Holder): number => (end === null ? 2 : Number(strayCodes.has(code)));
+  const more = a.end === null || b.end === null ? 0 : compareData(b.end, a.end);
+  return doubt(a) - doubt(b) || more || a.unreadySlots - b.unreadySlots || (a.member < b.member ? -1 : 1);
+}
+
+function unheardIn(keys: ClusterKeys, holders: readonly Holder[], last: string | undefined): readonly string[] {
+  const known = [
+    ...keys.members.keys(),
+    ...missingMembersIn(keys).map(({ name }) => name),
+    ...(last === undefined ? [] : [last]),
+  ];
+  const isHeard = (name: string): boolean => {
+    const holder = holders.find(({ member }) => member === name);
+    if (holder !== undefined) return holder.end !== null || holder.obstacle === null;
+    const key = keys.members.get(name);
+    return key?.session != null && key.value?.extras?.bid?.unfitCode === 'no_data';
+  };
+  return [...new Set(known)].filter((name) => !isHeard(name)).sort();
+}
+
+function lackedBy(keys: ClusterKeys, { member, end, code }: Holder): Rescue['lacks'] {
+  const [status, config] = [keys.status?.value, configIn(keys)];
+  if (end === null || strayCodes.has(code) || status == null) return null;
+  const lacks = mayLackCommits(keys, config, member) ?? knownReplaced(keys, member);
+  if (synchronyIn(keys, config).kind === 'listed' && lacks === null) return 'none';
+  return lagBehind(status, end.position);
+}
+
+/** Why the end of this pause may leave the cluster without a primary; null = nothing speaks for that. */
+export function resumeWarning(keys: ClusterKeys): string | null {
+  const reports = [...keys.members.values()].flatMap(({ session, value }) =>
+    session === null ? [] : (value?.extras?.bid ?? value?.extras?.candidacy ?? []),
+  );
+  if (leaderName(keys) !== null || reports.length === 0) return null;
+  const status = typed(shell`slotkeeper status`);
+  const primaries = primariesIn(keys).map(inProse);
+  if (primaries.length > 0)
+    return `${listed(primaries)} runs as a primary without the leader key, and is stopped unless it can take the key; check ${status} afterwards`;
+  const rescue = rescueIn(keys);
+  const isUnfenced = rescue?.unheard.includes(unfencedIn(keys)?.leader ?? '') === true;
+  const mayLead = rescue?.step === 'resume' || reports.some(({ unfitCode }) => unfitCode === 'paused');
+  if (mayLead && !isUnfenced) return null;
+  return `no member will take over by itself, so the cluster stays without a primary; ${status} then prints the command that promotes one`;
+}
+
+/** `scope`: for a command that names it. */
+export function rescueHint(rescue: Rescue, scope: string | null = null): string {
+  const { step, candidate, holders, unheard } = rescue;
+  if (step === 'resume') return `run ${typed(inScope(shell`slotkeeper resume`, scope))}`;
+  const names = listed(unheard.map(inProse));
+  const first = unheard.length === 0 ? [] : [`if possible, first start ${names}, which may have newer commits`];
+  const ahead = holders
+    .slice(0, candidate === null ? undefined : holders.indexOf(candidate))
+    .map((holder) => `${withEnd(holder)} cannot lead: ${inProse(holder.obstacle ?? '')}`);
+  if (holders.length + unheard.length === 0) return 'no member has data; restore one from a backup';
+  if (candidate === null) return [...(unheard.length === 0 ? [] : [`start ${names}`]), ...ahead].join('; ');
+  const others = holders.slice(holders.indexOf(candidate) + 1).map(withEnd);
+  const among = ahead.length === 0 ? '' : ' of the others';
+  const most = `${withEnd(candidate)} has the most data${among}${others.length === 0 ? '' : `, before ${listed(others)}`}`;
+  const run = `make sure that no primary is running${unheard.length === 0 ? '' : `, also on ${names}`}, then run`;
+  const fed = listed(holders.filter(({ isFed }) => isFed).map(({ member }) => inProse(member)));
+  return [
+    ...(fed === '' ? [] : [`a primary may be running, since WAL still streams to ${fed}: if so, only start its agent`]),
+    ...first,
+    ...ahead,
+    most,
+    ...lossOf(rescue, candidate),
+    `${run} ${typed(commandOf(rescue, candidate, scope))}`,
+  ].join('; ');
+}
+
+function lossOf({ lacks }: Rescue, { unreadySlots }: Holder): readonly string[] {
+  const slots = unreadySlots === 0 ? [] : [`${unreadySlots} of its slots are not ready`];
+  if (lacks === 'none') return ['it has every acknowledged commit', ...slots];
+  if (lacks === null) return ['any commit that only an absent member has would be lost', ...slots];
+  if (lacks === 0n) return ["commits after the last leader's last report may be lost", ...slots];
+  return [`at least ${sizeText(lacks)} of the last leader's WAL would be lost`, ...slots];
+}
+
+function withEnd({ member, end }: Holder): string {
+  return `${inProse(member)} (${end === null ? 'stopped' : `timeline ${end.timeline}, ${formatLsn(end.position)}`})`;
+}
+
+function commandOf({ step }: Rescue, { member }: Holder, scope: string | null): Command {
+  const options = shell` --candidate ${member}`.text + (step === 'forced_failover' ? ' --unready-slots' : '');
+  return scope === null || !scope.startsWith('-')
+    ? { text: inScope(shell`slotkeeper failover`, scope).text + options }
+    : inScope({ text: `slotkeeper failover${options}` }, scope);
+}
+
+function inScope({ text }: Command, scope: string | null): Command {
+  return { text: scope === null ? text : text + shell` ${scope}`.text };
+}

@@ -1,0 +1,36 @@
+import { rescueIn } from '../../../src/cluster/rescue.ts';
+import { planSyncRestore } from '../../../src/plan/lead/failed-handover.ts';
+import { unrecordedBecause } from '../../../src/view/lead/no-record.ts';
+import { replace } from '../breakable.ts';
+import type { LeadMutant } from './lead-mutants.ts';
+
+export const rescueMutants: readonly LeadMutant[] = [
+  {
+    name: 'L2.3: an empty Consul is permission to lead',
+    scene: 'standbysBesideUnmanagedPrimary',
+    finds: ['two primaries'],
+    breaks: () => replace(unrecordedBecause, () => () => null),
+  },
+  {
+    name: 'L2.3: a former primary does not wait for its heirs',
+    scene: 'emptyConsulBootInOrder',
+    finds: ['lost write'],
+    breaks: () =>
+      replace(unrecordedBecause, (real) => (view) => {
+        const why = real(view);
+        return why?.code === 'no_leader_record' && why.members.length > 0 ? null : why;
+      }),
+  },
+  {
+    name: 'L2.11: status prints no command',
+    scene: 'synchronousLeaderLostWithConsul',
+    finds: ['outcome'],
+    breaks: () => replace(rescueIn, () => () => null),
+  },
+  {
+    name: 'L5.16: the key sync is not restored after a crash in the promotion',
+    scene: 'serverDiesInPromotion',
+    finds: ['outcome'],
+    breaks: () => replace(planSyncRestore, () => () => []),
+  },
+];

@@ -1,0 +1,109 @@
+// An empty Consul is not permission to lead (L2.3), and one command ends a wait (L2.11).
+
+import {
+  boot,
+  killCandidate,
+  type PromotionStep,
+  promotionSteps,
+  replaceConsul,
+  shutDown,
+  shutdownMs,
+} from './disasters.ts';
+import type { LeadScene, SceneEnd } from './lead-scenes.ts';
+import type { LeadWorld } from './lead-world.ts';
+import { callOperator, type Operator } from './operator.ts';
+import { leaderOf, othersThan } from './scene-moves.ts';
+
+const strict: LeadScene['config'] = { synchronousMode: 'strict', synchronousNodeCount: 1, promotionGuard: 'off' };
+
+/** The operator comes after `strike` has returned its number of milliseconds, and is expected to run so many commands. */
+function scene(
+  config: LeadScene['config'],
+  lastsMs: number,
+  commands: number,
+  strike: (world: LeadWorld) => number,
+): LeadScene {
+  return {
+    config: { ttl: 30, ...config },
+    hasSlots: false,
+    lastsMs,
+    happens: () => undefined,
+    endsWith: (world): SceneEnd => {
+      let operator: Operator | null = null;
+      world.time.in(strike(world), () => (operator = callOperator(world, 70_000)));
+      return () => {
+        if (operator?.commands.length !== commands) return `the operator ran [${operator?.commands.join()}]`;
+        return operator.complaint() ?? (leaderOf(world) === null ? 'no server accepts writes' : null);
+      };
+    },
+  };
+}
+
+const orders = ['021', '102', '120', '201', '210'];
+
+/** The leader is shut down first, so more than one member has data that last ran as the primary. */
+function bootOrder(order: string): LeadScene {
+  return scene(strict, 3 * shutdownMs + 95_000, 0, (world) => {
+    const first = [leaderOf(world)!, ...othersThan(world, leaderOf(world)!)];
+    const downMs = shutDown(world, first);
+    world.time.in(downMs, () => replaceConsul(world, 100));
+    return boot(
+      world,
+      order.split('').map((at) => first[Number(at)]!),
+      downMs + 1_000,
+      () => 35_000,
+    );
+  });
+}
+
+function leaderLostWithConsul(world: LeadWorld): number {
+  world.killHost(leaderOf(world)!);
+  replaceConsul(world, 15_000);
+  return 15_000;
+}
+
+/** Outside of strict mode, a dead host may have acknowledged commits alone from the moment when the key lists no other. */
+function candidateDies(step: PromotionStep, mode: 'on' | 'strict', what: 'host' | 'server' = 'host'): LeadScene {
+  const commands = Number(mode === 'on' && what === 'host' && step !== 'key');
+  const dies = scene({ ...strict, synchronousMode: mode }, 60_000 + commands * 45_000, commands, (world) =>
+    killCandidate(world, leaderOf(world)!, step, what),
+  );
+  return { ...dies, memberCount: 2 };
+}
+
+const steps = Object.keys(promotionSteps) as PromotionStep[];
+
+export const rescueScenes = {
+  emptyConsulBootInOrder: bootOrder('012'),
+  ...Object.fromEntries(orders.map((order) => [`emptyConsulBoot${order}`, bootOrder(order)])),
+  ...Object.fromEntries(
+    steps.filter((step) => step !== 'term').map((step) => [`candidateDiesAt_${step}`, candidateDies(step, 'on')]),
+  ),
+  serverDiesInPromotion: candidateDies('promoting', 'on', 'server'),
+  ...Object.fromEntries(steps.map((step) => [`strictCandidateDiesAt_${step}`, candidateDies(step, 'strict')])),
+  emptyConsulUnderLeader: scene({}, 60_000, 0, (world) => {
+    replaceConsul(world, 15_000);
+    return 15_000;
+  }),
+  asynchronousLeaderLostWithConsul: scene({ synchronousMode: 'off' }, 110_000, 1, leaderLostWithConsul),
+  synchronousLeaderLostWithConsul: scene({ synchronousMode: 'on' }, 110_000, 1, leaderLostWithConsul),
+  strictLeaderLostWithConsul: scene(strict, 60_000, 0, leaderLostWithConsul),
+  /** The primary runs without an agent, and the agents of its stopped standbys start. */
+  standbysBesideUnmanagedPrimary: {
+    config: {},
+    hasSlots: false,
+    lastsMs: 70_000,
+    prepare: (world) => {
+      const [first, ...others] = world.members;
+      first!.host.initdb('7300000000000000099');
+      for (const { host } of others) {
+        host.copyOf(first!.host);
+        host.directory = 'cluster';
+      }
+      first!.host.isUnled = false;
+      first!.host.start(true);
+      first!.hasNoAgent = true;
+    },
+    happens: () => undefined,
+  },
+} satisfies Record<string, LeadScene>;

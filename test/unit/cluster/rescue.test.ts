@@ -1,0 +1,93 @@
+import { describe, expect, test } from 'vitest';
+import { assess } from '../../../src/cluster/assessment.ts';
+import { rescueHint, rescueIn, resumeWarning } from '../../../src/cluster/rescue.ts';
+import type { ClusterKeys, Key, Member } from '../../../src/domain/cluster.ts';
+import type { Bid } from '../../../src/domain/lead.ts';
+import { sayOutlook } from '../../../src/plan/outlook-words.ts';
+import { bidding, leadConfig, managedKeys, memberKeyOf, vacantKeys } from '../../support/lead.ts';
+import { aKey, aStatus } from '../../support/turns.ts';
+
+const unfit = (unfitCode: string, over: Partial<Bid> = {}): Partial<Bid> => ({ unfit: unfitCode, unfitCode, ...over });
+const keysOf = (members: Record<string, Key<Member>>, over: Partial<ClusterKeys> = {}): ClusterKeys =>
+  vacantKeys({ members: new Map(Object.entries(members)), status: aKey(aStatus({ optime: 0x9000n })), ...over });
+const pair = (beta: Partial<Bid>, gamma: Partial<Bid>, over?: Partial<ClusterKeys>): ClusterKeys =>
+  keysOf({ beta: bidding('beta', beta), gamma: bidding('gamma', gamma) }, over);
+const said = (keys: ClusterKeys): string => sayOutlook(assess(keys).outlook);
+const paused = { config: aKey(leadConfig({}, { pause: true })), configText: '{"pause":true}' };
+
+describe('where no member takes over, status', () => {
+  test('names the furthest one, the positions, the loss and one command', () => {
+    expect(said(pair(unfit('lags'), unfit('lags', { position: 0x7000n }))).split('Hint: ')[1]).toBe(
+      'if possible, first start alpha, which may have newer commits; ' +
+        'gamma (timeline 1, 0/7000) has the most data, before beta (timeline 1, 0/5000); ' +
+        "at least 8 kB of the last leader's WAL would be lost; " +
+        'make sure that no primary is running, also on alpha, then run `slotkeeper failover --candidate gamma`.',
+    );
+  });
+
+  test.each<[string, Partial<Bid>]>([
+    ['an older timeline', unfit('old_timeline', { position: 0x8000n })],
+    ['WAL that a later leader did not build on', unfit('superseded_wal', { timeline: 3 })],
+    ['no room for its promotion', unfit('no_room', { timeline: 3 })],
+    ['an obstacle that this release does not know', unfit('of_a_later_release', { timeline: 3 })],
+  ])('passes over a member with %s', (_what, beta) => {
+    expect(said(pair(beta, unfit('lags', { timeline: 2 })))).toMatch(/--candidate gamma`\.$/);
+  });
+
+  test('prints no command that would fail', () => {
+    const hint = said(keysOf({ beta: bidding('beta', unfit('no_room')) }));
+    expect(hint).toContain('Hint: start alpha; beta (timeline 1, 0/5000) cannot lead: no_room');
+    expect(hint).not.toContain('slotkeeper failover');
+  });
+
+  test('does not know the loss in an empty Consul', () => {
+    const empty = { terms: null, status: null };
+    expect(said(pair(unfit('no_leader_record'), unfit('no_leader_record'), empty))).toContain(
+      'any commit that only an absent member has',
+    );
+  });
+
+  test('begins with the sign that a primary without an agent is running', () => {
+    const keys = keysOf({ beta: bidding('beta', unfit('not_taken_over')) }, { terms: null, status: null });
+    expect(said(keys)).toContain('Hint: a primary may be running, since WAL still streams to beta');
+  });
+
+  test('advises no restore while a cluster is about to be created', () => {
+    const empty = { beta: bidding('beta', unfit('no_data')) };
+    expect(rescueIn(keysOf(empty, { terms: null, initialize: null }))).toBeNull();
+    expect(said(keysOf(empty, { terms: null }))).toContain('restore one from a backup');
+  });
+
+  test('resumes a paused cluster whose last leader is there, and otherwise forces the failover', () => {
+    const withAlpha = keysOf(
+      { alpha: bidding('alpha', unfit('paused'), { role: 'replica' }), beta: bidding('beta', unfit('paused')) },
+      paused,
+    );
+    expect(said(withAlpha)).toContain('Hint: run `slotkeeper resume`');
+    expect(said(pair(unfit('paused'), unfit('paused'), paused))).toContain('--candidate beta --unready-slots`');
+  });
+});
+
+test('a takeover is not called imminent once the candidate says that it waits', () => {
+  expect(said(pair({}, {}))).toContain('is about to take over');
+  const waiting = pair({ waits: 'the lease lasts' }, {});
+  expect(said(waiting)).toContain('is next, but cannot take over yet (the lease lasts)');
+  expect(JSON.stringify(assess(waiting).concerns)).not.toContain('about to take over');
+});
+
+test('names in the command stay text', () => {
+  const rescue = rescueIn(keysOf({ '-b $x': bidding('-b $x', unfit('lags')) }))!;
+  expect(rescueHint(rescue, 'my shop')).toMatch(/`slotkeeper failover 'my shop' --candidate='-b \$x'`$/);
+  expect(rescueHint(rescue, '-s')).toMatch(/`slotkeeper failover --candidate='-b \$x' -- -s`$/);
+});
+
+test('resume warns only if it may leave the cluster without a primary', () => {
+  expect(resumeWarning(managedKeys(paused))).toBeNull();
+  expect(resumeWarning(pair(unfit('paused'), unfit('lags'), paused))).toBeNull();
+  expect(resumeWarning(pair(unfit('not_synchronous'), unfit('lags'), paused))).toContain('stays without a primary');
+  const byHand = keysOf(
+    { beta: bidding('beta', unfit('paused')), gamma: memberKeyOf('gamma', { role: 'primary' }) },
+    paused,
+  );
+  expect(resumeWarning(byHand)).toContain('gamma runs as a primary without the leader key');
+});
