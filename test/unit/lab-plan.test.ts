@@ -1,6 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { defaultOptions } from '../support/network/options.ts';
-import { actionNames, faultNames, planOf, type Round } from '../support/network/random-plan.ts';
+import {
+  actionNames,
+  disasterNames,
+  faultNames,
+  planOf,
+  promotionSteps,
+  type Round,
+} from '../support/network/random-plan.ts';
 import { promisesOf, type Promises } from '../support/network/random-promises.ts';
 import { describePlayed } from '../support/network/random-run.ts';
 
@@ -20,6 +27,14 @@ describe('the plan of the random mode', () => {
 
   test('has every fault', () => {
     expect(new Set(rounds.map(({ fault }) => fault))).toEqual(new Set(faultNames));
+  });
+
+  test('has every disaster, every boot order and every step of a promotion', () => {
+    const disasters = rounds.flatMap(({ disaster }) => disaster ?? []);
+    const named = (name: string) => disasters.filter((each) => each.name === name);
+    expect(new Set(disasters.map(({ name }) => name))).toEqual(new Set(disasterNames));
+    expect(new Set(named('empty-boot').map(({ bootOrder }) => bootOrder.join())).size).toBe(6);
+    expect(new Set(named('candidate-dies').map(({ step }) => step))).toEqual(new Set(promotionSteps));
   });
 
   test.each(actionNames)('has %s in the middle of a fault', (action) => {

@@ -1,5 +1,5 @@
 import { randomBytes, randomUUID } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { eventually } from '../eventually.ts';
@@ -45,10 +45,28 @@ export class LabConsul {
   }
 
   async crashAndRestart(host: Host): Promise<void> {
+    await this.#crash(host);
+    await this.start(host);
+  }
+
+  /** Every Consul agent starts again without its data. */
+  async replace(): Promise<void> {
+    await Promise.all(this.hosts.map((host) => this.#crash(host)));
+    for (const host of this.hosts) await rm(this.#network.path(host, 'consul'), { recursive: true });
+    await Promise.all(this.hosts.map((host) => this.start(host)));
+    await this.leader();
+    if (this.#options.secure) await this.grantAccess();
+  }
+
+  async #crash(host: Host): Promise<void> {
     const running = this.#running.get(host);
     if (running !== undefined) await signalProgram(running, 'SIGKILL');
     await running?.exited;
-    await this.start(host);
+  }
+
+  async holderOfLeaderKey(): Promise<string | null> {
+    const [key] = ((await this.#get(`kv/service/${scope}/leader`)) ?? []) as { Value: string; Session?: string }[];
+    return key?.Session === undefined ? null : Buffer.from(key.Value, 'base64').toString();
   }
 
   /** Waits until all three servers vote. */

@@ -18,7 +18,7 @@ import { LabConsul } from './consul.ts';
 import { consumerKinds, type LabConsumer } from './consumers.ts';
 import { consulHosts, consulPorts, isMember, members, scope, without, type Host, type Member } from './hosts.ts';
 import { signalProgram } from './machine.ts';
-import { memberFile, password, replicaMethodFile } from './member-file.ts';
+import { dataDirOf, memberFile, password, replicaMethodFile } from './member-file.ts';
 import { fullNameOf, NameServer } from './name-server.ts';
 import { Neighbors } from './neighbors.ts';
 import { Network } from './network.ts';
@@ -228,6 +228,14 @@ export class Lab {
     this.nameServer.publish();
     await this.#writeFiles(member);
     await this.powerOn(member);
+  }
+
+  crashServer(member: Member): Promise<unknown> {
+    // The server may be stopped already. After a reboot, another process may have its id.
+    const script =
+      'read -r pid <"$1/postmaster.pid" && [ "/proc/${pid#-}/cwd" -ef "$1" ] && kill -KILL "${pid#-}" || true';
+    const args = ['-c', script, 'crash', dataDirOf(this.network, member)];
+    return this.network.machine(member).run({ command: 'bash', args, user: 'root' });
   }
 
   /** The hosts of the members and of the Consul servers. */

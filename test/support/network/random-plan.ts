@@ -45,10 +45,30 @@ export const actionNames = [
   'slow-dns',
 ] as const;
 
+export const disasterNames = [
+  'empty-consul',
+  'empty-boot',
+  'leader-lost-with-consul',
+  'unmanaged-primary',
+  'candidate-dies',
+] as const;
+export const promotionSteps = ['key', 'term', 'sync', 'promoted'] as const;
+
 export type Action = (typeof actionNames)[number];
 export type Role = 'leader' | 'first' | 'second';
 
+export interface Disaster {
+  readonly name: (typeof disasterNames)[number];
+  /** For `empty-boot`. */
+  readonly stopOrder: readonly Role[];
+  readonly bootOrder: readonly Role[];
+  /** For `candidate-dies`. */
+  readonly step: (typeof promotionSteps)[number];
+}
+
 export interface Round {
+  /** In the place of a fault and an action. */
+  readonly disaster?: Disaster;
   readonly fault: (typeof faultNames)[number];
   readonly faultOn: Role;
   readonly seconds: number;
@@ -91,13 +111,28 @@ export function planOf(seed: number, rounds: number, mode?: Mode): RandomPlan {
   const startsWithRelease = random.chance(0.25);
   const planned = Array.from({ length: rounds }, (_, index) =>
     roundOf(random.fork(), index === 0 && startsWithRelease ? ['upgrade'] : actionsFor(options)),
-  );
+  ).map((round, index) => (index === disasterRound ? withDisaster(round, seed) : round));
   if (mode === undefined)
     return { options: { ...options, quorum: options.synchronous === true && seed % 2 === 0 }, rounds: planned };
   return {
     options: { ...options, synchronous: mode !== 'asynchronous', quorum: mode === 'quorum' },
     rounds: planned.map((round) => (round.action === 'toggle-synchronous' ? { ...round, action: 'none' } : round)),
   };
+}
+
+/** By then Consul's indexes are far above those of a new one. */
+const disasterRound = 2;
+
+function withDisaster(round: Round, seed: number): Round {
+  const random = new Random(seed, 1);
+  const order = (): Role[] =>
+    (['leader', 'first', 'second'] as const)
+      .map((role) => ({ role, rank: random.next() }))
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ role }) => role);
+  const name = disasterNames[seed % disasterNames.length]!;
+  const disaster = { name, stopOrder: order(), bootOrder: order(), step: random.pick(promotionSteps) };
+  return { ...round, fault: 'none', action: 'none', segments: 0, disaster };
 }
 
 /** The actions that only some labs can play. They are drawn twice as often there. */

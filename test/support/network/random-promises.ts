@@ -12,13 +12,20 @@ export type Promises = Omit<Scenario, 'play'>;
 export const defaultTtl = 30;
 /** Enough for a switchover or a restart. */
 const calmSeconds = 15;
+/** For a new Consul, the operator's patience, and a failover. */
+const disasterSeconds = 150;
 
 export function promisesOf(
   round: Round,
   { consumers, maxSlotWalKeepSize }: Pick<LabOptions, 'consumers' | 'maxSlotWalKeepSize'>,
   ttl: number,
 ): Promises {
-  const { fault, action, actionOn, segments } = round;
+  const { fault, action, actionOn, segments, disaster } = round;
+  if (disaster !== undefined) {
+    const mayLose = disaster.name === 'leader-lost-with-consul' || disaster.name === 'candidate-dies';
+    const losesRows = mayLose ? 'if_asynchronous' : undefined;
+    return { budgetSeconds: disasterSeconds + 2 * round.seconds, losesRows, gapsIn: [], watchSeconds: 4 };
+  }
   const hasFault = fault !== 'none' && fault !== 'subscriber-off';
   const endsHost = ['reboot', 'pause-reboot', 'replace-host', 'return-host'].includes(action);
   const endsLeader = endsHost && actionOn === 'leader';

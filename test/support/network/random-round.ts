@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { members, postgresPort, without, type Member } from './hosts.ts';
-import { dataDirOf } from './member-file.ts';
 import { actions, replaceUnplugged, withSlowNames } from './random-actions.ts';
+import { disasters } from './random-disasters.ts';
 import type { Round } from './random-plan.ts';
 import { loseLeader } from './scenarios.ts';
 import type { Trial } from './trial.ts';
@@ -20,13 +20,7 @@ const faults: Readonly<Record<Round['fault'], Step>> = {
   'consul-leader-off': ({ lab, consulLeader }) => lab.powerOff(consulLeader),
   blackout: ({ lab }) => lab.powerOff(...lab.serverHosts),
   'subscriber-off': ({ lab }) => lab.powerOff('far'),
-  'crash-postgres': ({ lab }, member) => {
-    // The round's action may have stopped the server already. After a reboot, another process may have its id.
-    const script =
-      'read -r pid <"$1/postmaster.pid" && [ "/proc/${pid#-}/cwd" -ef "$1" ] && kill -KILL "${pid#-}" || true';
-    const args = ['-c', script, 'crash', dataDirOf(lab.network, member)];
-    return lab.network.machine(member).run({ command: 'bash', args, user: 'root' });
-  },
+  'crash-postgres': ({ lab }, member) => lab.crashServer(member),
   'crash-consul': ({ lab }, member) => lab.consul.crashAndRestart(member),
   'kill-agent': ({ lab }, member) => lab.agents.stop(member, 'SIGKILL'),
   'stop-agent': ({ lab }, member) => lab.agents.stop(member, 'SIGTERM'),
@@ -40,6 +34,10 @@ export async function playRound(before: Trial, round: Round): Promise<boolean> {
   lab.note(JSON.stringify(round));
   const trial = round.action === 'return-host' ? { ...before, ...(await replaceUnplugged(lab, member)) } : before;
   for (const name of round.absent) await lab.consumers.get(name)?.stop();
+  if (round.disaster !== undefined) {
+    await disasters[round.disaster.name](trial, round.disaster, round);
+    return true;
+  }
   for (let count = 0; count < round.segments; count += 1) {
     await lab.sql(trial.leader, 'SELECT pg_switch_wal(); CHECKPOINT');
     // A rate that standbys and running consumers can follow.
