@@ -8,7 +8,7 @@ export const rescueMutants: readonly LeadMutant[] = [
   {
     name: 'L2.3: an empty Consul is permission to lead',
     scene: 'standbysBesideUnmanagedPrimary',
-    finds: ['two primaries'],
+    finds: ['two primaries', 'lost write'],
     breaks: () => replace(unrecordedBecause, () => () => null),
   },
   {
