@@ -247,6 +247,18 @@ describe('the commands of operators', () => {
     expect(await stored('config')).toBe('{"ttl":30}');
   });
 
+  it('edit-config waits for the configuration that a managing leader is about to write', async () => {
+    await remove('config');
+    const extras = { ...aMember('alpha').extras!, candidacy: { unfit: null } };
+    await lock('members/alpha', encodeMember(aMember('alpha', { extras })));
+    const options = { ...access(), set: ['ttl=40'], pg: [], apply: null, replace: null, force: true, quiet: true };
+    const ended = editConfig(options, terminal());
+    expect(await Promise.race([ended, delay(1_000, 'waiting')])).toBe('waiting');
+    await lock('config', '{"loop_wait":5}');
+    expect(await ended).toBe(exitCodes.ok);
+    expect(JSON.parse((await stored('config')) ?? '')).toEqual({ loop_wait: 5, ttl: 40 });
+  });
+
   it('changes nothing while Consul has lost the configuration, which the leader puts back', async () => {
     await remove('config');
     await lock('members/alpha', encodeMember(aMember('alpha', { extras: null })));
