@@ -283,7 +283,7 @@ function excludedSlotsIn(keys: ClusterKeys): readonly string[] {
 }
 
 /** Whether agents elect the leader (`ha: manage`): then member keys say who could lead. */
-function promotesItself({ members }: ClusterKeys): boolean {
+export function promotesItself({ members }: ClusterKeys): boolean {
   return [...members.values()].some(({ value }) => (value?.extras?.candidacy ?? value?.extras?.bid ?? null) !== null);
 }
 

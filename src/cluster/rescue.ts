@@ -45,22 +45,29 @@ export interface Rescue {
 
 /** Such WAL may reach further, but leading with it would undo a later leader's writes. */
 const strayCodes: ReadonlySet<string | null> = new Set<ReasonCode>([
-  ...(['superseded_wal', 'stray_wal_of_last', 'term_without_timeline', 'timeline_written_twice'] as const),
+  'superseded_wal',
+  'stray_wal_of_last',
+  'term_without_timeline',
+  'timeline_written_twice',
 ]);
 
 /** The reasons that an operator's failover overrules. */
 const overruledCodes: ReadonlySet<string | null> = new Set<ReasonCode>([
-  ...([
-    'lags',
-    'starved',
-    'old_timeline',
-    'own_timeline_unknown',
-    'slots_required',
-    'data_replaced',
-    'data_older',
-  ] as const),
-  ...(['not_synchronous', 'sync_unreadable', 'no_leader_record', 'not_taken_over', 'led_elsewhere'] as const),
-  ...(['failsafe_unlisted', 'has_handed_over', 'paused'] as const),
+  'lags',
+  'starved',
+  'old_timeline',
+  'own_timeline_unknown',
+  'slots_required',
+  'data_replaced',
+  'data_older',
+  'not_synchronous',
+  'sync_unreadable',
+  'no_leader_record',
+  'not_taken_over',
+  'led_elsewhere',
+  'failsafe_unlisted',
+  'has_handed_over',
+  'paused',
 ]);
 
 /** Null = a member leads, reports a running primary, or is about to create the cluster. */

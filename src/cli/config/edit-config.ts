@@ -1,3 +1,4 @@
+import { promotesItself } from '../../cluster/outlook.ts';
 import { errorsOfChange } from '../../config/change-errors.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
@@ -198,11 +199,7 @@ export async function withConfigured<T>(
   use: (reading: ClusterReading) => T | Promise<T>,
 ): Promise<T> {
   const first = await withCluster(options, terminal, async (reading) => {
-    const { members } = reading.keys;
-    const isManaged = [...members.values()].some(
-      ({ value }) => (value?.extras?.bid ?? value?.extras?.candidacy) != null,
-    );
-    if (!reading.isConfigLost || !isManaged) return { result: await use(reading) };
+    if (!reading.isConfigLost || !promotesItself(reading.keys)) return { result: await use(reading) };
     return waitForKeys(reading, leadersKeyMs, terminal.stop, ({ config }) => ({
       isEnough: config !== null,
       seen: null,

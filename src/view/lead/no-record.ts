@@ -50,7 +50,7 @@ function heirsOfData({ memory }: View, { timeline }: ServerLook): readonly strin
 
 /**
  * The other standbys that this running agent remembers; null = its memory does not help. It may have missed the last change of
- * the key `sync`. Only in strict mode is every acknowledged commit on one of the standbys all the same.
+ * the key `sync`. That is harmless only in strict mode, where some standby has each acknowledged commit.
  */
 function strictRivals(view: View, look: ServerLook): readonly string[] | null {
   const [keys, config, { name }] = [view.memory.lead.lastRecord?.keys, configOf(view), view.self];
