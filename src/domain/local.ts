@@ -86,6 +86,8 @@ export interface LedgerSlot {
   readonly mappingsFrom?: Lsn;
   /** The consumer has every change below this position. Recorded only when the slot is ahead of the published position. */
   readonly consumedTo?: Lsn;
+  /** The timeline on which this server had the slot as the primary. Dropped once its position as a standby is accounted for. */
+  readonly primaryTimeline?: number;
   /** The restart position when the slot was first seen here: a later one proves that it has moved. */
   readonly firstRestartLsn: Lsn | null;
   /** The incarnation that the slot is known to belong to; null = none. */

@@ -29,12 +29,14 @@ describe('ha: observe, a switchover and back while the consumer is away', { time
       what: 'the position to be published',
       timeoutMs,
     });
+    await alpha.agent.stop();
     await alpha.server.stop();
     await beta.server.promote();
     await beta.agent.start();
     await untilLeads(cluster(), 'beta');
     await alpha.server.follow(beta.server);
     await alpha.server.start();
+    await alpha.agent.start();
     await untilVerdict(cluster(), 'alpha', 'orders', 'ahead');
 
     const ledger = join(alpha.server.dataDir, 'slotkeeper.state.json');

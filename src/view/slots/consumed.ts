@@ -3,7 +3,7 @@ import type { Ledger, LedgerSlot } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
-import { branchPoint, findSlot } from '../select.ts';
+import { branchPoint } from '../select.ts';
 import type { SlotMemory, View } from '../view.ts';
 
 // The published position of a slot goes back when a standby with an older copy is promoted, or when the primary crashes. Other
@@ -34,12 +34,12 @@ function isProved(view: View, look: ServerLook, slot: LogicalSlot, position: Lsn
 
 /** Whether the consumer read this very slot that far while this server was the primary, in WAL that the cluster has kept. */
 function wasReadOnPrimary(view: View, slot: LogicalSlot, position: Lsn): boolean {
+  const known = view.ledger?.slots.get(slot.name);
+  if (known?.primaryTimeline === undefined || slot.identity === null || known.identity !== slot.identity) return false;
   const { asPrimary } = view.memory;
-  if (asPrimary?.polled == null || slot.identity === null) return false;
-  const before = findSlot(asPrimary.polled.look, slot.name);
-  if (before?.type !== 'logical' || before.identity !== slot.identity) return false;
-  const branch = branchPoint(view, asPrimary.timeline) ?? 0n;
-  return position <= branch && position <= (asPrimary.read.get(slot.name) ?? 0n);
+  // If the agent was down during the demotion, any move within the primary's WAL counts as made on the primary.
+  const read = asPrimary?.timeline === known.primaryTimeline ? (asPrimary.read.get(slot.name) ?? 0n) : position;
+  return position <= (branchPoint(view, known.primaryTimeline) ?? 0n) && position <= read;
 }
 
 /** Records `consumedTo` of the slots that are ahead. For the others it would change with every advance, and is not needed. */
@@ -47,10 +47,12 @@ export function ledgerWithConsumed(ledger: Ledger | null, memories: ReadonlyMap<
   if (ledger === null) return null;
   let changed: Map<string, LedgerSlot> | null = null;
   for (const [name, { aheadSinceMs, consumedTo }] of memories) {
-    if (aheadSinceMs === null || consumedTo === null) continue;
     const known = ledger.slots.get(name);
-    if (known !== undefined && consumedTo > (known.consumedTo ?? 0n))
-      (changed ??= new Map(ledger.slots)).set(name, { ...known, consumedTo });
+    if (known === undefined || consumedTo === null) continue;
+    const isFurther = aheadSinceMs !== null && consumedTo > (known.consumedTo ?? 0n);
+    if (!isFurther && known.primaryTimeline === undefined) continue;
+    const { primaryTimeline: _accountedFor, ...rest } = known;
+    (changed ??= new Map(ledger.slots)).set(name, isFurther ? { ...rest, consumedTo } : rest);
   }
   return changed === null ? ledger : { ...ledger, slots: changed };
 }

@@ -114,12 +114,14 @@ function provenBy(look: ServerLook, slot: LogicalSlot, before: LedgerSlot): Ledg
   const identity = slot.identity ?? before.identity;
   const isKnown = decodable === before.decodable && first === before.firstRestartLsn && identity === before.identity;
   const isFirstSnapshot = look.role === 'standby' && slot.snapshotOnDisk === true && before.usesSnapshot !== true;
-  if (isKnown && !isFirstSnapshot && mappingsFrom === (before.mappingsFrom ?? null)) return before;
+  const isNewPrimary = look.role === 'primary' && before.primaryTimeline !== look.timeline;
+  if (isKnown && !isFirstSnapshot && !isNewPrimary && mappingsFrom === (before.mappingsFrom ?? null)) return before;
   return withFields(before, {
     decodable,
     firstRestartLsn: first,
     identity,
     ...(isFirstSnapshot ? { usesSnapshot: true as const } : {}),
+    ...(isNewPrimary ? { primaryTimeline: look.timeline } : {}),
     ...(mappingsFrom === null ? {} : { mappingsFrom }),
   });
 }
@@ -256,6 +258,7 @@ function sameSlots(a: ReadonlyMap<string, LedgerSlot>, b: ReadonlyMap<string, Le
       other.usesSnapshot !== slot.usesSnapshot ||
       other.mappingsFrom !== slot.mappingsFrom ||
       other.consumedTo !== slot.consumedTo ||
+      other.primaryTimeline !== slot.primaryTimeline ||
       other.firstRestartLsn !== slot.firstRestartLsn ||
       other.incarnation !== slot.incarnation ||
       other.identity !== slot.identity

@@ -120,6 +120,28 @@ describe('the slot of a former primary', () => {
     expect(gapsOfPromotion(demoted(0x3800n))).toEqual([]);
   });
 
+  describe('whose agent was down during the demotion', () => {
+    const led = after(aView('beta'), [seen(aPrimaryLook({ slots: slotAt(0x3400n) }))]);
+    const found = (position: bigint) => onStandby(position, { timeline: 2, slots: slotAt(position) });
+    const restarted = (view: View, polls: Undated[], branch = 0x9000n) =>
+      after(aView('beta', { ledger: decodeLedger(encodeLedger(view.ledger!)) }), [
+        published(0x3000n, 2, branch),
+        ...polls,
+      ]);
+
+    test('leaves no gap', () => {
+      expect(gapsOfPromotion(restarted(led, [found(0x3800n)]))).toEqual([]);
+    });
+
+    test.each([
+      ['is beyond the end of its timeline', restarted(led, [found(0x3800n)], 0x3400n)],
+      ['was advanced after the first poll', restarted(led, [found(0x3600n), found(0x3800n), found(0x3800n)])],
+      ['was advanced between two later runs', restarted(restarted(led, [found(0x3600n)]), [found(0x3800n)])],
+    ])('leaves a gap if it %s', (_, view) => {
+      expect(gapsOfPromotion(view)).toMatchObject(gap);
+    });
+  });
+
   test.each([
     ['was advanced since', demoted(0x3400n)],
     ['is beyond the end of its timeline', demoted(0x3800n, { branch: 0x3400n })],
