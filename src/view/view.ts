@@ -244,6 +244,8 @@ export interface RequestMemory {
     /** Since when the removal has been waiting for a leader to copy; absent = it is not. */
     readonly heldSinceMs?: number;
   } | null;
+  /** The last such request that this run of the agent accepted is complete. */
+  readonly isReinitialized: boolean;
   /** By the request's id; of the newest requests only. */
   readonly outcomes: ReadonlyMap<number, RequestOutcome>;
 }

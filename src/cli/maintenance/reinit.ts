@@ -95,9 +95,12 @@ async function isCopied(
       (error: unknown): Progress => ({ kind: 'stuck', why: describeError(error) }),
     );
     if (progress.kind === 'done') {
-      // A restarted agent has forgotten the request. Without a trouble the test is left out, because a method may restore in place.
-      if (troubledMs > 0 && (await hasSameData(reading, name, terminal.stop))) {
-        terminal.err(`Failed: reinitialize for member ${name} (it runs on its former data); repeat the command`);
+      // A restarted agent has forgotten the request. The data is compared only in doubt, because a method may restore in place.
+      const isDoubted = !(progress.isConfirmed ?? troubledMs === 0);
+      const data = isDoubted ? await dataOf(reading, name, terminal.stop) : 'new';
+      if (data !== 'new') {
+        const why = data === 'former' ? 'it runs on its former data' : 'it may still run on its former data';
+        terminal.err(`Failed: reinitialize for member ${name} (${why}); repeat the command`);
         return false;
       }
       terminal.out(`Reinitialize is completed on: ${name}`);
@@ -117,19 +120,20 @@ async function isCopied(
   }
 }
 
-/** Whether the member's key still names the data that it named before the request; false if that is unknown. */
-async function hasSameData(reading: ClusterReading, name: string, stop: AbortSignal): Promise<boolean> {
+/** The data that the member's key names, compared with what it named before the request. */
+async function dataOf(reading: ClusterReading, name: string, stop: AbortSignal): Promise<'new' | 'former' | 'unknown'> {
   const former = dataIdIn(reading.keys, name);
-  if (former === null) return false;
+  if (former === null) return 'unknown';
   const present = await waitForKeys(reading, statusMs, stop, (keys) => {
     const seen = dataIdIn(keys, name);
     return { seen, isEnough: seen !== null && seen !== former };
   });
-  return present === former;
+  return present === former ? 'former' : present === null ? 'unknown' : 'new';
 }
 
 type Progress =
-  | { readonly kind: 'done' }
+  /** `isConfirmed`: the agent says that it has completed the request; absent = an older agent, which does not tell. */
+  | { readonly kind: 'done'; readonly isConfirmed?: boolean }
   | { readonly kind: 'under_way'; readonly amount?: Amount }
   | { readonly kind: 'stuck'; readonly why: string }
   /** The agent has no request any more, and leaves the server as it is. */
@@ -141,7 +145,10 @@ export function progressIn(status: string): Progress {
   if (state === 'running' || state === 'streaming') {
     // While there is no leader to copy, the server runs on its former data.
     const held = listIn(slotkeeper, 'holds').find(({ subject }) => subject === 'reinitialize');
-    return held === undefined ? { kind: 'done' } : { kind: 'stuck', why: String(held['why']) };
+    if (held !== undefined) return { kind: 'stuck', why: String(held['why']) };
+    // A Patroni has only its state.
+    const isConfirmed = isMap(slotkeeper) ? slotkeeper['reinitialized'] : true;
+    return typeof isConfirmed === 'boolean' ? { kind: 'done', isConfirmed } : { kind: 'done' };
   }
   if (state === 'creating replica' || state === 'starting' || state === 'stopping') {
     const told = isMap(slotkeeper) ? (slotkeeper['progress'] as Json | undefined) : undefined;

@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
+import { createConnection } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describeError } from '../../base/errors.ts';
 import type { DataSource } from '../../domain/source.ts';
@@ -34,6 +36,7 @@ export async function copyObstacle(
     await refuseNewerFiles(work.place.directory);
     await expectWritable(work, given.expected?.systemIdentifier, signal);
     source = await checkedSource(work, given, signal);
+    await expectAnswer(work, source, signal);
   } catch (error) {
     return describeError(error);
   }
@@ -44,6 +47,23 @@ export async function copyObstacle(
     obstacles.push(obstacle);
   }
   return `no replica method can copy ${source.member}: ${obstacles.join('; ')}`;
+}
+
+/** The source's keys outlive its host, and this data may then be the last. No login is tried, because a method may need none. */
+async function expectAnswer(
+  { settings }: ManagedContext,
+  { member, host, port }: DataSource,
+  signal: AbortSignal,
+): Promise<void> {
+  const socket = createConnection({ host, port, signal, timeout: settings.timeouts.connectMs });
+  socket.on('timeout', () => socket.destroy(new Error('timeout expired')));
+  try {
+    await once(socket, 'connect');
+  } catch (error) {
+    throw new Error(`the server of ${member} does not answer: ${describeError(error)}`, { cause: error });
+  } finally {
+    socket.destroy();
+  }
 }
 
 async function expectWritable(

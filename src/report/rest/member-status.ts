@@ -54,6 +54,7 @@ export function memberStatus(moment: AnswerContext): Readonly<Record<string, unk
       session: sessionStatus(view.session),
       slots: checkStateOf(view.verdicts),
       ...(plan.member.extras?.progress === undefined ? {} : { progress: progressToJson(plan.member.extras.progress) }),
+      ...(view.self.ha === 'manage' ? { reinitialized: view.memory.requests.isReinitialized } : {}),
       problems: plan.problems.map(({ what, ...problem }) => ({ ...problem, what: redact(what) })),
       holds: plan.holds.map(saidHold).map((held) => ({ ...held, why: redact(held.why) })),
     },

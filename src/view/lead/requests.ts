@@ -27,6 +27,7 @@ export const noRequests: RequestMemory = {
   startTimeoutSeconds: null,
   reload: null,
   reinitialize: null,
+  isReinitialized: false,
   outcomes: new Map(),
 };
 
@@ -67,7 +68,7 @@ export function requestsAfterRequest(view: View, request: AgentRequest): Request
       const { id, fromLeader } = request;
       const reinitialize = { id, fromLeader, force, sinceMs: view.nowMs, step: 'remove' } as const;
       // This replaces a requested restart, which would only delay the removal of the data.
-      return answer({ kind: 'accepted' }, { reinitialize, restart: null });
+      return answer({ kind: 'accepted' }, { reinitialize, isReinitialized: false, restart: null });
     }
   }
 }
@@ -165,7 +166,7 @@ function withCopied(view: View, requests: RequestMemory): RequestMemory {
     const isEmpty = view.local.contact.kind !== 'good' && view.local.disk?.kind === 'empty';
     return isEmpty ? { ...requests, reinitialize: { ...reinitialize, step: 'copy' } } : requests;
   }
-  return freshLook(view.local) === null ? requests : { ...requests, reinitialize: null };
+  return freshLook(view.local) === null ? requests : { ...requests, reinitialize: null, isReinitialized: true };
 }
 
 function withoutExpired(view: View, requests: RequestMemory): RequestMemory {

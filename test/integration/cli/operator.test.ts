@@ -289,7 +289,9 @@ describe('the commands of operators', () => {
     const member = createServer((request, response) => {
       const state = states.length > 1 ? states.shift() : states[0];
       response.end(
-        request.method === 'POST' ? 'reinitialize started' : JSON.stringify({ state, slotkeeper: { problems } }),
+        request.method === 'POST'
+          ? 'reinitialize started'
+          : JSON.stringify({ state, slotkeeper: { problems, reinitialized: state === 'running' } }),
       );
     });
     await new Promise<void>((resolve) => member.listen(0, '127.0.0.1', resolve));
@@ -307,29 +309,35 @@ describe('the commands of operators', () => {
   });
 
   it('reinit --wait: fails for a member that runs on its former data again, and waits for all members at once', async () => {
-    const states = { beta: ['stopped', 'running'], gamma: ['stopped', 'running'] };
+    // The agents were restarted between two polls, so they have forgotten the request.
+    const names = ['beta', 'gamma', 'delta'];
+    const before: Record<string, string | null> = { beta: 'former', gamma: 'former', delta: null };
     const asked: string[] = [];
-    const publish = (name: string, dataId: string) => {
-      const { port } = servers[name === 'beta' ? 0 : 1]!.address() as AddressInfo;
+    const publish = (name: string, dataId: string | null) => {
+      const { port } = servers[names.indexOf(name)]!.address() as AddressInfo;
       const { extras, ...member } = aMember(name, { apiUrl: `http://127.0.0.1:${port}/patroni` });
-      return lock(`members/${name}`, encodeMember({ ...member, extras: { ...extras!, dataId } }));
+      return lock(
+        `members/${name}`,
+        encodeMember({ ...member, extras: { ...extras!, ...(dataId === null ? {} : { dataId }) } }),
+      );
     };
-    const servers = (['beta', 'gamma'] as const).map((name) =>
+    const servers = names.map((name) =>
       createServer((request, response) => {
         if (request.method !== 'POST') {
           asked.push(name);
-          response.end(JSON.stringify({ state: states[name].shift() }));
+          response.end(JSON.stringify({ state: 'running', slotkeeper: { reinitialized: false } }));
         } else void publish(name, name === 'gamma' ? 'new' : 'former').then(() => response.end('reinitialize started'));
       }),
     );
     for (const server of servers) await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    for (const name of ['beta', 'gamma']) await publish(name, 'former');
+    for (const name of names) await publish(name, before[name] ?? null);
     const told = terminal();
-    const options = { ...access(), members: ['beta', 'gamma'], fromLeader: false, wait: true, force: true };
+    const options = { ...access(), members: names, fromLeader: false, wait: true, force: true };
     expect(await reinit(options, told, 3_000)).toBe(exitCodes.failure);
     expect(told.said).toContain('Reinitialize is completed on: gamma');
     expect(told.said.at(-1)).toMatch(/^Failed: reinitialize for member beta \(it runs on its former data\)/);
-    expect(asked.slice(0, 2).sort()).toEqual(['beta', 'gamma']);
+    expect(told.said.join('\n')).toContain('member delta (it may still run on its former data)');
+    expect(asked.slice(0, 3).sort()).toEqual(['beta', 'delta', 'gamma']);
     for (const server of servers) server.close();
   });
 

@@ -320,6 +320,12 @@ describe.each(tested)('replacing the data of a member, PostgreSQL $version', (po
       await shell(member, 'mv pgsql_tmp.* space');
       expect(await files()).toEqual(before);
 
+      const method = { name: 'script', options: [], noParams: true, keepData: false, noLeader: false };
+      const replicaMethods = [{ kind: 'command', command: ['/bin/true'], ...method }] as const;
+      const scripted = createManagedServer({ ...member.settings, replicaMethods });
+      expect(await scripted.copyObstacle(source, never)).toBeNull();
+      expect(await scripted.copyObstacle({ ...source, port: member.port }, never)).toMatch(/does not answer/);
+
       expect(await own.copyObstacle(source, never)).toBeNull();
       await own.clone(source, primary.url, never, [], true);
       await shell(
