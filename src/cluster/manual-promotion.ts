@@ -2,13 +2,11 @@ import { inProse, shell, typed } from '../base/command.ts';
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
-import { lagBehind } from '../domain/lag.ts';
-import { maxLsn } from '../domain/lsn.ts';
 import { type Reason, sentenceOf } from '../domain/reason.ts';
 import { isPausedIn } from './config.ts';
 import { furthestInKey } from './member-position.ts';
 import { primariesIn } from './members.ts';
-import { isBesidePatroni, patroniNameOf, patroniRefuses } from './patroni-election.ts';
+import { isBesidePatroni, lagInElection, patroniNameOf, patroniRefuses } from './patroni-election.ts';
 import { missingMembersIn } from './roster.ts';
 
 /** There is no primary, and an operator or another tool has to promote a standby. */
@@ -57,7 +55,7 @@ function lackedBy(keys: ClusterKeys, standby: string): bigint | null {
   const [member, status] = [keys.members.get(standby)?.value, keys.status?.value];
   const received = member == null ? 0n : furthestInKey(member);
   if (received === 0n || status == null) return null;
-  return isBesidePatroni(keys) ? maxLsn(status.optime, received) - received : lagBehind(status, received);
+  return lagInElection(keys, status, received);
 }
 
 export function promotionHint(promotion: ManualPromotion, standby: string): string {

@@ -1,6 +1,5 @@
 import { onceForEach } from '../base/once.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
-import { lagBehind } from '../domain/lag.ts';
 import type { Bid, ReplayDelay } from '../domain/lead.ts';
 import { type Lsn, maxLsn, minLsn } from '../domain/lsn.ts';
 import { codeOf, type Reason } from '../domain/reason.ts';
@@ -18,7 +17,7 @@ import { furthestInKey } from './member-position.ts';
 import { currentStatus, flushedThrough, primariesIn, seesNoKeys } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { slotFix } from './outlook-fixes.ts';
-import { isBesidePatroni, patroniRefuses } from './patroni-election.ts';
+import { lagInElection, patroniRefuses } from './patroni-election.ts';
 import { type Rescue, rescueIn } from './rescue.ts';
 import { hidesStream, replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
 import { slotRiskOf } from './slot-risk.ts';
@@ -318,8 +317,7 @@ function lackingOn(keys: ClusterKeys, name: string): bigint | null {
   if (status === null || member === null) return null;
   const lead = configIn(keys)?.lead;
   const received = receivedBy(keys, name, member);
-  // Patroni counts skipped WAL as lag.
-  const lacks = isBesidePatroni(keys) ? status.optime - received : lagBehind(status, received);
+  const lacks = lagInElection(keys, status, received);
   const unconfirmed = silentStandbysIn(keys).get(name);
   if (unconfirmed !== undefined && !isSyncStandby(keys, name)) return lacks > unconfirmed ? lacks : unconfirmed;
   // Commits that a synchronous standby lacks were never acknowledged. A standby that lacks more than is allowed does not take

@@ -1,10 +1,17 @@
-import type { ClusterKeys } from '../domain/cluster.ts';
+import type { ClusterKeys, Status } from '../domain/cluster.ts';
+import { lagBehind } from '../domain/lag.ts';
+import { type Lsn, maxLsn } from '../domain/lsn.ts';
 import type { Reason } from '../domain/reason.ts';
 import { configIn } from './config.ts';
 import { mayLackCommits } from './sync.ts';
 
 export function isBesidePatroni({ patroniCandidates }: ClusterKeys): boolean {
   return patroniCandidates !== undefined;
+}
+
+/** The lag of a standby at this position, as the cluster's manager judges it. Patroni counts skipped WAL. */
+export function lagInElection(keys: ClusterKeys, status: Status, position: Lsn): bigint {
+  return isBesidePatroni(keys) ? maxLsn(status.optime, position) - position : lagBehind(status, position);
 }
 
 /**

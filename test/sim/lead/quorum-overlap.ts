@@ -9,6 +9,9 @@ export function subsets<T>(items: readonly T[], size: number): readonly (readonl
   return items.flatMap((first, index) => subsets(items.slice(index + 1), size - 1).map((rest) => [first, ...rest]));
 }
 
+/** The check runs after every step, and the key seldom changes. */
+let decoded = { text: '', sync: decodeSync('', () => undefined) };
+
 /**
  * Checks the key `sync` by enumeration, without the agent's arithmetic. Each set of standbys that can elect a
  * leader must overlap each set that can acknowledge a commit now, and must have every commit that was acknowledged before.
@@ -19,7 +22,8 @@ export function brokenOverlap(world: LeadWorld): string | false | null {
   const primary = world.members.find(({ host }) => host.isWritable)?.host;
   const setting = primary?.synchronousStandbyNames ?? '';
   if (!text.includes('"quorum"') && !setting.startsWith('ANY')) return null;
-  const sync = decodeSync(text, () => undefined);
+  if (text !== decoded.text) decoded = { text, sync: decodeSync(text, () => undefined) };
+  const { sync } = decoded;
   if (sync === null || primary?.name !== sync.leader || world.time.nowMs() < world.switchedOffUntilMs) return null;
   const { count, names } = parsedNames(setting);
   const lacksCommits = (name: string): boolean => {
