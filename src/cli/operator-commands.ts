@@ -44,8 +44,20 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
       'failover [cluster]',
       'Promote a candidate, even if there is no leader or the cluster is paused',
       (y) =>
-        handoverOptions(accessOptions(y)).example('$0 failover --candidate node2', 'node2 need not be synchronous'),
-      run(async (args) => (await import('./handover/failover.ts')).failover(handoverOf(args), terminal)),
+        handoverOptions(accessOptions(y))
+          .option('primary-stopped', {
+            type: 'boolean',
+            default: false,
+            describe:
+              'State that no primary is running, where a pause or failsafe mode leaves that open; implies --unready-slots',
+          })
+          .example('$0 failover --candidate node2', 'node2 need not be synchronous'),
+      run(async (args) =>
+        (await import('./handover/failover.ts')).failover(
+          { ...handoverOf(args), primaryStopped: args.primaryStopped },
+          terminal,
+        ),
+      ),
     )
     .command(
       'promote-cluster [cluster]',

@@ -200,7 +200,7 @@ function withEnd({ member, end }: Holder): string {
 }
 
 function commandOf({ step }: Rescue, { member }: Holder, scope: string | null): Command {
-  const options = shell` --candidate ${member}`.text + (step === 'forced_failover' ? ' --unready-slots' : '');
+  const options = shell` --candidate ${member}`.text + (step === 'forced_failover' ? ' --primary-stopped' : '');
   return scope === null || !scope.startsWith('-')
     ? { text: inScope(shell`slotkeeper failover`, scope).text + options }
     : inScope({ text: `slotkeeper failover${options}` }, scope);

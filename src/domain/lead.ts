@@ -101,6 +101,8 @@ export interface FailoverRequest {
   readonly scheduledAt: string | null;
   /** slotkeeper's own: hand over although slots on the candidate are not ready. */
   readonly force: boolean;
+  /** slotkeeper's own: the operator has made sure that no primary runs. */
+  readonly isPrimaryStopped?: true;
 }
 
 /** The key `sync`, as Patroni writes it. */

@@ -32,6 +32,8 @@ import { unlessInterrupted, waitForKeys } from '../waiting.ts';
 export interface HandoverOptions extends AccessOptions, HandoverAnswers {
   /** Slots that are not ready on the candidate do not delay it. */
   readonly unreadySlots: boolean;
+  /** No primary runs, whatever the keys allow for. Implies `unreadySlots`. */
+  readonly primaryStopped?: boolean;
   /** Wait until another member leads. */
   readonly wait: boolean;
   /** Without asking. */
@@ -66,7 +68,11 @@ export function handOver(action: Action, options: HandoverOptions, terminal: Ter
     const { candidate, site } = given;
     const leader = action === 'failover' ? null : (given.leader ?? present);
     const scheduledAt = scheduledTime(given.scheduled);
-    const request = { leader, candidate, scheduledAt, force: options.unreadySlots, ...(site === null ? {} : { site }) };
+    const overruled =
+      options.primaryStopped === true
+        ? ({ force: true, isPrimaryStopped: true } as const)
+        : { force: options.unreadySlots };
+    const request = { leader, candidate, scheduledAt, ...overruled, ...(site === null ? {} : { site }) };
     refuse(action, request, keys);
 
     const from = present === null ? '' : `, demoting the current leader ${present}`;

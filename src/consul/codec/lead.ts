@@ -52,13 +52,22 @@ export function decodeFailover(raw: string, complain: Complain): FailoverRequest
     ...(site === null ? {} : { site }),
     scheduledAt,
     force: flagField(value, 'force', complain) ?? false,
+    ...(flagField(value, 'primary_stopped', complain) === true ? { isPrimaryStopped: true } : {}),
   };
 }
 
-export function encodeFailover({ leader, candidate, site, scheduledAt, force }: FailoverRequest): string {
+export function encodeFailover({
+  leader,
+  candidate,
+  site,
+  scheduledAt,
+  force,
+  isPrimaryStopped,
+}: FailoverRequest): string {
   return JSON.stringify({
     ...withoutNulls({ leader, member: candidate, site: site ?? null, scheduled_at: scheduledAt }),
     ...(force ? { force } : {}),
+    primary_stopped: isPrimaryStopped,
   });
 }
 

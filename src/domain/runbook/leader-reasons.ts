@@ -142,13 +142,13 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   },
   former_may_write_paused: {
     means: 'The former leader is not fenced while the cluster is paused, so no member takes over.',
-    toDo: 'Run `slotkeeper resume`. Or, once that server is stopped, run `slotkeeper failover --candidate <member> --unready-slots`.',
+    toDo: 'Run `slotkeeper resume`. Or, once that server is stopped, run `slotkeeper failover --candidate <member> --primary-stopped`.',
   },
   former_unfenced: {
     means:
       'The former leader stopped fencing during a pause, and may not know that the pause has ended. No member takes over, however long it is silent.',
     byItself: 'The wait ends when its agent reaches Consul again.',
-    toDo: 'If its host is lost or was replaced, make sure that the old server is stopped. Then run `slotkeeper failover --candidate <member>`. Add `--unready-slots` if a failover was already requested during the pause.',
+    toDo: 'If its host is lost or was replaced, make sure that the old server is stopped. Then run `slotkeeper failover --candidate <member>`. Add `--primary-stopped` if a failover was already requested during the pause.',
   },
   former_starts: {
     means:

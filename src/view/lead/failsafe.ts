@@ -67,8 +67,7 @@ export function unlistedBecause(view: View): ReasonOf<'failsafe_unlisted'> | nul
   if (listed === null || listed.size === 0) return null;
   const url = listed.get(view.self.name);
   const isListed = url !== undefined && (isSameAgent(url, view.self.apiUrl) || hasLastLeadersData(view));
-  // The operator has made sure that the last leader's server is stopped.
-  const isForced = isManualFailover(view) && dueRequest(view)?.force === true && !isFailsafeLeaderSeen(view);
+  const isForced = isManualFailover(view) && dueRequest(view)?.isPrimaryStopped === true && !isFailsafeLeaderSeen(view);
   return isListed || isForced ? null : { code: 'failsafe_unlisted' };
 }
 

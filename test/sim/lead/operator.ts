@@ -84,7 +84,12 @@ function run(world: LeadWorld, keys: ClusterKeys, command: string, rescue: Rescu
     return null;
   }
   const candidate = /--candidate (\S+)/.exec(command)![1]!;
-  const request = { leader: null, candidate, scheduledAt: null, force: command.includes('--unready-slots') };
+  const request = {
+    leader: null,
+    candidate,
+    scheduledAt: null,
+    ...(command.includes('--primary-stopped') ? ({ force: true, isPrimaryStopped: true } as const) : { force: false }),
+  };
   const isComplete = world.members.every(({ name }) =>
     rescue.holders.some(({ member, end }) => member === name && end),
   );

@@ -64,7 +64,7 @@ describe('where no member takes over, status', () => {
       paused,
     );
     expect(said(withAlpha)).toContain('Hint: run `slotkeeper resume`');
-    expect(said(pair(unfit('paused'), unfit('paused'), paused))).toContain('--candidate beta --unready-slots`');
+    expect(said(pair(unfit('paused'), unfit('paused'), paused))).toContain('--candidate beta --primary-stopped`');
   });
 });
 

@@ -434,6 +434,15 @@ describe('L11: whom nobody asks', () => {
     expect(unlistedBecause(copy)).toEqual({ code: 'failsafe_unlisted' });
   });
 
+  test('leads by a failover only if the operator states that no primary runs', () => {
+    const asked = (more: object) => {
+      const failover = aKey({ leader: null, candidate: 'gamma', scheduledAt: null, force: true, ...more });
+      return managed('gamma', { config, keys: vacantKeys({ failsafe: topology('alpha', 'beta'), failover }) });
+    };
+    expect(unlistedBecause(asked({}))).toEqual({ code: 'failsafe_unlisted' });
+    expect(unlistedBecause(asked({ isPrimaryStopped: true }))).toBeNull();
+  });
+
   test('a key without anything in it says nothing', () => {
     const empty = { ...keys, failsafe: aKey(new Map<string, string>()) };
     const view = managed('beta', { config, keys: empty, look: { receiver: null }, lead });

@@ -93,7 +93,7 @@ describe('L10: a leader that has stopped fencing', () => {
   test('is awaited without a time limit, and the problem names the command', () => {
     expect(holdOf(waiting(), 'leader key')).toMatch(/alpha may still accept writes: it stopped fencing/);
     expect(fixOf(withBidRead(waiting()))).toMatch(
-      /no primary is running, also on alpha, then run `slotkeeper failover \w+ --candidate beta --unready-slots`$/,
+      /no primary is running, also on alpha, then run `slotkeeper failover \w+ --candidate beta --primary-stopped`$/,
     );
   });
 
@@ -113,7 +113,7 @@ describe('L10: a leader that has stopped fencing', () => {
     expect(acquires(waiting({ failover }))).toBe(true);
     expect(acquires(waiting({ failover: aRequest({ force: true }) }))).toBe(false);
     expect(acquires(waiting({ failover, config }))).toBe(false);
-    expect(fixOf(withBidRead(waiting({ failover, config })))).toContain('--unready-slots');
+    expect(fixOf(withBidRead(waiting({ failover, config })))).toContain('--primary-stopped');
     expect(acquires(waiting({ failover: aRequest({ leader: null, force: true }), config }))).toBe(true);
   });
 
