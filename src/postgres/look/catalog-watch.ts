@@ -54,16 +54,21 @@ export function watchCatalogs(
     const last = passed.get(database);
     // A login costs more than all other checks together, so it is repeated only after a change.
     if (last !== undefined) {
-      const stamp = await ask(openFiles(last.files), signal).catch(() => null);
-      if (last.stamp === `${configReadAt} ${stamp}`) return { found: [] };
+      const opened = await ask(openFiles(database, last.files), signal).catch(() => null);
+      if (opened?.missing.length === 0 && last.stamp === `${configReadAt} ${opened.stamp}`) return { found: [] };
     }
     passed.delete(database);
     try {
       const files = await run(database, catalogFiles(), signal);
-      const stamp = `${configReadAt} ${await run(database, openFiles(files), signal)}`;
+      const { stamp, missing } = await run(database, openFiles(database, files), signal);
+      // Replay deletes the file of a catalog that has been rewritten since it was listed.
+      const listed = missing.length === 0 ? [] : await run(database, catalogFiles(), signal);
+      const lost = missing.find((path) => listed.includes(path));
+      if (lost !== undefined)
+        return { found: [{ kind: 'catalogs', database, message: `the file ${lost} is missing` }] };
       // A session reads some files and settings only when it begins, and the pool's may be old.
       await (await connect(database, signal)).close();
-      passed.set(database, { files, stamp });
+      passed.set(database, { files, stamp: `${configReadAt} ${stamp}` });
       return { found: [] };
     } catch (error) {
       return error instanceof ServerError && error.sqlstate !== null && !isAboutSession(error.sqlstate)

@@ -14,6 +14,7 @@ import { dirname, join, relative } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { openFiles } from '../../../src/postgres/sql/open-catalogs.ts';
 import type { ConsumerLogin } from '../../../src/domain/consumer-login.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import { writeOwned } from '../../sandbox/base-backup.ts';
@@ -376,6 +377,25 @@ describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL 
       await load(rules);
     });
     await eventually(() => standby.query('select'), { what: 'the former rules' });
+  });
+
+  test('the login is repeated once the name means another database, or the database has other settings', async () => {
+    const stampAfter = async (...statements: string[]) => {
+      for (const statement of statements) await primary.query(statement);
+      const { text, values, read } = openFiles('shop', ['PG_VERSION', 'absent']);
+      const { stamp, missing } = read(await primary.query(text, values));
+      expect(missing).toEqual(['absent']);
+      return stamp;
+    };
+    const first = await stampAfter('create database shop');
+    expect(await stampAfter()).toBe(first);
+    const stamps = [
+      first,
+      await stampAfter('alter database shop rename to former', 'create database shop'),
+      await stampAfter(`alter database shop set session_preload_libraries = 'audit'`),
+      await stampAfter('alter database shop allow_connections false'),
+    ];
+    expect(new Set(stamps).size).toBe(4);
   });
 
   test("a catalog of a slot's database that the server cannot open is an obstacle", async () => {

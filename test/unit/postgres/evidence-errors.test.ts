@@ -36,7 +36,7 @@ function catalogsWith(errors: Map<string, string>, clock = systemClock, stamps =
   const run = (database: string, { values }: Statement<unknown>) =>
     errors.has(database)
       ? Promise.reject(errorWith(errors.get(database)!))
-      : Promise.resolve(values.length === 0 ? [database] : (stamps.get(database) ?? 'first'));
+      : Promise.resolve(values.length === 0 ? [database] : { stamp: stamps.get(database) ?? 'first', missing: [] });
   const ask = (statement: Statement<unknown>) => run(String(statement.values[0]), statement);
   const logins: string[] = [];
   const connect = (database: string) => {
@@ -59,6 +59,17 @@ test('the login to a database is repeated only after a change of its files or a 
   expect(check.logins.splice(0)).toEqual(['shop']);
   for (let round = 0; round < 4; round++) await check(undefined, 1);
   expect(check.logins).toEqual(['billing', 'shop']);
+});
+
+test.each([
+  ['is an obstacle', ['1', '1'], 1],
+  ['is none if the catalog has another file by then', ['1', '2'], 0],
+])('a missing file %s', async (_, listings, obstacles) => {
+  const run = (_database: string, { values }: Statement<unknown>) =>
+    Promise.resolve(values.length === 0 ? listings.splice(0, 1) : { stamp: '', missing: ['1'] });
+  const connect = () => Promise.resolve({ close: () => Promise.resolve() });
+  const { found } = await watchCatalogs({ run, connect } as unknown as CatalogAccess, systemClock, never)(['shop'], 0);
+  expect(found).toHaveLength(obstacles);
 });
 
 test('an obstacle in the catalogs outlasts a refused session, and ends when they pass', async () => {
