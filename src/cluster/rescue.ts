@@ -78,7 +78,7 @@ export function rescueIn(keys: ClusterKeys): Rescue | null {
     .flatMap(([name, { session, value }]) =>
       session === null || value === null ? [] : holderOf(name, value, isPaused),
     )
-    .sort(byData);
+    .sort(byData(keys));
   const last = keys.terms?.value?.at(-1)?.leader;
   if (holders.length === 0 && keys.initialize === null) return null;
   const unheard = unheardIn(keys, holders, last);
@@ -115,10 +115,14 @@ function holderOf(
   return [{ member, end, unreadySlots: bid?.unreadySlots ?? 0, isFed, code, obstacle }];
 }
 
-function byData(a: Holder, b: Holder): number {
+function byData(keys: ClusterKeys): (a: Holder, b: Holder) => number {
   const doubt = ({ end, code }: Holder): number => (end === null ? 2 : Number(strayCodes.has(code)));
-  const more = a.end === null || b.end === null ? 0 : compareData(b.end, a.end);
-  return doubt(a) - doubt(b) || more || a.unreadySlots - b.unreadySlots || (a.member < b.member ? -1 : 1);
+  const mayLack = ({ member }: Holder): number => Number(mayLackCommits(keys, configIn(keys), member) !== null);
+  return (a, b) => {
+    const more = a.end === null || b.end === null ? 0 : compareData(b.end, a.end);
+    const rank = doubt(a) - doubt(b) || more || mayLack(a) - mayLack(b) || a.unreadySlots - b.unreadySlots;
+    return rank || (a.member < b.member ? -1 : 1);
+  };
 }
 
 function unheardIn(keys: ClusterKeys, holders: readonly Holder[], last: string | undefined): readonly string[] {

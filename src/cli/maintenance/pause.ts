@@ -1,15 +1,20 @@
 import { printable } from '../../base/printable.ts';
 import { configIn, isPausedIn, timesIn } from '../../cluster/config.ts';
+import { unfencedIn } from '../../cluster/former-leader.ts';
+import { promotesItself } from '../../cluster/outlook.ts';
 import { resumeWarning } from '../../cluster/rescue.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { scopeKeys } from '../../consul/keys.ts';
+import { leaderName } from '../../domain/cluster.ts';
+import { askMember } from '../../peer/member-rest.ts';
 import { noKeysText, type ClusterReading } from '../cluster.ts';
 import { presentConfig, withConfigured, writeConfig } from '../config/edit-config.ts';
+import { rememberedConfig } from '../config/remembered-config.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { ConfigurationError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted, waitForKeys } from '../waiting.ts';
-import { patchConfigDocument } from '../../domain/config-document.ts';
+import { type ConfigDocument, patchConfigDocument } from '../../domain/config-document.ts';
 
 export interface PauseOptions extends AccessOptions {
   /** Wait until every member says that it knows. */
@@ -29,11 +34,11 @@ export function resume(options: PauseOptions, terminal: Terminal): Promise<ExitC
 function setPause(options: PauseOptions, wanted: boolean, terminal: Terminal): Promise<ExitCode> {
   return withConfigured(options, terminal, async (reading) => {
     if (reading.isNew) throw new Error(noKeysText(reading));
-    const present = presentConfig(reading);
     const { keys } = reading;
+    const present = (wanted ? null : await lostInPause(reading, terminal)) ?? presentConfig(reading);
     if (isPausedIn(keys) === wanted) throw new Error(`Cluster is ${wanted ? 'already' : 'not'} paused`);
     if (!wanted) refuseUnconfigured(reading);
-    const warning = wanted ? null : resumeWarning(keys);
+    const warning = wanted ? null : (resumeWarning(keys) ?? (await silentLeaderWarning(reading, terminal.stop)));
     if (warning !== null) terminal.err(printable(`Warning: ${warning}`));
     // In an invalid configuration, only an explicit value takes effect.
     const value = wanted || (configIn(keys) === null ? false : null);
@@ -44,6 +49,33 @@ function setPause(options: PauseOptions, wanted: boolean, terminal: Terminal): P
     terminal.out(`Success: cluster management is ${wanted ? 'paused' : 'resumed'}`);
     return exitCodes.ok;
   });
+}
+
+/** Only a leader restores a lost configuration, and a pause keeps members from becoming one. Null = that is not the case. */
+async function lostInPause(
+  { isConfigLost, keys, access }: ClusterReading,
+  { err, stop }: Terminal,
+): Promise<ConfigDocument | null> {
+  if (!isConfigLost || !promotesItself(keys) || leaderName(keys) !== null || !isPausedIn(keys)) return null;
+  const remembered = await rememberedConfig(keys, access.rest, stop);
+  if (remembered !== null)
+    err(printable(`Consul has no configuration, so the one that ${remembered.member} remembers is restored`));
+  return remembered?.document ?? null;
+}
+
+const answerMs = 2_000;
+
+/** The leader key outlives a dead host, and nobody replaces a leader that has not seen the resume. */
+async function silentLeaderWarning({ keys, access }: ClusterReading, stop: AbortSignal): Promise<string | null> {
+  const leader = unfencedIn(keys)?.leader;
+  const apiUrl = keys.members.get(leader ?? '')?.value?.apiUrl;
+  if (apiUrl == null) return null;
+  const asked = askMember(access.rest, apiUrl, { method: 'GET', path: '/liveness', timeoutMs: answerMs }, stop);
+  return asked.then(
+    () => null,
+    () =>
+      `the agent of the leader ${leader} does not answer; if its host is down, no member will take over by itself, and slotkeeper status will print the command that promotes one`,
+  );
 }
 
 /** Once resumed, a member without a valid configuration would fence its server when necessary, but could not start it again. */

@@ -38,6 +38,8 @@ export const leaderReasons = {
     `its data last belonged to ${ledUnder}, but this agent's file specifies ${here}`,
   not_taken_over: ({ source }: { readonly source: string }) =>
     `it streams from ${source}, which no agent of this scope manages`,
+  heirs_absent: ({ members }: Members) =>
+    `Consul has no record of a leader, and ${members.join(', ')} may use another Consul and take over there`,
   no_leader_record: ({ members }: Members) =>
     `Consul has no record of a leader, and ${members.length === 0 ? 'its data is not known to have last run as the primary' : `${members.join(', ')} may have newer data`}`,
 

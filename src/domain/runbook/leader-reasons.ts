@@ -189,6 +189,13 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
     means: 'This member lacks committed data, or may lack it. It does not become the leader automatically.',
     toDo: 'Start the member that has the data. If that member is lost, run `slotkeeper failover --candidate <member>`, which loses the missing data.',
   },
+  heirs_absent: {
+    means:
+      'The agent has started beside a running primary, in a Consul that has no record of a leader and lacks members that could succeed it.',
+    byItself:
+      'It takes the leader key once their agents are here. If its lease ends first, the server is stopped, because they may have promoted another.',
+    toDo: 'Check which Consul, scope and namespace the agent uses. To move a cluster to another Consul, pause it first.',
+  },
   no_leader_record: {
     means:
       'Consul has no record of a leader: it is new, its keys were deleted, or this agent uses the wrong one. A primary may run elsewhere, and an absent member may have newer data.',

@@ -2,6 +2,7 @@ import type { Reason } from '../../domain/reason.ts';
 import { answeringServer } from '../../view/health.ts';
 import { boundBecause, unlistedBecause } from '../../view/lead/failsafe.ts';
 import { hasLeaseLeft } from '../../view/lead/lease.ts';
+import { heirsAwaitedBecause } from '../../view/lead/no-record.ts';
 import { ledElsewhere } from '../../view/lead/takeover.ts';
 import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
 import { holdsLeader, sessionId } from '../../view/select.ts';
@@ -42,5 +43,5 @@ export function cannotLeadOn(view: View): Reason | null {
   if (timeline < newest) return { code: 'old_timeline', timeline, newest };
   const rivals = rivalsOf(view);
   if (rivals.length > 0) return { code: 'other_primaries', members: rivals };
-  return hasLeaseLeft(view) ? null : { code: 'lease_short' };
+  return heirsAwaitedBecause(view) ?? (hasLeaseLeft(view) ? null : { code: 'lease_short' });
 }

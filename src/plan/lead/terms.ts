@@ -55,12 +55,15 @@ export function planTermRecord(view: View): readonly Intent[] {
   return recordedTerm === term && equal(recordedLed, led) ? [] : [act({ kind: 'record_term', term, led })];
 }
 
-/** In strict mode the last synchronous standby can be elected whenever it returns. */
-function heirsOf({ consul: { keys }, self }: View): readonly string[] {
-  const live = [...(keys?.members ?? [])]
-    .filter(([name, { value }]) => name !== self.name && (value === null || !isTaggedOut(value.tags)))
-    .map(([name]) => name);
-  return [...new Set([...live, ...standbysUnder(keys, self.name)])].sort();
+/** A member that is absent now can be elected whenever it returns. Only the roster tells which ones have left for good. */
+function heirsOf({ consul: { keys }, self, memory }: View): readonly string[] {
+  const known = keys?.roster?.value?.keys() ?? memory.lead.data.recordedLed?.heirs ?? [];
+  const mayLead = (name: string): boolean => {
+    const member = keys?.members.get(name)?.value ?? null;
+    return name !== self.name && (member === null || !isTaggedOut(member.tags));
+  };
+  const heirs = [...(keys?.members.keys() ?? []), ...known].filter(mayLead);
+  return [...new Set([...heirs, ...standbysUnder(keys, self.name)])].sort();
 }
 
 /** The list as it should be; null = no change is needed. */

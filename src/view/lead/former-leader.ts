@@ -94,7 +94,9 @@ function lastLeaderLives(view: View): Reason | null {
   // former leader.
   const isStreaming =
     freshLook(view.local)?.receiver?.status === 'streaming' && (ownUpstream(view) ?? former) === former;
-  const fromMs = Math.max(vacant?.sinceMs ?? view.nowMs, pausedUntilMs ?? -Infinity);
+  // Only a forced failover gets here in a pause, and there is no resume to wait for then.
+  const resumedAtMs = isPaused(view) ? null : pausedUntilMs;
+  const fromMs = Math.max(vacant?.sinceMs ?? view.nowMs, resumedAtMs ?? -Infinity);
   const isEarly = view.nowMs - fromMs < usualLeaseMs(view);
   // During a pause, or if its Patroni is dead, nothing stops the former leader when its lease ends. It may accept writes for any
   // time. In synchronous mode it acknowledges none of them once its standbys have left it. With quorum commit, a standby
@@ -105,7 +107,7 @@ function lastLeaderLives(view: View): Reason | null {
     isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
   if (isStreaming && isUnending && isPatroni) return { code: 'former_streams_without_patroni', leader: former };
   if (isStreaming && (isEarly || isUnending)) return { code: 'former_streams', leader: former };
-  return isEarly && pausedUntilMs !== null ? { code: 'former_may_miss_resume', leader: former } : null;
+  return isEarly && resumedAtMs !== null ? { code: 'former_may_miss_resume', leader: former } : null;
 }
 
 /** An agent that started during the vacancy has seen no leader. The key `status` shows which program wrote it last. */

@@ -7,7 +7,8 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { WalEnd } from '../../domain/lead.ts';
 import type { ReasonOf } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
-import { configOf, freshLook, holdsLeader, ownUpstream } from '../select.ts';
+import { answeringServer } from '../health.ts';
+import { configOf, freshLook, holdsLeader, isPaused, ownUpstream } from '../select.ts';
 import type { View } from '../view.ts';
 import { isManualFailover } from './handover.ts';
 
@@ -31,6 +32,20 @@ export function unrecordedBecause(view: View): ReasonOf<'no_leader_record' | 'no
   return members.length === 0 ? null : { code: 'no_leader_record', members };
 }
 
+/**
+ * Why a primary that this agent has found running does not take the key yet; null = it does. Heirs that are not in this Consul may
+ * be in the one that granted its lease, and elect a successor when that ends. In a pause they do not.
+ */
+export function heirsAwaitedBecause(view: View): ReasonOf<'heirs_absent'> | null {
+  const { lastRecord, data } = view.memory.lead;
+  const led = data.writtenUnder?.isCopied === true ? undefined : data.writtenUnder?.led;
+  if (led === undefined || lastRecord !== null || hasLeaderRecord(view) || isPaused(view) || isManualFailover(view))
+    return null;
+  const members = led.heirs.filter((name) => view.consul.keys?.members.get(name)?.session == null);
+  const isSince = (answeringServer(view.local)?.timeline ?? 0) > led.timeline;
+  return members.length === 0 || isSince ? null : { code: 'heirs_absent', members };
+}
+
 /** Whether an operator has made this member the first leader in a Consul that knows nothing of earlier ones. */
 export function succeedsUnknownLeader(view: View): boolean {
   const { keys } = view.consul;
@@ -49,8 +64,8 @@ function heirsOfData({ memory }: View, { timeline }: ServerLook): readonly strin
 }
 
 /**
- * The other standbys that this running agent remembers; null = its memory does not help. It may have missed the last change of
- * the key `sync`. That is harmless only in strict mode, where some standby has each acknowledged commit.
+ * The other members that this running agent remembers; null = its memory does not help. It may have been cut off, and have missed
+ * changes of the key `sync` and of the mode. So the former leader must be heard too, and no standby may have lost its data.
  */
 function strictRivals(view: View, look: ServerLook): readonly string[] | null {
   const [keys, config, { name }] = [view.memory.lead.lastRecord?.keys, configOf(view), view.self];
@@ -62,10 +77,11 @@ function strictRivals(view: View, look: ServerLook): readonly string[] | null {
     const found = { id: id ?? null, position: position ?? null };
     return extras?.bid?.unfitCode === 'no_data' || replacedBecause(keys, member, found) !== null;
   };
-  if (!('standbys' in synchrony) || synchrony.standbys.length === 0 || synchrony.standbys.some(hasLostData))
-    return null;
+  if (!('standbys' in synchrony) || synchrony.standbys.length === 0) return null;
   const known = new Set([...keys.members.keys(), ...(keys.roster?.value?.keys() ?? []), ...synchrony.standbys]);
-  return [...known].filter((member) => member !== name && member !== synchrony.leader);
+  const { leader } = synchrony;
+  if ([...known].some((member) => member !== leader && hasLostData(member))) return null;
+  return [...known.add(leader ?? name)].filter((member) => member !== name);
 }
 
 /** The rivals that have not shown where their WAL ends, and any member that has shown more; sorted. */

@@ -87,7 +87,26 @@ export const rescueScenes = {
   }),
   asynchronousLeaderLostWithConsul: scene({ synchronousMode: 'off' }, 110_000, 1, leaderLostWithConsul),
   synchronousLeaderLostWithConsul: scene({ synchronousMode: 'on' }, 110_000, 1, leaderLostWithConsul),
-  strictLeaderLostWithConsul: scene(strict, 60_000, 0, leaderLostWithConsul),
+  strictLeaderLostWithConsul: scene(strict, 110_000, 1, leaderLostWithConsul),
+  pausedLeaderLost: scene({}, 130_000, 1, (world) => {
+    const leader = leaderOf(world)!;
+    world.writeConfig({ ...world.config, pause: true });
+    world.time.in(15_000, () => world.killHost(leader));
+    return 15_000;
+  }),
+  /** The standbys stop first and take over later, so the former primary has not seen them alive at its end. */
+  standbysStoppedFirstTakeOver: scene({ synchronousMode: 'off' }, 260_000, 0, (world) => {
+    const leader = leaderOf(world)!;
+    const others = othersThan(world, leader);
+    const downMs = shutDown(world, [...others, leader]);
+    boot(world, others, downMs, () => 0);
+    world.time.in(downMs + 60_000, () => {
+      const successor = leaderOf(world);
+      const order = [...others.filter((member) => member !== successor), ...(successor === null ? [] : [successor])];
+      world.time.in(shutDown(world, order), () => replaceConsul(world, 100));
+    });
+    return boot(world, [leader, ...others], downMs + 100_000, () => 35_000);
+  }),
   /** The primary runs without an agent, and the agents of its stopped standbys start. */
   standbysBesideUnmanagedPrimary: {
     config: {},

@@ -34,6 +34,14 @@ describe('where no member takes over, status', () => {
     expect(said(pair(beta, unfit('lags', { timeline: 2 })))).toMatch(/--candidate gamma`\.$/);
   });
 
+  test('prefers the synchronous standby at equal positions', () => {
+    const synchronous = {
+      sync: aKey({ leader: 'alpha', standbys: ['gamma'] }),
+      config: aKey(leadConfig({ synchronousMode: true })),
+    };
+    expect(rescueIn(pair(unfit('lags'), unfit('lags'), synchronous))?.candidate?.member).toBe('gamma');
+  });
+
   test('prints no command that would fail', () => {
     const hint = said(keysOf({ beta: bidding('beta', unfit('no_room')) }));
     expect(hint).toContain('Hint: start alpha; beta (timeline 1, 0/5000) cannot lead: no_room');

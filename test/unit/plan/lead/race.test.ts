@@ -312,7 +312,8 @@ describe('a request that names the next leader', () => {
     const failover = aRequest({ leader: null });
     const gone = beta({ failover }, 60_000, { config });
     expect(holdOf(gone, 'leader key')).toMatch(/it is not fenced while the cluster is paused/);
-    expect(acquires(beta({ failover: aRequest({ leader: null, force: true }) }, 0, { config }))).toBe(true);
+    const lead = { vacant: { pausedUntilMs: Infinity } };
+    expect(acquires(beta({ failover: aRequest({ leader: null, force: true }) }, 0, { config, lead }))).toBe(true);
   });
 
   test('after a pause a former leader that is not heard of is given the time of a lease to hear of its end', () => {

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
 import type { Led } from '../../../../src/domain/disk.ts';
 import type { Bid } from '../../../../src/domain/lead.ts';
+import { planTermRecord } from '../../../../src/plan/lead/terms.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
 import { noLeadMemory } from '../../../../src/view/lead/lead-memory.ts';
 import type { View } from '../../../../src/view/view.ts';
@@ -10,7 +11,9 @@ import {
   bidding,
   joined,
   type LeadPieces,
+  leadConfig,
   managed,
+  managedKeys,
   membersKey,
   vacantKeys,
   withBidRead,
@@ -98,6 +101,25 @@ describe('in a Consul that has lost everything', () => {
     ['a standby whose promotion was interrupted', wrote()],
     ['a standby that was run alone by hand', { data: { ledUnder: 'service/shop', wasStoppedPrimary: true } }],
   ])('%s does not lead by itself', (_what, lead) => expect(leads(lead)).toBe(false));
+
+  test('a new agent beside a running primary waits until its heirs are in this Consul', () => {
+    const writtenUnder = { member: 'alpha', systemIdentifier, term: 5_000, led: { timeline: 1, heirs: ['beta'] } };
+    const started = (members: string[], config = leadConfig()): View => {
+      const keys = unledKeys({ members: new Map(members.flatMap((name) => [...membersKey(name)])) });
+      return later(managed('alpha', { keys, config, lead: joined(found, { data: { writtenUnder } }) }), 100);
+    };
+    expect(holdOf(started(['alpha']), 'leader key')).toContain('beta may use another Consul');
+    expect(kindsOf(started(['alpha']))).not.toContain('stop_server');
+    expect(kindsOf(started(['alpha', 'beta']))).toContain('acquire_leader');
+    expect(kindsOf(started(['alpha'], leadConfig({}, { pause: true })))).toContain('acquire_leader');
+  });
+
+  test('the heirs of a leader include the members that are absent', () => {
+    const roster = aKey(new Map([['delta', { connUrl: null, lastSeenWallMs: null }]]));
+    expect(planTermRecord(managed('alpha', { keys: managedKeys({ roster }) }))).toMatchObject([
+      { action: { led: { heirs: ['beta', 'delta'] } } },
+    ]);
+  });
 
   test('a stopped primary that no agent has managed yet leads', () => {
     expect(leads({ data: { wasStoppedPrimary: true } })).toBe(true);
