@@ -170,7 +170,9 @@ export function rescueHint(rescue: Rescue, scope: string | null = null): string 
   const { step, candidate, holders, unheard } = rescue;
   if (step === 'resume') return `run ${typed(inScope(shell`slotkeeper resume`, scope))}`;
   const names = listed(unheard.map(inProse));
-  const first = unheard.length === 0 ? [] : [`if possible, first start ${names}, which may have newer commits`];
+  // An empty Consul does not know the absent members.
+  const absent = holders.some(({ code }) => code === 'no_leader_record') ? 'any member that is absent' : names;
+  const first = absent === '' ? [] : [`if possible, first start ${absent}, which may have newer commits`];
   const ahead = holders
     .slice(0, candidate === null ? undefined : holders.indexOf(candidate))
     .map((holder) => `${withEnd(holder)} cannot lead: ${inProse(holder.obstacle ?? '')}`);

@@ -50,8 +50,8 @@ describe('where no member takes over, status', () => {
 
   test('does not know the loss in an empty Consul', () => {
     const empty = { terms: null, status: null };
-    expect(said(pair(unfit('no_leader_record'), unfit('no_leader_record'), empty))).toContain(
-      'any commit that only an absent member has',
+    expect(said(pair(unfit('no_leader_record'), unfit('no_leader_record'), empty))).toMatch(
+      /first start any member that is absent.*any commit that only an absent member has/,
     );
   });
 

@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest';
 import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
 import type { Led } from '../../../../src/domain/disk.ts';
 import type { Bid } from '../../../../src/domain/lead.ts';
-import { planTermRecord } from '../../../../src/plan/lead/terms.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
 import { noLeadMemory } from '../../../../src/view/lead/lead-memory.ts';
 import type { View } from '../../../../src/view/view.ts';
@@ -13,7 +12,6 @@ import {
   type LeadPieces,
   leadConfig,
   managed,
-  managedKeys,
   membersKey,
   vacantKeys,
   withBidRead,
@@ -104,7 +102,7 @@ describe('in a Consul that has lost everything', () => {
 
   test('a new agent beside a running primary waits until its heirs are in this Consul', () => {
     const writtenUnder = { member: 'alpha', systemIdentifier, term: 5_000, led: { timeline: 1, heirs: ['beta'] } };
-    const started = (members: string[], config = leadConfig()): View => {
+    const started = (members: string[], config = leadConfig({})): View => {
       const keys = unledKeys({ members: new Map(members.flatMap((name) => [...membersKey(name)])) });
       return later(managed('alpha', { keys, config, lead: joined(found, { data: { writtenUnder } }) }), 100);
     };
@@ -116,9 +114,10 @@ describe('in a Consul that has lost everything', () => {
 
   test('the heirs of a leader include the members that are absent', () => {
     const roster = aKey(new Map([['delta', { connUrl: null, lastSeenWallMs: null }]]));
-    expect(planTermRecord(managed('alpha', { keys: managedKeys({ roster }) }))).toMatchObject([
-      { action: { led: { heirs: ['beta', 'delta'] } } },
-    ]);
+    const view = managed('alpha');
+    const keys = { ...view.consul.keys!, roster };
+    const [record] = actionsOf({ ...view, consul: { ...view.consul, keys } }, 'record_term');
+    expect(record?.led?.heirs).toEqual(['beta', 'delta']);
   });
 
   test('a stopped primary that no agent has managed yet leads', () => {
