@@ -3,6 +3,7 @@ import { pipeline } from 'node:stream';
 import type { Clock } from '../base/clock.ts';
 import { describeError } from '../base/errors.ts';
 import { formatAddress, type HostPort } from '../config/address.ts';
+import { ping } from '../postgres/monitor/ping.ts';
 import { pause } from '../watch/timeout.ts';
 import { isSame, type Destination, type Direction, type TargetRole } from './direction.ts';
 import { Caller, reach, socketOptions } from './sockets.ts';
@@ -33,6 +34,10 @@ export interface Forwarder {
 const mostWaiting = 1_000;
 /** The pause before a server that refused a connection is tried again: PostgreSQL usually starts within a second. */
 const retryMs = 200;
+
+/** How long a shutdown may wait for an open connection before waiting ones are closed. A switchover is over sooner. */
+const shutdownGraceMs = 1_000;
+const pingMs = 1_000;
 
 interface Link {
   readonly client: Socket;
@@ -65,6 +70,10 @@ class Forwarding implements Forwarder {
   #turn = 0;
   /** Connections closed since the last change, because they had waited too long, or because too many waited. */
   #turnedAway = 0;
+  /** The last question whether a server with an open connection is shutting down. */
+  #asked: { readonly atMs: number; readonly isStopping: Promise<boolean> } | null = null;
+  /** When there last was a destination. */
+  #directedAtMs = -Infinity;
 
   constructor(server: Server, options: ForwarderOptions) {
     this.#server = server;
@@ -92,6 +101,7 @@ class Forwarding implements Forwarder {
     if (!isNew) return;
     this.#tell();
     this.#turnedAway = 0;
+    if (before.to.length > 0) this.#directedAtMs = this.#options.clock.monotonicMs();
     this.#change.abort('over');
     this.#change = new AbortController();
   }
@@ -142,7 +152,11 @@ class Forwarding implements Forwarder {
       const change = this.#change.signal;
       const to = this.#next();
       if (to === null) {
-        await pause(clock, leftMs, change, caller.gone);
+        const isLinked = this.#links.size > 0;
+        if (isLinked && (await this.#holdsShutdown()) && !change.aborted) {
+          caller.leave();
+          this.#turnAway('the server is shutting down, and waits for another connection of this port');
+        } else await pause(clock, isLinked ? Math.min(retryMs, leftMs) : leftMs, change, caller.gone);
         continue;
       }
       const reached = await reach(to, leftMs, change, caller.gone);
@@ -157,6 +171,21 @@ class Forwarding implements Forwarder {
       }
     }
     this.#waiting.delete(caller);
+  }
+
+  /**
+   * Whether a server's shutdown waits for one of the open connections. PostgreSQL keeps a consumer's stream until the consumer
+   * confirms everything or disconnects. Debezium disconnects only after a new connection has failed, so that one must not wait.
+   */
+  async #holdsShutdown(): Promise<boolean> {
+    const { clock } = this.#options;
+    const open = [...this.#links].find(({ server }) => !server.readableEnded);
+    if (open === undefined || clock.monotonicMs() - this.#directedAtMs < shutdownGraceMs) return false;
+    if (clock.monotonicMs() - (this.#asked?.atMs ?? -Infinity) >= pingMs) {
+      const answer = ping({ ...open.to, database: 'postgres' }, 'slotkeeper_connect', pingMs);
+      this.#asked = { atMs: clock.monotonicMs(), isStopping: answer.then((said) => said === 'rejecting') };
+    }
+    return (await this.#asked?.isStopping) === true;
   }
 
   /** The destination of the next connection: all destinations take turns. */

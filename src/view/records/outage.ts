@@ -26,6 +26,8 @@ export interface Outage {
   readonly signs: LifeSigns;
   /** An operator's request, and whether it preceded the outage or answered it. */
   readonly asked: { readonly cause: ChangeCause; readonly isFirst: boolean } | null;
+  /** When the leader first reported that its server is shutting down. It refuses writes from then on, but still sends WAL. */
+  readonly stoppingAtMs?: number;
   /** When the leader's member key was first seen missing. */
   readonly goneAtMs: number | null;
   /** The leader key was released, rather than expired or evicted. */
@@ -63,8 +65,11 @@ export function outageAfter(
   const asked = askedIn(keys, view.nowWallMs);
   // The next leader's heartbeats are no signs of the former one.
   const isSucceeded = (leaderName(keys) ?? former.name) !== former.name;
+  const isStopping = keys.members.get(former.name)?.value?.state === 'stopping';
+  const stoppingAtMs = before?.stoppingAtMs ?? (isStopping ? nowMs : undefined);
   return {
     sinceMs: before?.sinceMs ?? nowMs,
+    ...(stoppingAtMs === undefined ? {} : { stoppingAtMs }),
     isSeenAtOnce: before?.isSeenAtOnce ?? (!isGone || isReleased),
     signs: before !== null && isSucceeded ? before.signs : signs,
     asked: before?.asked ?? (asked === null ? null : { cause: asked, isFirst: before === null }),
@@ -125,7 +130,7 @@ export function downtimeOf(outage: Outage, nowMs: number): Downtime {
   // A dead host is noticed late, but its heartbeats show when it died. A server that sent WAL was still the primary.
   const isLate = !isSeenAtOnce || (goneAtMs !== null && !isReleased);
   const noticedAtMs = !isLate || beatAtMs === null ? sinceMs : Math.min(sinceMs, beatAtMs);
-  const fromMs = Math.max(noticedAtMs, walAtMs ?? -Infinity);
+  const fromMs = Math.min(outage.stoppingAtMs ?? Infinity, Math.max(noticedAtMs, walAtMs ?? -Infinity));
   const ms = Math.max(0, Math.round((endedAtMs ?? nowMs) - fromMs));
   return { ms, isLowerBound: !isSeenAtOnce && beatAtMs === null };
 }

@@ -227,3 +227,25 @@ test('it listens on IPv6, and says which port is taken', async () => {
   });
   await expect(again).rejects.toThrow(`cannot listen on [::1]:${through.address.port}`);
 });
+
+test('a new connection does not wait while a shutdown waits for an open one', async () => {
+  let isStopping = false;
+  const pings: boolean[] = [];
+  const alpha = await member('alpha');
+  const proxy = await forwarder(60_000);
+  proxy.direct(led(alpha.at));
+  await firstWords(await dial(proxy));
+  // The answer to a startup message must come first.
+  alpha.server.removeAllListeners('connection').on('connection', (socket: Socket) => {
+    pings.push(isStopping);
+    socket.on('error', () => undefined).end(isStopping ? 'E\0C57P03\0' : 'R');
+  });
+  proxy.direct(led(null));
+  const next = (await dial(proxy)).resume();
+  await eventually(() => pings.length > 0, { what: 'a question to the server' });
+  expect(next.readableEnded).toBe(false);
+  isStopping = true;
+  await once(next, 'end');
+  expect(proxy.said.at(-1)).toContain('the server is shutting down');
+  expect(alpha.sockets[0]?.readableEnded).toBe(false);
+});
