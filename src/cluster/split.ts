@@ -37,7 +37,7 @@ export function provenPrimaries(
 }
 
 /**
- * Which server to stop. Clients that find the primary through slotkeeper or Consul write to the holder of the leader key. Other
+ * Which server to stop. The one that was promoted last has the newest timeline. Otherwise: clients that find the primary through slotkeeper or Consul write to the holder of the leader key. Other
  * clients may write elsewhere.
  */
 export function whichToStop(keys: ClusterKeys, primaries: readonly string[]): string {
@@ -46,6 +46,14 @@ export function whichToStop(keys: ClusterKeys, primaries: readonly string[]): st
     const host = key === undefined ? null : (addressOf(key)?.host ?? null);
     return inProse(host === null ? name : `${name} (host ${host})`);
   };
+  const timelineOf = (name: string): number => keys.members.get(name)?.value?.timeline ?? NaN;
+  const promoted = primaries.find((one) =>
+    primaries.every((name) => name === one || timelineOf(name) < timelineOf(one)),
+  );
+  if (promoted !== undefined && keys.terms === null) {
+    const former = listed(primaries.filter((name) => name !== promoted).map(place));
+    return `${inProse(promoted)} was promoted (timeline ${timelineOf(promoted)}), and only it has the writes that it has accepted since; stop PostgreSQL on ${former}, and copy its data directory, because clients may have written there too`;
+  }
   const leader = primaries.find((name) => name === leaderName(keys));
   if (leader === undefined)
     return `stop PostgreSQL on all but the one that clients write to: ${listed(primaries.map(place))}`;

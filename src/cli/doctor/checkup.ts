@@ -2,7 +2,7 @@ import { inProse, serverIdentifier, sql, typed } from '../../base/command.ts';
 import type { Concern } from '../../cluster/concern.ts';
 import { clusterConfigOf } from '../../cluster/config.ts';
 import { verdictConcerns } from '../../cluster/member-concerns.ts';
-import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
+import { currentStatus, primariesIn, seesNoKeys } from '../../cluster/members.ts';
 import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
 import { checkStateOf } from '../../domain/check.ts';
@@ -27,6 +27,7 @@ export interface Finding {
   readonly subject: string;
   readonly state: 'ok' | Problem['severity'];
   readonly found: string;
+  /** With the state `ok`: only an optional procedure needs it. */
   readonly fix: string | null;
 }
 
@@ -86,7 +87,7 @@ function patroniLeaderFindings(keys: ClusterKeys, ofPatroni: ClusterKeys): reado
 }
 
 const troubleFixes: Readonly<Record<ServerTrouble, string | null>> = {
-  not_running: 'start the server',
+  not_running: 'check the log of the program that manages the server, and that of PostgreSQL',
   starting: 'wait until the server has started',
   stopping: 'wait until the server has stopped; a shutdown waits for logical consumers to confirm all changes',
   refused: 'correct postgresql.authentication in the configuration file, or pg_hba.conf on the server',
@@ -94,8 +95,8 @@ const troubleFixes: Readonly<Record<ServerTrouble, string | null>> = {
   other: null,
 };
 
-/** The findings on this member: the prerequisites that are met, and all problems. */
-export function localFindings({ view, plan }: Turn): readonly Finding[] {
+/** The findings on this member: the prerequisites that are met, and all problems. `isStandbyData`: it is known to start as a standby. */
+export function localFindings({ view, plan }: Turn, isStandbyData = false): readonly Finding[] {
   const member = view.self.name;
   const look = freshLook(view.local);
   const wrong = plan.problems.map((problem) => findingOf(member, problem));
@@ -118,7 +119,7 @@ export function localFindings({ view, plan }: Turn): readonly Finding[] {
   return [
     ...agentFindings(view),
     ...sessionFindings(view),
-    ...(look === null ? [unreachable(view)] : met),
+    ...(look === null ? [unreachable(view, isStandbyData)] : met),
     ...wrong,
     ...(isUnchecked ? [fileCheckFinding(member, look.privileges.role)] : []),
     ...(look?.role === 'standby' && look.settings.conninfoHasPassword && modeOf(view) === 'observe'
@@ -239,14 +240,22 @@ function walLevelOf(look: ServerLook): string {
   return `${walLevel} (effective level: ${effectiveWalLevel}; PostgreSQL raises it while logical slots exist)`;
 }
 
-function unreachable(view: View): Finding {
+/** Starting a primary's data is safe only if no other member has been promoted since. */
+function startHint({ self, consul: { keys } }: View, isStandbyData: boolean): string {
+  if (isStandbyData) return 'start the server';
+  const last = keys?.leaderHistory?.value?.at(-1)?.leader;
+  const other = [...(keys === null ? [] : primariesIn(keys)), last ?? self.name].find((name) => name !== self.name);
+  if (other !== undefined)
+    return `do not start it as it is: the last primary is ${inProse(other)}, and nothing shows that this server would start as a standby; rejoin it as a standby, as "Rejoin the former primary" in the manual describes`;
+  return 'make sure that no standby has been promoted, also none without a running agent; then start the server';
+}
+
+function unreachable(view: View, isStandbyData: boolean): Finding {
   const { self, local } = view;
   const found = local.contact.kind === 'broken' ? local.contact.why : 'it has not been checked';
-  const isStartedByOthers = local.trouble === 'not_running' && modeOf(view) !== 'observe';
+  const isOurs = local.trouble === 'not_running' && modeOf(view) === 'observe';
   const usual = local.trouble === null ? null : troubleFixes[local.trouble];
-  const fix = isStartedByOthers
-    ? 'check the log of the program that manages the server, and that of PostgreSQL'
-    : usual;
+  const fix = isOurs ? startHint(view, isStandbyData) : usual;
   return { member: self.name, subject: 'server', state: 'error', found: `cannot query PostgreSQL: ${found}`, fix };
 }
 

@@ -7,6 +7,7 @@ import { settingsIn } from '../../postgres/conf/conf-text.ts';
 import { textOf } from '../../postgres/conf/server-conf.ts';
 import { systemIdentifierIn } from '../../postgres/files/control-data.ts';
 import { dataDirectory } from '../../postgres/files/data-directory.ts';
+import { isStandbyOnDisk, majorOnDisk } from '../../postgres/files/recovery-signal.ts';
 import { configOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { type Finding, findingOf } from './checkup.ts';
@@ -21,6 +22,13 @@ export async function dataFindings(view: View, dataDir: string): Promise<readonl
     ...foreignProblems(view, identifier).map((problem) => findingOf(view.self.name, problem)),
     ...overriddenFindings(view, altered),
   ];
+}
+
+/** False also if the directory cannot be read. */
+export async function startsAsStandby(dataDir: string): Promise<boolean> {
+  const directory = dataDirectory(dataDir);
+  const major = await majorOnDisk(directory).catch(() => null);
+  return major !== null && isStandbyOnDisk(directory, major).catch(() => false);
 }
 
 /** The agent itself sets these with ALTER SYSTEM. */

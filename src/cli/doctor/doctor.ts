@@ -22,7 +22,8 @@ import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { toJson } from '../terminal/json.ts';
 import { detailedConcerns } from '../status/detailed-concerns.ts';
 import { barrierFindings } from './barrier-checkup.ts';
-import { dataFindings } from './data-checkup.ts';
+import { dataFindings, startsAsStandby } from './data-checkup.ts';
+import { rejoinSubject } from './failover/members.ts';
 import { restartFindings } from './restart-checkup.ts';
 import { memberFindings } from './member-checkup.ts';
 import { groupsFinding } from './server-groups.ts';
@@ -111,7 +112,7 @@ export async function diagnoseFrom(
     ...(await consulFindings(config, signal, skip)),
     ...(await upkeepFindings(config, signal, turn.view, skip)),
     ...(await subscriptionFindings(turn.view, config, signal)),
-    ...(await examine(turn, signal, memberAccess(config), ofPatroni)),
+    ...(await examine(turn, signal, memberAccess(config), ofPatroni, await startsAsStandby(config.postgresql.dataDir))),
   ];
 }
 
@@ -133,15 +134,18 @@ export async function examine(
   signal: AbortSignal,
   rest?: RestAccess,
   ofPatroni: ClusterKeys | null = null,
+  isStandbyData = false,
 ): Promise<readonly Finding[]> {
   const { self, consul } = turn.view;
   const { keys } = consul;
-  if (keys === null) return localFindings(turn);
+  if (keys === null) return localFindings(turn, isStandbyData);
   const others = [...keys.members.keys()].filter((name) => name !== self.name).sort();
   const reported = keys.members.get(self.name)?.value?.extras?.problems ?? [];
   const checked = [
     ...clusterFindings(keys, ofPatroni),
-    ...localFindings(turn).filter(({ subject }) => !(needsMemory.has(subject) && reported.includes(subject))),
+    ...localFindings(turn, isStandbyData).filter(
+      ({ subject }) => !(needsMemory.has(subject) && reported.includes(subject)),
+    ),
     ...others.flatMap((name) => memberFindings(keys, name)),
   ];
   // What was just found here is newer and more exact. The running agent also knows what has failed, or has lasted too long.
@@ -182,6 +186,8 @@ const marks: Readonly<Record<Finding['state'], { readonly text: string; readonly
   error: { text: 'error  ', colour: 'red' },
 };
 
+const optionalMark = { text: 'note   ', colour: 'green' } as const;
+
 /** Grouped by member, the findings on the cluster first; `here` is the member whose server was examined. The summary begins with `worst`. */
 export function findingLines(
   findings: readonly Finding[],
@@ -190,6 +196,7 @@ export function findingLines(
   fitting: Fitting,
   worst: readonly string[] = [],
 ): readonly string[] {
+  const optional = findings.filter(({ subject }) => subject === rejoinSubject);
   const members = [...new Set(findings.map(({ member }) => member))].sort((a, b) => rank(a, here) - rank(b, here));
   const count = (state: Finding['state']): string => {
     const number = findings.filter((finding) => finding.state === state).length;
@@ -198,8 +205,14 @@ export function findingLines(
   return [
     ...members.flatMap((member) => [
       member === null ? `Cluster ${printable(scope)}` : `${printable(member)}${member === here ? ' (here)' : ''}`,
-      ...findings.filter((finding) => finding.member === member).flatMap((finding) => linesOf(finding, fitting)),
+      ...findings
+        .filter((finding) => finding.member === member && !optional.includes(finding))
+        .flatMap((finding) => linesOf(finding, fitting)),
     ]),
+    ...(optional.length === 0
+      ? []
+      : ["Not needed to protect slots, only for the manual's steps to rejoin a former primary"]),
+    ...optional.flatMap((finding) => linesOf({ ...finding, subject: finding.member ?? scope }, fitting, optionalMark)),
     ...worst.flatMap((line) => adviceLines('', line, fitting)),
     `${count('error')}, ${count('warning')}`,
   ];
@@ -210,8 +223,11 @@ function rank(member: string | null, here: string): number {
   return member === here ? 1 : 2;
 }
 
-function linesOf({ subject, state, found, fix }: Finding, fitting: Fitting): readonly string[] {
-  const { text, colour } = marks[state];
+function linesOf(
+  { subject, state, found, fix }: Finding,
+  fitting: Fitting,
+  { text, colour } = marks[state],
+): readonly string[] {
   return [
     `  ${paint(text, colour, fitting)} ${printable(`${subject}: ${found}`)}`,
     ...(fix === null ? [] : adviceLines('          fix: ', fix, { columns: null })),

@@ -64,7 +64,9 @@ async function lastArguments(root: string): Promise<readonly string[]> {
 /** The command line with which the data last served clients; null = none is known, or its configuration is gone. */
 export async function lastStartOptions(root: string): Promise<readonly string[] | null> {
   const words = await lastArguments(root);
-  const file = await lastConfiguration(root);
+  // A server that was started through PGDATA alone has no arguments.
+  const wasStarted = await isFile(join(root, 'postmaster.opts'));
+  const file = (await lastConfiguration(root)) ?? (wasStarted ? join(root, mainName) : null);
   // The private servers of slotkeeper and of pg_upgrade listen on no address, and may trust every local user.
   if (file === null || words.includes('listen_addresses=') || !(await isFile(file))) return null;
   // The working directory of that start is unknown, and the data may have been moved since.

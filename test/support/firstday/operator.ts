@@ -82,10 +82,12 @@ export class Operator {
     return checks.filter(({ CheckID }) => CheckID.endsWith(':slots'));
   }
 
-  /** The warnings and errors of `doctor` on a member's host. */
+  /** The notes, warnings and errors of `doctor` on a member's host. */
   async doctor(member: SandboxMember): Promise<readonly Hint[]> {
     const printed = await this.type(member, 'slotkeeper doctor --json || test $? = 1');
-    return (JSON.parse(printed) as { findings: readonly Hint[] }).findings.filter(({ state }) => state !== 'ok');
+    return (JSON.parse(printed) as { findings: readonly Hint[] }).findings.filter(
+      ({ state, advice }) => state !== 'ok' || advice !== null,
+    );
   }
 
   /** Runs `doctor` on each host and types the first command of each hint, once. Resolves to all that it reported. */

@@ -117,7 +117,11 @@ describe('this server', () => {
   it('that does not answer is an error, with what to do about it', async () => {
     const local = { ...aView('beta').local, trouble: 'not_running' } as const;
     const contact = { kind: 'broken', sinceMs: nowMs, why: 'connect ECONNREFUSED' } as const;
-    const findings = await examine(aTurn('beta', { view: { local: { ...local, contact } } }), never);
+    const turn = aTurn('beta', { view: { local: { ...local, contact } } });
+    const findings = await examine(turn, never, undefined, null, true);
+    expect(about(await examine(turn, never), 'server')?.fix).toMatch(
+      /^do not start it as it is: the last primary is alpha/,
+    );
     expect(about(findings, 'server')).toEqual({
       member: 'beta',
       subject: 'server',

@@ -11,6 +11,16 @@ test('where another program leads, the server stays to which clients write', () 
   expect(splitIn(keys)?.fix).toMatch(/^stop PostgreSQL on beta.*; if clients write there, stop it on alpha/);
 });
 
+test('after a promotion, the former primary is to be stopped, even if it still holds the leader key', () => {
+  const [[, alpha], [, beta]] = [primary('alpha'), primary('beta')];
+  const extras = { ...alpha.value!.extras!, problems: ['two_primaries'] };
+  const members = new Map([
+    ['alpha', { ...alpha, value: { ...alpha.value!, extras } }],
+    ['beta', { ...beta, value: { ...beta.value!, timeline: 2 } }],
+  ]);
+  expect(splitIn(someKeys({ members }))?.fix).toMatch(/^beta was promoted \(timeline 2\).*; stop PostgreSQL on alpha/);
+});
+
 test('where slotkeeper leads, the holder of the leader key stays, and what was written elsewhere is kept', () => {
   const led = { ...keys, terms: aKey([{ term: 5, leader: 'alpha', timeline: 1, from: null }]) };
   expect(splitIn(led)?.fix).toMatch(/^stop PostgreSQL on beta.* copy its data directory/);

@@ -41,7 +41,8 @@ const answers: Readonly<Partial<Record<StateName, readonly [sentence: string, re
   ],
   split: [
     'node1 and node3 are primaries at the same time. Writes to one do not reach the others. ' +
-      'Hint: stop PostgreSQL on node3 (host node3.test); if clients write there, stop it on node1 (host node1.test) instead.',
+      'Hint: node3 was promoted (timeline 5), and only it has the writes that it has accepted since; ' +
+      'stop PostgreSQL on node1 (host node1.test), and copy its data directory, because clients may have written there too.',
     'not now: there are several primaries',
   ],
   'Consul gone': [

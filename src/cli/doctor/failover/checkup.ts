@@ -4,7 +4,8 @@ import type { ServerLook } from '../../../domain/server.ts';
 import { majorOf } from '../../../domain/version.ts';
 import { modeOf } from '../../../plan/advice.ts';
 import { ownerOf } from '../../../postgres/files/server-user.ts';
-import { freshLook } from '../../../view/select.ts';
+import { configOf, freshLook } from '../../../view/select.ts';
+import { templatesSince } from '../../../view/slots/method.ts';
 import type { View } from '../../../view/view.ts';
 import type { Finding } from '../checkup.ts';
 import { accountFinding, hostFindings } from './host.ts';
@@ -48,11 +49,18 @@ export async function failoverFindings(
     ...slotFindings(view, members),
     ...otherClientFindings(view),
     ...settingFindings(view, members),
-    ...queryFindings(here, members, { user: credentials.user, database: address.database }),
+    ...queryFindings(here, members, {
+      user: credentials.user,
+      database: address.database,
+      isPasswordSet: (credentials.password ?? credentials.passfile) !== null,
+      copiesFiles: majorOf(look.versionNum) < templatesSince || configOf(view)?.failoverSlots.restart === 'allow',
+    }),
     ...(noAccess === null ? ofHost.flat() : [noAccess]),
   ];
   const checked = members.map(({ name }) => name);
-  const result = findings.length === 0 ? `the prerequisites are met for ${listed(checked)}; ` : '';
+  const result = findings.every(({ state }) => state === 'ok')
+    ? `the prerequisites are met for ${listed(checked)}; `
+    : '';
   const found = `${result}not checked: ${notChecked(view, look, checked).join('; ')}`;
   return [...findings, { member: here.name, subject: 'manual failover', state: 'ok', found, fix: null }];
 }

@@ -6,7 +6,7 @@ import { isInstalled } from '../../../postgres/control/installed.ts';
 import { findServer } from '../../../postgres/files/server-processes.ts';
 import type { Account } from '../../../postgres/files/server-user.ts';
 import type { Finding } from '../checkup.ts';
-import { warning } from './members.ts';
+import { forRejoin, warning } from './members.ts';
 
 /** What `slotkeeper promote` and a rejoin need on this host. The agent itself reports missing privileges in the database. */
 export async function hostFindings({ name, postgresql }: AgentConfig): Promise<readonly Finding[]> {
@@ -19,7 +19,9 @@ export async function hostFindings({ name, postgresql }: AgentConfig): Promise<r
   if (tools.length > 0) {
     const found = `a rejoin needs ${listed(tools)}, which ${binDir === null ? 'the PATH does' : `${binDir} and the PATH do`} not have`;
     findings.push(
-      warning(name, found, "install them, or correct postgresql.bin_dir in the agent's file and restart the agent"),
+      forRejoin(
+        warning(name, found, "install them, or correct postgresql.bin_dir in the agent's file and restart the agent"),
+      ),
     );
   }
   const guards = ['sh', 'timeout'].filter((program) => !isInstalled(program, ['/usr/bin', '/bin', ...path]));

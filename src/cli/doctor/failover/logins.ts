@@ -6,8 +6,8 @@ import { hbaLine } from '../../../postgres/connection/hba-line.ts';
 import type { Account } from '../../../postgres/files/server-user.ts';
 import type { ServerError } from '../../../postgres/port.ts';
 import type { Finding } from '../checkup.ts';
-import { type ExaminedMember, warning } from './members.ts';
-import { replication, type StreamLogin, streamLoginOf, tryLogin } from './stream-login.ts';
+import { type ExaminedMember, forRejoin, warning } from './members.ts';
+import { hasPassword, replication, type StreamLogin, streamLoginOf, tryLogin } from './stream-login.ts';
 
 /** A login from one member's host to another member's server. */
 export interface Attempt {
@@ -22,19 +22,26 @@ export interface Attempt {
 const invalidAuthorization = '28000';
 const invalidPassword = '28P01';
 
-/** The advice depends on who refused: `pg_hba.conf` matters only if the server has answered. */
-export function loginFix({ from, to, user, database, passwordFix }: Attempt, failure: ServerError): string {
+/**
+ * The advice depends on who refused. A refusal hides those that would follow it, so it also names them. `isPasswordSet` false = none
+ * is configured for this login.
+ */
+export function loginFix(
+  { from, to, user, database, passwordFix }: Attempt,
+  failure: ServerError,
+  isPasswordSet = true,
+): string {
   const there = `on ${inProse(to.name)}`;
   if (failure.sqlstate === invalidPassword || lacksPassword(failure)) return passwordFix;
+  const { hba_file: file, password_encryption: encryption } = to.facts?.settings ?? {};
+  const line = hbaLine(database, user, to.facts?.clientAddress ?? from.address.host, encryption);
+  const password = isPasswordSet ? '' : `; that line asks for a password: ${passwordFix}`;
   if (failure.sqlstate === invalidAuthorization) {
-    const host = to.facts?.clientAddress ?? from.address.host;
-    const { hba_file: file, password_encryption: encryption } = to.facts?.settings ?? {};
-    const line = hbaLine(database, user, host, encryption);
     const add = file === undefined ? `add "${inProse(line)}" to pg_hba.conf` : typed(shell`echo ${line} >> ${file}`);
-    return `${there}: ${add} (the line must precede any that rejects this login), then \`SELECT pg_reload_conf();\``;
+    return `${there}: ${add} (the line must precede any that rejects this login), then \`SELECT pg_reload_conf();\`${password}`;
   }
   if (failure.trouble === 'not_running' || failure.trouble === 'timeout')
-    return `${there}, add ${inProse(to.address.host)} to listen_addresses and restart the server; or correct the firewall, or postgresql.connect_address in its agent's file and restart that agent`;
+    return `${there}, add ${inProse(to.address.host)} to listen_addresses and restart the server; or correct the firewall, or postgresql.connect_address in its agent's file and restart that agent. The server must also admit this login, for example by "${inProse(line)}"${password}`;
   return `fix that error; the PostgreSQL log ${there} may have details`;
 }
 
@@ -42,11 +49,15 @@ function lacksPassword(error: unknown): boolean {
   return error instanceof NoPasswordError || (error instanceof Error && lacksPassword(error.cause));
 }
 
-/** Servers that this host cannot query. `pg_rewind` and the copying of slots need such a connection. */
+/** Servers that this host cannot query. `pg_rewind` needs such a connection, and so does a file copy, if `copiesFiles`. */
 export function queryFindings(
   from: ExaminedMember,
   members: readonly ExaminedMember[],
-  login: Pick<Attempt, 'user' | 'database'>,
+  {
+    isPasswordSet = true,
+    copiesFiles = true,
+    ...login
+  }: Pick<Attempt, 'user' | 'database'> & { readonly isPasswordSet?: boolean; readonly copiesFiles?: boolean },
 ): readonly Finding[] {
   const passwordFix = `correct the password of ${inProse(login.user)} under postgresql.authentication in the agent's file, then run \`slotkeeper reload\``;
   return members.flatMap((to) => {
@@ -61,8 +72,9 @@ export function queryFindings(
       ];
     }
     if (to.failure === null) return [];
-    const found = `this host cannot query ${to.name}, which pg_rewind needs; its settings and its replication login were not checked: ${to.failure.message}`;
-    return [warning(from.name, found, loginFix({ ...login, from, to, passwordFix }, to.failure))];
+    const found = `this host cannot query ${to.name}, which ${copiesFiles ? 'a file copy of slots' : 'pg_rewind'} needs; its settings were not checked: ${to.failure.message}`;
+    const finding = warning(from.name, found, loginFix({ ...login, from, to, passwordFix }, to.failure, isPasswordSet));
+    return [copiesFiles || to === from ? finding : forRejoin(finding)];
   });
 }
 
@@ -77,7 +89,7 @@ export async function streamFindings(
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const owner = from.isPrimary ? to : from;
-  if (to.facts === null || owner.facts === null) return [];
+  if (owner.facts === null) return [];
   const unchecked = (why: string, fix: string | null): readonly Finding[] => [
     warning(from.name, `the replication login from this host to ${to.name} was not checked: ${why}`, fix),
   ];
@@ -101,11 +113,18 @@ export async function streamFindings(
     replication,
     synchronizes === 'on' ? (login.database ?? replication) : replication,
   ])) {
-    const failure = await tryLogin(login, { ...to.address, database }, account, signal);
+    const address = { ...to.address, database };
+    const failure = await tryLogin(login, address, account, signal);
     if (failure === null) continue;
     const what = database === replication ? 'stream' : 'synchronize slots';
     const found = `this server could not ${what} from ${to.name} as ${user}: ${failure.message}`;
-    findings.push(warning(from.name, found, loginFix({ from, to, user, database, passwordFix }, failure)));
+    findings.push(
+      warning(
+        from.name,
+        found,
+        loginFix({ from, to, user, database, passwordFix }, failure, await hasPassword(login, address, account)),
+      ),
+    );
   }
-  return findings;
+  return from.isPrimary ? findings.map(forRejoin) : findings;
 }

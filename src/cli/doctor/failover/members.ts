@@ -39,6 +39,13 @@ export function warning(member: string | null, found: string, fix: string | null
   return { member, subject: 'manual failover', state: 'warning', found, fix };
 }
 
+/** Only the manual's steps for a former primary need this. Slots are protected without it, so it is no warning. */
+export function forRejoin(finding: Finding): Finding {
+  return { ...finding, subject: rejoinSubject, state: 'ok' };
+}
+
+export const rejoinSubject = 'rejoin';
+
 /** This member first. */
 export function runningMembers(view: View, look: ServerLook, address: UrlAddress): readonly RunningMember[] {
   const { name, tags } = view.self;

@@ -5,7 +5,7 @@ import { type FailoverSetting, sharedLimits } from '../../../postgres/sql/failov
 import { configOf, followedSlots, freshLook } from '../../../view/select.ts';
 import type { View } from '../../../view/view.ts';
 import type { Finding } from '../checkup.ts';
-import { type ExaminedMember, warning } from './members.ts';
+import { type ExaminedMember, forRejoin, warning } from './members.ts';
 import { neededSlots } from './slots.ts';
 
 interface Change {
@@ -27,12 +27,14 @@ export function senderFindings(view: View): readonly Finding[] {
 
 /** Settings that keep a member from being rewound, from following the next primary, or from serving the others. */
 export function settingFindings(view: View, members: readonly ExaminedMember[]): readonly Finding[] {
-  return members.flatMap((member) =>
-    [...rewindChanges(member), ...standbyChanges(member), ...limitChanges(view, member, members)].map(
-      ({ name, value, needs, found }) =>
-        warning(member.name, found, `on ${inProse(member.name)}: ${setParameter(view, name, value, needs)}`),
-    ),
-  );
+  return members.flatMap((member) => {
+    const findingOf = ({ name, value, needs, found }: Change): Finding =>
+      warning(member.name, found, `on ${inProse(member.name)}: ${setParameter(view, name, value, needs)}`);
+    return [
+      ...rewindChanges(member).map(findingOf).map(forRejoin),
+      ...[...standbyChanges(member), ...limitChanges(view, member, members)].map(findingOf),
+    ];
+  });
 }
 
 /** A candidate needs these too: they cannot be added after it has failed as the next primary. */

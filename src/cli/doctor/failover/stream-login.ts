@@ -72,6 +72,10 @@ export async function tryLogin(
   }
 }
 
+export async function hasPassword(login: StreamLogin, address: Address, account: Account): Promise<boolean> {
+  return (login.password ?? (await passwordFor(login, address, account))) !== null;
+}
+
 /** The server ignores a file that is missing, belongs to another user or is open to others. */
 async function passwordFor(
   { passfile, user }: StreamLogin,

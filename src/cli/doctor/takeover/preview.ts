@@ -1,3 +1,4 @@
+import process from 'node:process';
 import { describeError } from '../../../base/errors.ts';
 import { effectiveCommands } from '../../../cluster/commands.ts';
 import { loadAgentConfig, type AgentConfig } from '../../../config/agent.ts';
@@ -59,7 +60,8 @@ function tried({ name }: AgentConfig, preview: Promise<Takeover>, stop: AbortSig
   return preview.catch((error: unknown) => {
     stop.throwIfAborted();
     const what = `the changes cannot be previewed: ${redact(describeError(error))}`;
-    const fix = "run `slotkeeper doctor` as the server's user or as root, while the server is running";
+    const isPrivileged = process.geteuid?.() === 0;
+    const fix = `run \`slotkeeper doctor\` again${isPrivileged ? '' : " as the server's user or as root,"} while the server is running`;
     return { differences: null, findings: [obstacle(name, { what, fix })] };
   });
 }
