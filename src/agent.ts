@@ -105,7 +105,7 @@ function perform(
   { consul, server, managed, peers, clock }: AgentPorts,
   guard: GuardKeeper,
 ): Observable<Observation> {
-  const executors = createExecutors({ consul, server, managed, peers, keys, member: self.name, service });
+  const executors = createExecutors({ consul, server, managed, peers, keys, member: self.name, service, clock });
   return lanes(turns$.pipe(map((turn) => turn.plan.actions)), {
     laneOf,
     run: (action, signal) => execute(action, executors, clock, signal, guard.ready),

@@ -9,7 +9,7 @@ import { plainBootstrap } from './config/sections/bootstrap.ts';
 import { createConsulClient, type ConsulClient } from './consul/client.ts';
 import { memberKey, scopeKeys } from './consul/keys.ts';
 import { releasedRecord } from './consul/lease-writes.ts';
-import { sessionNodePrefix } from './consul/policy.ts';
+import { sessionNodeNames } from './consul/policy.ts';
 import type { ConsulSecrets } from './consul/request.ts';
 import { combined, type Credential } from './credentials/credential.ts';
 import type { LeadConfig } from './domain/config.ts';
@@ -316,6 +316,7 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
   return {
     self: {
       scope: config.scope,
+      prefix: scopeKeys(config.namespace, config.scope).prefix,
       name: config.name,
       connUrl: postgresql.connUrl,
       ...(postgresql.proxyUrl === undefined ? {} : { proxyUrl: postgresql.proxyUrl }),
@@ -357,8 +358,7 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
       consul.checks.length > 0
         ? null
         : {
-            name: `${sessionNodePrefix(config.scope)}${formerServiceName(config.name)}`,
-            formerName: `slotkeeper-${formerServiceName(config.scope)}-${formerServiceName(config.name)}`,
+            ...sessionNodeNames(config.scope, config.name),
             address: postgresql.connectAddress.host,
           },
   };

@@ -163,7 +163,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   majors: {
     about: 'major upgrades of PostgreSQL',
     folder: 'suites/majors',
-    ci: ['upgrade'],
+    ci: ['upgrade', 'observed'],
     ciSeconds: 450,
     timeoutMinutes: 5,
   },

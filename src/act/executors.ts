@@ -1,3 +1,4 @@
+import type { Clock } from '../base/clock.ts';
 import { checkVersion, eviction, leaseReleased, publishLease } from '../consul/lease-writes.ts';
 import type { ActionKind, ActionOf, ResultOf, Written } from '../domain/action.ts';
 import { encodeHistory, encodeSlotHistory } from '../consul/codec/history.ts';
@@ -10,6 +11,8 @@ import { writeBack } from '../consul/write-back.ts';
 import { templatePlugin } from '../domain/template.ts';
 import { encodeFailsafe, encodeSync, encodeTerms } from '../consul/codec/lead.ts';
 import type { Peers } from '../peer/port.ts';
+import type { Lsn } from '../domain/lsn.ts';
+import { whileAdvancing } from '../postgres/promotion/last-advances.ts';
 import type { ManagedServer } from '../postgres/managed-port.ts';
 import type { LocalServer } from '../postgres/port.ts';
 import { reportOrThrow } from '../postgres/conf/settings-error.ts';
@@ -30,6 +33,7 @@ export interface ExecutorDeps {
   readonly keys: ScopeKeys;
   readonly member: string;
   readonly service: ServiceConfig;
+  readonly clock: Clock;
 }
 
 /** Consul refused a transaction, so nothing has changed. The lock or an index differs from the view, or the session is gone. */
@@ -44,7 +48,16 @@ export class RefusedError extends Error {
 }
 
 /** The executors of a real agent; the simulator runs the same ones on its own ports. */
-export function createExecutors({ consul, server, managed, peers, keys, member, service }: ExecutorDeps): Executors {
+export function createExecutors({
+  consul,
+  server,
+  managed,
+  peers,
+  keys,
+  member,
+  service,
+  clock,
+}: ExecutorDeps): Executors {
   const transact = async (operations: readonly TxnOperation[], key: string, signal: AbortSignal): Promise<Written> => {
     const result = await consul.transact(operations, signal);
     if (result.kind === 'refused') throw new RefusedError(result.why, result.dead);
@@ -111,23 +124,31 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
       await transact([...leaseReleased(keys, term), ...handBack(keys.leader, session)], keys.leader, signal);
       return null;
     },
-    publish_status: ({ session, status, legacyOptime, listed }, signal) =>
-      publish(
-        session,
-        [
-          { key: keys.status, value: encodeStatus(status) },
-          ...(legacyOptime ? [{ key: keys.optimeLeader, value: encodeOptime(status.optime) }] : []),
-          ...(listed === undefined
-            ? []
-            : [{ key: keys.sync, value: encodeSync(listed.sync, null), index: listed.index }]),
-        ],
-        signal,
-      ),
-    publish_initialize: ({ session, systemIdentifier }, signal) =>
+    publish_status: ({ session, status, legacyOptime, listed, replaces }, signal) =>
+      replaces !== undefined
+        ? transact(
+            [{ verb: 'cas', key: keys.status, value: encodeStatus(status), index: replaces }],
+            keys.status,
+            signal,
+          )
+        : publish(
+            session,
+            [
+              { key: keys.status, value: encodeStatus(status) },
+              ...(legacyOptime ? [{ key: keys.optimeLeader, value: encodeOptime(status.optime) }] : []),
+              ...(listed === undefined
+                ? []
+                : [{ key: keys.sync, value: encodeSync(listed.sync, null), index: listed.index }]),
+            ],
+            signal,
+          ),
+    publish_initialize: ({ session, systemIdentifier, replaces }, signal) =>
       transact(
         [
-          { verb: 'check-session', key: keys.leader, session },
-          { verb: 'check-not-exists', key: keys.initialize },
+          { verb: 'check-session', key: replaces === undefined ? keys.leader : memberKey(keys, member), session },
+          replaces === undefined
+            ? { verb: 'check-not-exists', key: keys.initialize }
+            : { verb: 'delete-cas', key: keys.initialize, index: replaces },
           { verb: 'set', key: keys.initialize, value: systemIdentifier },
         ],
         keys.initialize,
@@ -294,17 +315,18 @@ export function createExecutors({ consul, server, managed, peers, keys, member, 
     },
     archive_wal: (_action, signal) => done(owned().archiveWal(signal)),
     start_server: ({ plan, term }, signal) => owned().start(plan, term, signal),
-    stop_server: ({ mode, successors }, signal) => done(owned().stop(mode, signal, successors)),
-    promote: async ({ session, term, newestTimeline, beyond, extension }, signal) => {
+    stop_server: async ({ mode, successors }, signal) => {
+      let confirmed: ReadonlyMap<string, Lsn> | null = null;
+      await owned().stop(mode, signal, successors, (positions) => (confirmed = positions));
+      return confirmed;
+    },
+    promote: async ({ session, term, newestTimeline, beyond, extension, advances = [] }, signal) => {
       // Checked in Consul itself, because the view may not show yet that the lock was lost.
-      await transact(
-        [
-          { verb: 'check-session', key: keys.leader, session },
-          { verb: 'check-index', key: keys.leader, index: term },
-        ],
-        keys.leader,
-        signal,
-      );
+      const checks: readonly TxnOperation[] = [
+        { verb: 'check-session', key: keys.leader, session },
+        { verb: 'check-index', key: keys.leader, index: term },
+      ];
+      await whileAdvancing({ server, clock }, advances, () => transact(checks, keys.leader, signal));
       const warnings: string[] = [];
       const skip = beyond === null ? null : { beyond, extension };
       await owned().promote(term, newestTimeline, skip, signal, (text) => warnings.push(text));

@@ -63,7 +63,11 @@ export function decodeKeys(
   const keys = { ...assemble(read.index, parts), slotKeys: slotKeysOf(parts, previous) };
   const patroniCandidates = patroniCandidatesIn(names, read);
   const namesakes = namesakesIn(names, read);
+  const ofPatroni = `${names.prefix}initialize`;
+  const patroniIdentifier =
+    ofPatroni === names.initialize ? null : read.entries.find(({ key }) => key === ofPatroni)?.value;
   const optional = {
+    ...(patroniIdentifier == null ? {} : { patroniIdentifier }),
     ...(names.patroniMembersPrefix === undefined ? {} : { patroniCandidates }),
     ...(namesakes.length === 0 ? {} : { namesakes }),
   };
@@ -98,6 +102,7 @@ function patroniCandidatesIn(
 export function sameContent(before: Decoded, after: Decoded): boolean {
   if (before.parts.size !== after.parts.size) return false;
   if (!equal(before.keys.patroniCandidates, after.keys.patroniCandidates)) return false;
+  if (before.keys.patroniIdentifier !== after.keys.patroniIdentifier) return false;
   if (!equal(before.keys.namesakes, after.keys.namesakes)) return false;
   return [...after.parts].every(([name, part]) => before.parts.get(name) === part);
 }

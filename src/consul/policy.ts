@@ -13,6 +13,15 @@ export function sessionNodePrefix(scope: string): string {
   return `slotkeeper:${scope.replaceAll(/[%:]/g, encodeURIComponent)}:`;
 }
 
+/** The catalog node to which a member's sessions belong. `formerName`: the one that policies for earlier releases allow. */
+export function sessionNodeNames(
+  scope: string,
+  member: string,
+): { readonly name: string; readonly formerName: string } {
+  const own = formerServiceName(member);
+  return { name: sessionNodePrefix(scope) + own, formerName: `slotkeeper-${formerServiceName(scope)}-${own}` };
+}
+
 /** The ACL rules for an agent. `hostNodes`: the Consul agents whose nodes own sessions, which `consul.checks` requires. */
 export function agentPolicy({ namespace, scope }: PolicyScope, hostNodes: readonly string[] = []): string {
   return [

@@ -10,6 +10,7 @@ import type { Reason } from './reason.ts';
 import type { Links, RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from './remote-slots.ts';
 import type { FeedbackMode, Role, ServerTrouble, SettingChange } from './server.ts';
 import type { CheckState, ServiceState } from './service.ts';
+import type { LastAdvance } from './slot.ts';
 import type { SkipTarget } from './skip-target.ts';
 import type { SlotPosition } from './slot.ts';
 import type { DataSource } from './source.ts';
@@ -55,11 +56,18 @@ export interface ActionKinds {
   release_leader: { fields: { session: string; term?: number }; result: null };
   publish_status: {
     /** `listed`: new positions for that version of the key `sync`, in the same transaction. */
-    fields: { session: string; status: Status; legacyOptime: boolean; listed?: { sync: SyncState; index: number } };
+    fields: {
+      session: string;
+      status: Status;
+      legacyOptime: boolean;
+      listed?: { sync: SyncState; index: number };
+      /** The leader key is released already, so only the version with this index is replaced. */
+      replaces?: number;
+    };
     result: Written;
   };
-  /** Writes the scope's system identifier if the key is missing. */
-  publish_initialize: { fields: { session: string; systemIdentifier: string }; result: Written };
+  /** Writes the scope's system identifier if the key is missing, or in place of the version with the index `replaces`. */
+  publish_initialize: { fields: { session: string; systemIdentifier: string; replaces?: number }; result: Written };
   publish_history: { fields: { session: string; history: readonly HistoryEntry[] }; result: Written };
   /** `index`, here and below: the `ModifyIndex` of the key as read, 0 = missing. If it has changed, the write is refused. */
   publish_slot_history: {
@@ -210,7 +218,11 @@ export interface ActionKinds {
    */
   start_server: { fields: { plan: ServerPlan; term: number | null }; result: PendingRestart };
   /** `successors`: in a handover, the members of which one must receive the shutdown checkpoint. */
-  stop_server: { fields: { mode: 'fast' | 'immediate'; why: Reason; successors?: readonly string[] }; result: null };
+  stop_server: {
+    fields: { mode: 'fast' | 'immediate'; why: Reason; successors?: readonly string[] };
+    /** For a handover: the consumers' positions just before the stop. */
+    result: ReadonlyMap<string, Lsn> | null;
+  };
   /**
    * Takes the leader key over from a session of an earlier run, which nobody renews. One transaction moves the key, so that
    * nobody else can get it in between.
@@ -229,10 +241,14 @@ export interface ActionKinds {
    * the WAL has passed this position, which consumers of the former leader may have reached. Null = none.
    */
   promote: {
-    fields: { session: string; term: number; newestTimeline: number; beyond: Lsn | null } & Pick<
-      SkipTarget,
-      'extension'
-    >;
+    fields: {
+      session: string;
+      term: number;
+      newestTimeline: number;
+      beyond: Lsn | null;
+      /** Copies to advance first, as far as a short time allows. */
+      advances?: readonly LastAdvance[];
+    } & Pick<SkipTarget, 'extension'>;
     result: { warnings: readonly string[] };
   };
   /** Changes the upstream of a running standby, by a reload where that is enough. */
@@ -297,10 +313,12 @@ export function laneOf(action: Action): string {
     case 'publish_member':
     case 'report_namesake':
       return 'consul:member';
+    case 'publish_status':
+      // The leader's lane waits for a poll of the server after a release, and the server is down.
+      return action.replaces === undefined ? 'consul:leader' : 'consul:status';
     case 'acquire_leader':
     case 'take_over_leader':
     case 'release_leader':
-    case 'publish_status':
     case 'publish_initialize':
     case 'publish_history':
     case 'publish_slot_history':

@@ -330,6 +330,8 @@ export interface ClusterKeys {
   readonly members: ReadonlyMap<string, Key<Member>>;
   /** Beside Patroni: the members that it may promote, with their connection URLs. Absent = these keys are not beside Patroni. */
   readonly patroniCandidates?: ReadonlyMap<string, string | null>;
+  /** Beside Patroni: its key `initialize`. Absent = it has none. */
+  readonly patroniIdentifier?: string;
   /** Absent = none. */
   readonly namesakes?: readonly Namesake[];
   readonly status: Key<Status> | null;

@@ -196,6 +196,8 @@ export interface ServerLook {
   readonly settings: ServerSettings;
   readonly privileges: Privileges;
   readonly slots: readonly Slot[];
+  /** Slots that were created during this poll are not listed yet. This is the earliest start among them; absent = none. */
+  readonly leftOutFrom?: Lsn;
   /** Output plugins of slots here whose library is missing on this server. A plugin that could not be checked is not listed. */
   readonly missingPlugins: readonly string[];
   /** Standby: the plugins whose library does not load, each with the error; absent = none is known. */

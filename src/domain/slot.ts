@@ -179,3 +179,10 @@ export interface Gap {
   /** Only the slot's name was reused. Its consumer may be a new one, or have read the range from another slot. */
   readonly isGuess?: true;
 }
+
+/** An advance of a copy just before its server is promoted. */
+export interface LastAdvance {
+  readonly name: string;
+  readonly database: string;
+  readonly target: Lsn;
+}

@@ -10,6 +10,7 @@ import { modeOf } from './advice.ts';
 import type { Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
 import { refusalOf } from './refusal.ts';
+import { succeedsScope } from './upgraded-cluster.ts';
 
 /** Errors that prove that the server accepts no writes. Others, such as too many connections, do not. */
 const downTroubles: ReadonlySet<ServerTrouble> = new Set(['not_running', 'starting', 'stopping']);
@@ -27,20 +28,27 @@ export function planLeadership(view: View): readonly Intent[] {
   if (former !== null) return [former];
   const role = answeringServer(view.local)?.role;
   if (holdsLeader(view)) {
-    if (isDeposed(view)) return [act({ kind: 'release_leader', session })];
+    // A poll can miss the time in which the server was down for an upgrade.
+    if (isDeposed(view) || succeedsScope(view)) return [act({ kind: 'release_leader', session })];
     // Somebody has overwritten the key's value, but this session still holds the lock.
     const isOverwritten = role === 'primary' && keys.leader?.value !== view.self.name;
     return isOverwritten ? [acquireLeader(view, session)] : [];
   }
   if (role !== 'primary') return [];
   const refusal = refusalOf(view);
-  if (refusal !== null) return [hold('leader key', refusal)];
   const rivals = rivalsOf(view);
+  if (refusal !== null) return [(rivals.length === 0 ? takeScope(view, session) : null) ?? hold('leader key', refusal)];
   if (rivals.length > 0) return [hold('leader key', { code: 'other_primaries', members: rivals })];
   if (keys.leader?.session != null) return [hold('leader key', { code: 'leader_key_held', member: keys.leader.value })];
   // Clients use this key to find the primary.
   const closed = outrunBecause(view) ?? closedBecause(view);
   return closed === null ? [acquireLeader(view, session)] : [hold('leader key', closed)];
+}
+
+function takeScope(view: View, session: string): Intent | null {
+  const [look, replaces] = [freshLook(view.local), view.consul.keys?.initialize?.modifyIndex];
+  if (look === null || replaces === undefined || !succeedsScope(view)) return null;
+  return act({ kind: 'publish_initialize', session, systemIdentifier: look.systemIdentifier, replaces });
 }
 
 /**

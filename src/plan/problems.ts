@@ -8,11 +8,14 @@ import { modeOf, setParameter } from './advice.ts';
 import { configProblems } from './config-problems.ts';
 import { failoverProblems } from './failover-problems.ts';
 import { healthProblems } from './health-problems.ts';
+import { rivalsOf } from './leadership.ts';
 import { patroniProblems } from './patroni-problems.ts';
+import { succeedsScope } from './upgraded-cluster.ts';
 import { walLevelProblem } from './wal-level.ts';
 import type { ClusterKeys, Key } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
 import { sentenceOf } from '../domain/reason.ts';
+import { problemEntries } from '../domain/runbook/problems.ts';
 import { decodingOf, type ServerLook } from '../domain/server.ts';
 import { majorOf, oldestMajor, versionText } from '../domain/version.ts';
 import {
@@ -122,17 +125,26 @@ function clusterProblems(view: View): Problem[] {
 }
 
 /** `identifier`: the system identifier of this member's data; null = unknown. */
-export function foreignProblems({ consul }: View, identifier: string | null): readonly Problem[] {
-  const initialize = consul.keys?.initialize?.value ?? '';
-  if (initialize === '' || identifier === null || initialize === identifier) return [];
+export function foreignProblems(view: View, identifier: string | null): readonly Problem[] {
+  const initialize = view.consul.keys?.initialize?.value ?? '';
+  if (initialize === '' || identifier === null || initialize === identifier || succeedsScope(view)) return [];
   return [
     {
       code: 'system_identifier',
       severity: 'error',
       what: `this server belongs to another cluster: its system identifier is ${identifier}, the scope's is ${initialize}`,
-      fix: `correct scope or namespace in the agent's configuration, or rebuild the server from the primary`,
+      fix: foreignFix(view, identifier),
     },
   ];
+}
+
+function foreignFix(view: View, identifier: string): string {
+  const correct = "correct scope or namespace in the agent's configuration";
+  if (view.consul.keys?.patroniIdentifier === identifier) return "start the agent on the primary's host";
+  if (rivalsOf(view).length > 0) return `${correct}, or rebuild the server from the primary`;
+  if (modeOf(view) !== 'observe' || view.local.look?.role !== 'primary') return correct;
+  const forget = typed(shell`consul kv delete ${view.self.prefix}initialize`);
+  return `${correct}; or, only if this server replaces the scope's cluster for good, run ${forget}`;
 }
 
 function areAllThere({ consul: { keys }, self, local }: View, names: readonly string[]): boolean {
@@ -271,16 +283,16 @@ function slotNameFix(view: View): string {
   return `${typed(shell`slotkeeper edit-config --set slots.${slot}.type=physical`)}, then ${use}`;
 }
 
-/** A consumer that reads on a standby: its slot on the primary stays where it is and holds WAL there. */
+/** A consumer that reads on a standby: its slot on the primary holds WAL there. It counts until that slot has passed the copy. */
 function readerProblems(memory: Memory, followed: readonly FollowedSlot[]): Problem[] {
   return followed
-    .filter(({ name }) => memory.slots.get(name)?.reader?.isThere === true)
+    .filter(({ name }) => memory.slots.get(name)?.reader != null)
     .map(({ name }) => ({
       code: 'consumer_on_standby',
       subject: name,
       severity: 'warning',
-      what: `a consumer is reading the slot ${name} on this standby instead of the primary, possibly through an old address; its connection is terminated`,
-      fix: 'make it look up the primary each time it connects (a JVM caches addresses for 30 s; set -Dsun.net.inetaddr.ttl=1)',
+      what: `a consumer has been reading the slot ${name} on this standby instead of the primary; the agent terminates such connections`,
+      fix: problemEntries.consumer_on_standby.inShort,
     }));
 }
 

@@ -2,7 +2,7 @@ import { redactSetting } from '../base/redact.ts';
 import type { PendingRestart } from '../domain/managed.ts';
 import { equal } from '../base/equal.ts';
 import { onceForEach, onceForEachPair } from '../base/once.ts';
-import type { HistoryEntry, Member, Status } from '../domain/cluster.ts';
+import { type HistoryEntry, leaderName, type Member, type Status } from '../domain/cluster.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { asTold } from '../domain/reason.ts';
@@ -27,6 +27,7 @@ import { closedBecause } from '../view/slots/positions.ts';
 import { readyTableSyncs } from '../view/slots/table-syncs.ts';
 import { usableTemplates, waitsForSnapshot } from '../view/slots/templates.ts';
 import { isJustInterrupted } from '../view/lead/interruption.ts';
+import { withFinalPositions } from '../view/slots/final-positions.ts';
 import type { View, ConsulView } from '../view/view.ts';
 import type { Intent } from './intent.ts';
 import { act, hold } from './intent.ts';
@@ -264,9 +265,20 @@ function withoutDetails(member: Member): unknown {
   };
 }
 
+/** Where others promote, the leader key is released when the shutdown begins, before the last positions are known (S1.10). */
+function planFinalStatus(view: View): readonly Intent[] {
+  const [{ keys }, session] = [view.consul, sessionId(view.session)];
+  if (view.self.ha === 'manage' || keys?.status?.value == null || session === null || leaderName(keys) !== null)
+    return [];
+  const { value: before, modifyIndex: replaces } = keys.status;
+  const status = withFinalPositions(view, before);
+  const isOver = status === before || before.extras?.successors !== undefined;
+  return isOver ? [] : [act({ kind: 'publish_status', session, status, legacyOptime: false, replaces })];
+}
+
 /** The keys that only the leader writes, each in a transaction that checks the lock (S6). */
 export function planPublications(view: View): readonly Intent[] {
-  if (!holdsLeader(view)) return [];
+  if (!holdsLeader(view)) return planFinalStatus(view);
   const several = severalPrimaries(view);
   if (several !== null) return [hold('status', several)];
   const session = sessionId(view.session);

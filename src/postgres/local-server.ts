@@ -10,8 +10,16 @@ import { createSlotKeeper } from './backup/slot-keeper.ts';
 import { dataDirectory, historyFileName } from './files/data-directory.ts';
 import { watchRestartability } from './control/unrestartable.ts';
 import { createFileCopy } from './copy/file-copy.ts';
+import { positionsAtShutdown } from './data/consumers-on-disk.ts';
 import { keepOwnerRecorded } from './data/volumes.ts';
-import { emptyLedger, readLedgerFile, withPlacedSlots, writeLedgerFile, type PlacedSlot } from './files/ledger.ts';
+import {
+  emptyLedger,
+  ledgerOf,
+  readLedgerFile,
+  withPlacedSlots,
+  writeLedgerFile,
+  type PlacedSlot,
+} from './files/ledger.ts';
 import { newerFilesOf } from './files/newer-files.ts';
 import { boundLog } from './files/server-log.ts';
 import { type SeenOnDisk, primaryTimeline, restartPositions, serverLook } from './look/look.ts';
@@ -202,12 +210,12 @@ export function createLocalServer(
   const fileCopy = createFileCopy({ settings, directory, ask, remember, connect: (signal) => open({}, signal) });
 
   const lookWithFiles = async (signal: AbortSignal): Promise<{ row: LookRow; seen: SeenOnDisk }> => {
-    const { row, identities } = await withIdentities(() => looker.look(signal));
+    const { row, ...identified } = await withIdentities(() => looker.look(signal));
     known.major = majorOf(row.versionNum);
     const format = { major: majorOf(row.versionNum), segmentBytes: row.walSegmentBytes };
     const replayedLsn = row.inRecovery ? parseLsn(row.replayedLsn ?? '') : null;
     const filesAt = (await filesOnDisk?.(format, restartPositions(row), replayedLsn)) ?? (() => unseenFiles);
-    return { row, seen: { filesAt, identities } };
+    return { row, seen: { filesAt, ...identified } };
   };
 
   return {
@@ -309,13 +317,14 @@ export function createLocalServer(
     }),
     ...settingActions(ask, (signal) => open({}, signal)),
     copySlots: (request, signal) => fileCopy.copySlots(request, signal),
+    ...(directory === null ? {} : { positionsAtShutdown: (last) => positionsAtShutdown(directory, last) }),
     copyWasInterrupted: () => fileCopy.copyWasInterrupted(),
     startAfterCopy: (signal) => fileCopy.startAfterCopy(signal),
     readLedger: async () => {
       if (systemIdentifier === null)
         throw new ServerError('read the ledger: the server has not been polled yet', 'other', null);
       const owner = { member, systemIdentifier };
-      if (directory === null) return ledgerInMemory ?? emptyLedger(owner);
+      if (directory === null) return ledgerOf(ledgerInMemory ?? emptyLedger(owner), owner);
       await remember(fileCopy.inherited());
       return readLedgerFile(directory, owner);
     },

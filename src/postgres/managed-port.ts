@@ -68,8 +68,14 @@ export interface ManagedServer {
    * Resolves when no server runs there any more. `fast`: disconnects clients, and also ends logical walsenders that
    * would block the shutdown. `immediate`: no write is accepted from the moment of the call on, at the price of a crash
    * recovery. `successors`: the members that may lead next. A fast stop then waits only for one of them.
+   * `onPositions` gets the consumers' last positions before a fast stop.
    */
-  stop(mode: 'fast' | 'immediate', signal: AbortSignal, successors?: readonly string[]): Promise<void>;
+  stop(
+    mode: 'fast' | 'immediate',
+    signal: AbortSignal,
+    successors?: readonly string[],
+    onPositions?: (confirmed: ReadonlyMap<string, Lsn>) => void,
+  ): Promise<void>;
   /**
    * Records the term, runs `pre_promote`, promotes, and resolves when the server accepts writes. The new timeline's
    * number is greater than `newestTimeline`, because PostgreSQL cannot tell two timelines of the same number apart.

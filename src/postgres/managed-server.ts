@@ -151,9 +151,9 @@ export function createManagedServer(
           throw error;
         }
       }),
-    stop: (mode, signal, successors = []) =>
+    stop: (mode, signal, successors = [], onPositions) =>
       mode === 'fast'
-        ? doing('stop the server', (work) => stopServer(work, signal, successors))
+        ? doing('stop the server', (work) => stopServer(work, signal, successors, onPositions))
         : // Not through `doing`, which reads the disk.
           urgentStop.stopWith(() => stopImmediately(place.directory, settings.clock)),
     promote: (term, newestTimeline, skip, signal, warn) =>

@@ -113,6 +113,11 @@ export interface LocalServer {
    * stopped when none can. A crash at any point leaves each slot either as it was or complete, and `copyWasInterrupted` true.
    */
   copySlots(request: CopyRequest, signal: AbortSignal): Promise<CopyResult>;
+  /**
+   * What a primary has saved of the slots of its `last` poll; null = it has not shut down cleanly. Absent = the data directory is
+   * not visible.
+   */
+  readonly positionsAtShutdown?: (last: ServerLook) => Promise<ReadonlyMap<string, Lsn> | null>;
   /** Whether an earlier agent stopped the server for a copy and did not start it again. */
   copyWasInterrupted(): Promise<boolean>;
   /** Starts the server after an interrupted copy. */

@@ -40,6 +40,7 @@ import { afterRestore, restoredAfterWrite } from './restored.ts';
 import { findSlot, sessionId } from './select.ts';
 import { isAdvance, isSlotMove, withFinishedAdvances, withFinishedCopies, withStartedMoves } from './slots/advances.ts';
 import { asPrimaryAfterDisk } from './slots/as-primary.ts';
+import { withReadings } from './slots/final-positions.ts';
 import { rememberClusterSlots } from './slots/cluster-slots.ts';
 import { ledgerAfterLook, ledgerAfterOutcome, withKeyedSlots, withMissingSlots } from './slots/ledger.ts';
 import { nativeAfterOutcome, rememberNative } from './slots/native-memory.ts';
@@ -133,8 +134,10 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
       return { ...view, session: observation.session };
     case 'look':
       return withLook(view, observation.look, observation.startedAtMs);
-    case 'server_trouble':
-      return withTrouble(view, observation);
+    case 'server_trouble': {
+      const [next, { atShutdown }] = [withTrouble(view, observation), observation];
+      return atShutdown === undefined ? next : { ...next, memory: withReadings(next.memory, { atShutdown }) };
+    }
     case 'lease':
       return withLeaseEvent(view, observation.event);
     case 'vitals':

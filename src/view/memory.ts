@@ -18,6 +18,7 @@ import { asPrimaryAfterLook } from './slots/as-primary.ts';
 import { consumerWatchAfterLook } from './slots/consumer-watch.ts';
 import { unmetDeclarations } from './slots/declarations.ts';
 import { firstPositionsAtPromotion, firstPositionsBetween } from './slots/first-positions.ts';
+import { withReadings } from './slots/final-positions.ts';
 import { excludedBecause } from './slots/exclusion.ts';
 import { standingUnderNobody, withMissedPromotion } from './slots/missed-promotion.ts';
 import { noNativeMemory } from './slots/native-memory.ts';
@@ -225,6 +226,8 @@ export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
   const { memory } = view;
   const { action, result } = outcome.done;
   switch (action.kind) {
+    case 'stop_server':
+      return result instanceof Map ? withReadings(memory, { beforeStop: result }) : memory;
     case 'copy_slots': {
       const copies = new Map(memory.copies);
       const slots = new Map(memory.slots);

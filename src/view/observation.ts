@@ -5,6 +5,7 @@ import type { DiskState, NotesOnDisk } from '../domain/disk.ts';
 import type { Probe, Vitals } from '../domain/health.ts';
 import type { LeaseEvent } from '../domain/lease.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
+import type { Lsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { Measured } from '../domain/progress.ts';
 import type { AgentRequest } from '../domain/request.ts';
@@ -25,6 +26,8 @@ export type Observation = { readonly atMs: number; readonly wallMs: number } & (
       readonly trouble: ServerTrouble;
       readonly why: string;
       readonly copyInterrupted: boolean;
+      /** Once after a primary's clean shutdown: the saved positions of its logical slots. */
+      readonly atShutdown?: ReadonlyMap<string, Lsn>;
       /** Absent = the server could not be probed. */
       readonly probed?: { readonly probe: Probe; readonly startedAtMs: number };
     }

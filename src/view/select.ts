@@ -155,7 +155,7 @@ export const followedSlots = onceForEach((view: View): readonly FollowedSlot[] |
   });
 });
 
-const publishedSlots = onceForEach((status: Status): readonly FollowedSlot[] => {
+export const publishedSlots = onceForEach((status: Status): readonly FollowedSlot[] => {
   const followed: FollowedSlot[] = [];
   for (const [name, report] of status.extras?.logical ?? []) {
     const position = status.slots.get(name);
@@ -165,6 +165,11 @@ const publishedSlots = onceForEach((status: Status): readonly FollowedSlot[] => 
   }
   return followed.sort((a, b) => (a.name < b.name ? -1 : 1));
 });
+
+export function localLogical(look: ServerLook, name: string): LogicalSlot | null {
+  const slot = findSlot(look, name);
+  return slot?.type === 'logical' ? slot : null;
+}
 
 /** How the primary last admitted the consumers. */
 export function publishedLogins({ memory }: View): readonly ConsumerLogin[] {

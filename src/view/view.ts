@@ -33,6 +33,8 @@ import type { Ballot } from './lead/sync-memory.ts';
 /** This member, as the agent's configuration file describes it. A reload changes only the tags, the site, `proxyUrl` and `managed`. */
 export interface Self {
   readonly scope: string;
+  /** What the scope's keys begin with, for hints. */
+  readonly prefix: string;
   readonly name: string;
   readonly connUrl: string;
   readonly proxyUrl?: string;

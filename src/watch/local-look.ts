@@ -45,10 +45,13 @@ export type Emit = (news: LocalNews) => void;
 
 /** What was reported once and does not have to be read again. */
 export interface Remembered {
-  ledgerIsRead: boolean;
+  /** The system identifier whose ledger was read; null = none yet. */
+  ledgerOf: string | null;
   /** The report of a damaged ledger, and when to withdraw it; null = there is none. */
   ledgerDamage: { readonly problem: Problem; readonly untilMs: number } | null;
   notesAreRead: boolean;
+  /** The last poll, if it was of a primary and the server has not been found stopped since. */
+  asPrimary: ServerLook | null;
   /** The timeline whose history was reported. In another run of the server the same number may mean another timeline. */
   historyOf: { readonly timeline: number; readonly startedAtWallMs: number } | null;
   /** After a failed attempt, the history is not read again before this time. */
@@ -62,9 +65,10 @@ export interface Remembered {
 
 export function nothingRemembered(): Remembered {
   return {
-    ledgerIsRead: false,
+    ledgerOf: null,
     ledgerDamage: null,
     notesAreRead: false,
+    asPrimary: null,
     historyOf: null,
     historyNotBeforeMs: null,
     diskIsUnreadable: false,
@@ -98,7 +102,7 @@ export async function lookOnce(
   if (!seen.ok) {
     const trouble = await troubleOf(server, clock, seen.error, stop);
     if (trouble.probed?.probe.identity != null) await readNotes(place, remembered, emit, stop);
-    emit(await withRecoveredLsn(place, remembered, trouble, stop));
+    emit(await withPositions(place, remembered, await withRecoveredLsn(place, remembered, trouble, stop), stop));
     if (trouble.trouble === 'not_running') await checkFormats(place, remembered, emit, stop);
     if (managed === null || trouble.trouble !== 'not_running') return null;
     await readNotes(place, remembered, emit, stop);
@@ -106,10 +110,11 @@ export async function lookOnce(
     return null;
   }
   const look = seen.value;
+  remembered.asPrimary = look.role === 'primary' ? look : null;
   // The notes come before the look, because they may be a reason not to lead with this server.
   await readNotes(place, remembered, emit, stop);
   emit({ kind: 'look', startedAtMs, look });
-  if (!remembered.ledgerIsRead) await readLedger(server, clock, remembered, emit, stop);
+  if (remembered.ledgerOf !== look.systemIdentifier) await readLedger(place, remembered, look, emit, stop);
   if (remembered.ledgerDamage !== null && startedAtMs >= remembered.ledgerDamage.untilMs) {
     emit({ kind: 'problem', present: false, problem: remembered.ledgerDamage.problem });
     remembered.ledgerDamage = null;
@@ -224,6 +229,19 @@ async function troubleOf(server: LocalServer, clock: Clock, error: unknown, stop
   };
 }
 
+async function withPositions(
+  { server, clock }: LocalPlace,
+  remembered: Remembered,
+  trouble: Trouble,
+  stop: AbortSignal,
+): Promise<Trouble> {
+  const [last, read] = [remembered.asPrimary, server.positionsAtShutdown];
+  if (trouble.trouble !== 'not_running' || last === null || read === undefined) return trouble;
+  remembered.asPrimary = null;
+  const saved = await answerOf(clock, stop, 'read the slots of the stopped server', () => read(last));
+  return saved.ok && saved.value !== null ? { ...trouble, atShutdown: saved.value } : trouble;
+}
+
 async function withRecoveredLsn(
   { managed, clock }: LocalPlace,
   remembered: Remembered,
@@ -243,9 +261,9 @@ async function withRecoveredLsn(
 }
 
 async function readLedger(
-  server: LocalServer,
-  clock: Clock,
+  { server, clock }: LocalPlace,
   remembered: Remembered,
+  { systemIdentifier }: ServerLook,
   emit: Emit,
   stop: AbortSignal,
 ): Promise<void> {
@@ -261,7 +279,7 @@ async function readLedger(
   } else {
     return;
   }
-  remembered.ledgerIsRead = true;
+  remembered.ledgerOf = systemIdentifier;
   emit({ kind: 'ledger', ledger });
 }
 

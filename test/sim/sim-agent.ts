@@ -26,6 +26,7 @@ export function agentSettings(name: string, tags: Partial<Tags>): AgentSettings 
   return {
     self: {
       scope: 'sim',
+      prefix: simKeys.prefix,
       name,
       connUrl: `postgres://${name}:5432/postgres`,
       apiUrl: `http://${name}:8008/patroni`,

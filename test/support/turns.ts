@@ -31,6 +31,7 @@ export const sessionOf = (member: string): string => `session-${member}`;
 export function aSelf(name: string, over: Partial<Self> = {}): Self {
   return {
     scope,
+    prefix: `service/${scope}/`,
     name,
     connUrl: `postgres://${name}.test:5432/postgres`,
     apiUrl: `http://${name}.test:8008/patroni`,

@@ -10,6 +10,7 @@ import { localAddress } from '../../postgres/connection/local-address.ts';
 import { type DataDirectory, dataDirectory } from '../../postgres/files/data-directory.ts';
 import { pause } from '../../postgres/control/pause.ts';
 import { postmasterOf } from '../../postgres/promotion/barrier.ts';
+import { whileAdvancing } from '../../postgres/promotion/last-advances.ts';
 import { promoteBeyond } from '../../postgres/promotion/promote-beyond.ts';
 import { promoteFile, signalPromotion } from '../../postgres/promotion/promote-signal.ts';
 import { withoutReplayConflicts } from '../../postgres/promotion/replay-conflicts.ts';
@@ -17,6 +18,7 @@ import { forgetSkip } from '../../postgres/promotion/skip-window.ts';
 import { isHeldByBarrier } from '../../postgres/promotion/suspension.ts';
 import { isInRecovery } from '../../postgres/sql/recovery-state.ts';
 import { logicalSlots } from '../../view/select.ts';
+import { lastAdvances } from '../../view/slots/final-positions.ts';
 import type { View } from '../../view/view.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
 import { UsageError } from '../failure.ts';
@@ -89,7 +91,8 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     const announce = async (beyond: Lsn): Promise<void> => {
       if (logicalSlots(look).length > 0) await announcePromotion(consul, config, beyond, warn, stop);
     };
-    await announce(target?.beyond ?? furthestOf(look) ?? 0n);
+    const advances = (await reading?.then(lastAdvances, () => [])) ?? [];
+    await whileAdvancing({ server, clock }, advances, () => announce(target?.beyond ?? furthestOf(look) ?? 0n));
     const request = (session: Connection): Promise<void> =>
       options.prepare ? untilRequested(directory, session, stop) : signalPromotion(directory, postmaster);
     if (target === null) {

@@ -24,7 +24,9 @@ export const serverProblems = {
   },
   system_identifier: {
     means: 'This server does not belong to the cluster of this scope. The agent does not change it.',
-    toDo: "Correct `scope` or `namespace` in the agent's file. If the scope is correct, rebuild the server from the primary.",
+    byItself:
+      'With `ha: observe` and beside Patroni, the scope passes to a primary that `pg_upgrade` has made of the last one.',
+    toDo: "Correct `scope` or `namespace` in the agent's file. If the scope is correct and has another primary, rebuild the server from that one. With `ha: observe`, if this server replaces the scope's cluster for good, run `consul kv delete <namespace>/<scope>/initialize`.",
   },
   privilege_replication: {
     means: "The agent's role lacks the privilege to use replication slots.",

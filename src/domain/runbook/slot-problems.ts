@@ -98,6 +98,8 @@ export const slotProblems = {
       'A consumer is reading its slot on this standby instead of the primary, usually because it kept an old address after a failover.',
     byItself: 'The agent terminates the connection, so that the consumer reconnects to the primary.',
     toDo: 'If this recurs, give the consumer an address that follows the primary, such as that of `slotkeeper connect`. A JVM needs `-Dsun.net.inetaddr.ttl=1`.',
+    inShort:
+      'give its consumer an address that follows the primary, such as that of `slotkeeper connect`; a JVM also needs `-Dsun.net.inetaddr.ttl=1`',
   },
   standby_slot_unused: {
     means:

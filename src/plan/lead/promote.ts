@@ -6,6 +6,7 @@ import { boundBecause } from '../../view/lead/failsafe.ts';
 import { hasLeaseLeft, leadingTerm } from '../../view/lead/lease.ts';
 import { succeedsUnknownLeader } from '../../view/lead/no-record.ts';
 import { freshLook, sessionId } from '../../view/select.ts';
+import { lastAdvances } from '../../view/slots/final-positions.ts';
 import { beyondAtPromotion, extensionAtPromotion } from '../../view/slots/positions.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
@@ -31,8 +32,10 @@ export function planPromotion(view: View, config: DynamicConfig): readonly Inten
   // No consumer is ahead of the server that it read from.
   const beyond = isResuming ? null : beyondAtPromotion(view);
   const skip = beyond === null ? { beyond } : { beyond, extension: extensionAtPromotion(view) };
+  const advances = lastAdvances(view);
+  const first = advances.length === 0 ? {} : { advances };
   return why === null
-    ? [act({ kind: 'promote', session, term, newestTimeline: newestTaken(view), ...skip })]
+    ? [act({ kind: 'promote', session, term, newestTimeline: newestTaken(view), ...skip, ...first })]
     : [hold('promotion', why)];
 }
 

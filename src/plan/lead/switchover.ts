@@ -7,6 +7,7 @@ import { answeringServer, isLockedOut } from '../../view/health.ts';
 import { leasedTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { configOf, freshLook, isPaused, sessionId } from '../../view/select.ts';
+import { withFinalPositions } from '../../view/slots/final-positions.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { act, hold } from '../intent.ts';
@@ -95,7 +96,7 @@ export function isHandingOver(view: View): boolean {
   return isBegun || verdictOn(view).kind === 'now';
 }
 
-/** Publishes the server's last position, which no look has shown: the place of its shutdown checkpoint. */
+/** Publishes the server's last position, which no look has shown: the place of its shutdown checkpoint, and its consumers' positions. */
 export function planFinalPosition(view: View): readonly Intent[] {
   const term = leasedTerm(view);
   const session = sessionId(view.session);
@@ -109,7 +110,7 @@ export function planFinalPosition(view: View): readonly Intent[] {
   if (status.optime >= checkpointLsn || view.failures.has('publish_status')) return [];
   // No consumer has read beyond the end of the WAL, so the next leader need not move its own WAL on.
   const extras = { ...status.extras, ceiling: status.extras.ceiling === null ? null : checkpointLsn };
-  const last = { ...status, optime: checkpointLsn, extras };
+  const last = { ...withFinalPositions(view, status), optime: checkpointLsn, extras };
   return [act({ kind: 'publish_status', session, status: last, legacyOptime: false })];
 }
 

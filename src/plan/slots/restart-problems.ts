@@ -29,6 +29,8 @@ export function restartProblems(view: View, look: ServerLook, followed: readonly
   // Patroni copies these itself. With the permission, both programs would restart the standby.
   const byPatroni = new Set(configOf(view)?.patroni?.copies);
   const needsCopy = (slot: FollowedSlot): boolean => {
+    // That consumer would move a new copy too.
+    if (view.memory.slots.get(slot.name)?.reader != null) return false;
     if (native.has(slot)) return true;
     if (!mayHaveCopies || slot.report.invalidation !== null) return false;
     if (isStalled(view, look, slot)) return true;

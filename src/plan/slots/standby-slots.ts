@@ -11,6 +11,7 @@ import {
   followedSlots,
   freshLook,
   isIgnored,
+  localLogical,
   isTransient,
   syncedSlots,
 } from '../../view/select.ts';
@@ -120,11 +121,6 @@ function isFileCopyDue(view: View, look: ServerLook, slot: FollowedSlot): boolea
   if (!mayRestartFor(view, look) || templateFor(look, slot).kind !== 'newer') return false;
   // Unless operators have asked for restarts, a consumer that moves is waited for.
   return configOf(view)?.failoverSlots.restart !== null || isConsumerIdle(view, slot.name);
-}
-
-function localLogical(look: ServerLook, name: string): LogicalSlot | null {
-  const slot = findSlot(look, name);
-  return slot?.type === 'logical' ? slot : null;
 }
 
 /** What blocks a followed slot here, so that it can be neither used nor replaced. */

@@ -16,5 +16,8 @@ export function templateLsn({ running, unconfirmed }: View, look: ServerLook, en
     if (confirmedFlushLsn === null) return restartLsn;
     return lanes.size > 0 && lanes.has(`slot:${name}`) ? confirmedFlushLsn : null;
   };
-  return logicalSlots(look).reduce((least, slot) => minLsn(least, limitOf(slot) ?? least), end);
+  return logicalSlots(look).reduce(
+    (least, slot) => minLsn(least, limitOf(slot) ?? least),
+    minLsn(end, look.leftOutFrom ?? end),
+  );
 }

@@ -3,8 +3,12 @@ import { join } from 'node:path';
 import type { ControlData } from '../../domain/disk.ts';
 import type { ConsumersOnDisk } from '../../domain/former-primary.ts';
 import type { Lsn } from '../../domain/lsn.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { majorOf } from '../../domain/version.ts';
+import { clusterStateIn } from '../files/control-data.ts';
 import { type DataDirectory, slotDirectory } from '../files/data-directory.ts';
 import { parseSlotFile } from '../files/slot-file.ts';
+import { isSameSlot } from '../look/slot-identity.ts';
 import { writtenEnd } from '../wal/written-end.ts';
 
 /**
@@ -17,6 +21,31 @@ export async function consumersOnDisk(
   control: ControlData,
   timeline: number,
 ): Promise<ConsumersOnDisk | null> {
+  const confirmed = await savedPositions(directory, major);
+  if (confirmed.size === 0) return null;
+  const end =
+    control.state === 'shut down' ? control.checkpointLsn : await writtenEnd(directory.wal, timeline).catch(() => null);
+  return { end, confirmed };
+}
+
+/** The saved positions of the slots of this poll that still exist; null = the server has not shut down cleanly as a primary. */
+export async function positionsAtShutdown(
+  directory: DataDirectory,
+  last: ServerLook,
+): Promise<ReadonlyMap<string, Lsn> | null> {
+  if (clusterStateIn(await readFile(join(directory.root, 'global', 'pg_control'))) !== 'shut down') return null;
+  const saved = await savedPositions(directory, majorOf(last.versionNum));
+  const kept = await Promise.all(
+    last.slots.map(async (slot) => {
+      const [position, identity] = [saved.get(slot.name), slot.type === 'logical' ? slot.identity : null];
+      const isSame = position !== undefined && identity !== null && (await isSameSlot(directory, slot.name, identity));
+      return isSame ? [[slot.name, position] as const] : [];
+    }),
+  );
+  return new Map(kept.flat());
+}
+
+async function savedPositions(directory: DataDirectory, major: number): Promise<ReadonlyMap<string, Lsn>> {
   const confirmed = new Map<string, Lsn>();
   for (const name of await readdir(directory.slots).catch(() => [])) {
     const state = await readFile(join(slotDirectory(directory, name), 'state'))
@@ -24,8 +53,5 @@ export async function consumersOnDisk(
       .catch(() => null);
     if (state !== null && state.plugin !== '') confirmed.set(name, state.confirmedFlushLsn);
   }
-  if (confirmed.size === 0) return null;
-  const end =
-    control.state === 'shut down' ? control.checkpointLsn : await writtenEnd(directory.wal, timeline).catch(() => null);
-  return { end, confirmed };
+  return confirmed;
 }

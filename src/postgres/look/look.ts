@@ -17,6 +17,7 @@ import type { LookRow, SlotRow } from '../sql/look.ts';
 /** The state of the slots on disk. */
 export interface SeenOnDisk {
   readonly filesAt: FilesAt;
+  readonly leftOutFrom?: Lsn;
   /** Slot name → identity; the identity of a missing slot could not be read. */
   readonly identities: ReadonlyMap<string, string>;
 }
@@ -47,6 +48,7 @@ export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): Se
     },
     privileges: row.privileges,
     slots: row.slots.map((slot) => slotOf(slot, seen)),
+    ...(seen.leftOutFrom === undefined ? {} : { leftOutFrom: seen.leftOutFrom }),
     missingPlugins: [],
     replication: row.replication.map(clientOf),
     ...(row.commitsWait === true ? { commitsWait: true } : {}),

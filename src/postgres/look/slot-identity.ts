@@ -1,9 +1,10 @@
 import type { BigIntStats } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { type Lsn, minLsn } from '../../domain/lsn.ts';
 import { hasCode } from '../../base/errors.ts';
 import { type DataDirectory, slotDirectory } from '../files/data-directory.ts';
 import type { LookRow } from '../sql/look.ts';
-import { logicalSlotNames } from './look.ts';
+import { logicalSlotNames, restartPositions } from './look.ts';
 
 const coarsestTimestampMs = 2_000;
 
@@ -26,6 +27,8 @@ type ReadIdentities = (names: readonly string[]) => Promise<SlotIdentities>;
 export interface IdentifiedLook {
   readonly row: LookRow;
   readonly identities: ReadonlyMap<string, string>;
+  /** See `ServerLook`. */
+  readonly leftOutFrom?: Lsn;
 }
 
 /**
@@ -57,8 +60,25 @@ export function identifyLooks(
           return previous.filter(({ name }) => name === slot.name && identities.get(name) === sure.get(name));
         });
     identities = sure;
-    return { row: { ...row, slots: previous }, identities };
+    const starts = isSettled
+      ? []
+      : restartPositions({ ...row, slots: row.slots.filter(({ name }) => created.has(name)) });
+    return {
+      row: { ...row, slots: previous },
+      identities,
+      ...(starts.length === 0 ? {} : { leftOutFrom: starts.reduce(minLsn) }),
+    };
   };
+}
+
+function identityOf({ ino, birthtimeNs }: BigIntStats, withBirth: boolean): string {
+  return withBirth ? `${ino}-${birthtimeNs}` : `${ino}`;
+}
+
+/** Whether the directory of this name still belongs to the slot that had this identity. */
+export async function isSameSlot(directory: DataDirectory, name: string, identity: string): Promise<boolean> {
+  const seen = await stat(slotDirectory(directory, name), { bigint: true }).catch(() => null);
+  return seen !== null && identityOf(seen, identity.includes('-')) === identity;
 }
 
 /**
@@ -88,7 +108,7 @@ export function watchSlotIdentities(directory: DataDirectory): ReadIdentities {
     const found = await Promise.all(
       names.map(async (name) => {
         const identity = await stat(slotDirectory(directory, name), { bigint: true }).then(
-          (seen) => (withBirth ? `${seen.ino}-${seen.birthtimeNs}` : `${seen.ino}`),
+          (seen) => identityOf(seen, withBirth),
           // PostgreSQL lists a slot that it drops until after its directory is gone, and a new one only once it has a directory.
           (error: unknown) => {
             if (!hasCode(error, 'ENOENT') || !before.has(name)) return undefined;

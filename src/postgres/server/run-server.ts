@@ -1,3 +1,4 @@
+import type { Lsn } from '../../domain/lsn.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import type { SkipTarget } from '../../domain/skip-target.ts';
 import type { SkipWarning } from '../../domain/wal-skip.ts';
@@ -14,6 +15,7 @@ import { requestPromotion } from '../promotion/promote-signal.ts';
 import { forgetSkip } from '../promotion/skip-window.ts';
 import { startWithFallback } from './fallback.ts';
 import { checkpoint, isInRecovery } from '../sql/recovery-state.ts';
+import { confirmedPositions } from '../sql/confirmed-positions.ts';
 import { physicalWalsenders, type Walsender } from '../sql/walsenders.ts';
 import { signalReload } from './configure.ts';
 import { allowStart } from '../conf/start-permission.ts';
@@ -139,6 +141,7 @@ export async function stopServer(
   work: ManagedContext,
   signal: AbortSignal,
   successors?: readonly string[],
+  onPositions?: (confirmed: ReadonlyMap<string, Lsn>) => void,
 ): Promise<void> {
   const { settings, place, user } = work;
   if ((await postmasterPid(place.directory)) === null) return stopOrphans(place.directory, settings.clock);
@@ -146,7 +149,8 @@ export async function stopServer(
     const [file, ...args] = settings.beforeStop;
     await runProgram({ file, args, user }, settings.clock, signal).catch(() => undefined);
   }
-  const standbys = await noteStandbys(work, signal);
+  const { standbys = null, confirmed = null } = (await noteClients(work, signal)) ?? {};
+  if (confirmed !== null) onPositions?.(confirmed);
   const next = standbys?.filter((standby) => successors?.some((name) => isStreamOf(standby, name))) ?? [];
   const isOneEnough = next.length > 0;
   const senders = standbys === null ? null : new Set((isOneEnough ? next : standbys).map(({ pid }) => pid));
@@ -157,12 +161,16 @@ export async function stopServer(
 const notingMs = 1_000;
 
 /** Read before the stop, because a server that stops takes no connections; null = it does not answer. */
-async function noteStandbys(work: ManagedContext, signal: AbortSignal): Promise<readonly Walsender[] | null> {
+async function noteClients(
+  work: ManagedContext,
+  signal: AbortSignal,
+): Promise<{ readonly standbys: readonly Walsender[]; readonly confirmed: ReadonlyMap<string, Lsn> } | null> {
   const limit = withTimeout(signal, notingMs);
   try {
     const connection = await connectOrBorrow(work, limit);
     try {
-      return await connection.run(physicalWalsenders(), limit);
+      const standbys = await connection.run(physicalWalsenders(), limit);
+      return { standbys, confirmed: await connection.run(confirmedPositions(), limit) };
     } finally {
       await connection.close();
     }

@@ -9,6 +9,7 @@ import { healthyLink } from '../../sim/link.ts';
 import { Random } from '../../sim/random.ts';
 import { SimConsul } from '../../sim/sim-consul.ts';
 import { VirtualTime } from '../../sim/virtual-time.ts';
+import { systemClock } from '../../support/system-clock.ts';
 import { aStatus } from '../../support/turns.ts';
 
 const { signal } = new AbortController();
@@ -32,6 +33,7 @@ function leader() {
     peers: null,
     keys: simKeys,
     member: 'alpha',
+    clock: systemClock,
     service: agentSettings('alpha', {}).service,
   };
   const opened: string[] = [];

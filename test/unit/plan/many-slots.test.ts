@@ -169,6 +169,14 @@ test('the next wave of creations waits for the ledger, so that status is publish
   expect(actionsOf(after(unsaved, [failed(save!)]), 'create_logical_slot')).toHaveLength(100);
 });
 
+test('templates stay behind a slot that the poll has left out', () => {
+  const view = withManySlots(2, { member: 'alpha' });
+  const look = { ...view.local.look!, leftOutFrom: 0x2000n };
+  expect(wantedStatus(after(view, [{ kind: 'look', startedAtMs: view.nowMs, look }]))?.extras?.templateLsn).toBe(
+    0x2000n,
+  );
+});
+
 test('templates stay behind a new slot while others may be copied from it', () => {
   const view = withManySlots(2, { member: 'alpha', slot: { confirmedFlushLsn: 0x3000n } });
   const limit = (of: View): unknown => wantedStatus(of)?.extras?.templateLsn;

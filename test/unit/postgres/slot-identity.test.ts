@@ -118,6 +118,19 @@ describe('the identity of a slot', () => {
     expect((await poll(() => ['a', 'b'])).get('a')).toBeDefined();
   });
 
+  test('is awaited for a slot that was created during a poll, and its start is reported meanwhile', async () => {
+    const withIdentities = identifyLooks(watchSlotIdentities(directory));
+    const slots = [{ name: 'a', type: 'logical', restartLsn: '0/10' }];
+    const seen = await withIdentities(async () => {
+      const name = `s${slots.length}`;
+      await create(name);
+      slots.push({ name, type: 'logical', restartLsn: `0/${slots.length}00` });
+      return { slots: [...slots] } as unknown as LookRow;
+    });
+    expect(seen.row.slots.map(({ name }) => name)).toEqual(['a', 's1']);
+    expect(seen.leftOutFrom).toBe(0x200n);
+  });
+
   test('that becomes readable during a poll does not make its slot disappear', async () => {
     const reveal = async () => {
       await create('b');
