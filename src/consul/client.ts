@@ -31,6 +31,10 @@ export interface ConsulClient extends ConsulPort {
   agentSetup(signal: AbortSignal): Promise<wire.AgentSetup>;
   /** The services that are registered with the Consul agent, as far as the token may read them. */
   localServices(signal: AbortSignal): Promise<readonly LocalService[]>;
+  /** The names of the catalog's nodes, as far as the token may read them. */
+  nodeNames(signal: AbortSignal): Promise<readonly string[]>;
+  /** Also ends the node's sessions. */
+  deregisterNode(name: string, signal: AbortSignal): Promise<void>;
   /** The token, the TLS files, and the services registered with the token. */
   readonly credential: Credential;
   secretsInUse(): ConsulSecrets;
@@ -171,6 +175,18 @@ export function createConsulClient(
         if (error instanceof ConsulError && error.statusCode === 403) return 'denied';
         throw error;
       }
+    },
+
+    async nodeNames(signal) {
+      const answer: unknown = await send('list the nodes', timeoutMs, signal, (common) =>
+        client.catalog.node.list({ ...common }),
+      );
+      const [, nodes] = answer as wire.Answer;
+      return ((nodes ?? []) as readonly { readonly Node: string }[]).map(({ Node }) => Node);
+    },
+
+    async deregisterNode(name, signal) {
+      await put('deregister a node', '/catalog/deregister', {}, { Node: name }, signal);
     },
 
     async createSession(spec, signal) {

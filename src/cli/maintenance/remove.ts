@@ -10,6 +10,8 @@ import { noKeysText, withCluster, type ClusterReading } from '../cluster.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { listLines } from '../status/list.ts';
 import type { Terminal } from '../terminal/terminal.ts';
+import { leavingSteps } from './leaving-steps.ts';
+import { removeFromCatalog } from './remove-catalog.ts';
 
 /** What patronictl wants to be typed, too. */
 const aware = 'Yes I am aware';
@@ -17,7 +19,7 @@ const aware = 'Yes I am aware';
 const mostAtOnce = 64;
 
 /**
- * `slotkeeper remove`: removes the cluster's keys from Consul; its servers stay as they are. Beside a Patroni, only
+ * `slotkeeper remove`: removes the cluster from Consul, and prints the steps for its servers. Beside a Patroni, only
  * slotkeeper's own keys are removed. `whileAlive`: even if agents of the cluster run, which would lose their leader.
  */
 export function remove(
@@ -46,6 +48,13 @@ export function remove(
     if (!options.whileAlive) refuseLiving(now);
     await removeKeys(reading, now.names, terminal.stop);
     terminal.out(`Removed ${now.names.length} keys of ${scope} from Consul`);
+    const members = [...new Set([...(own.keys.roster?.value?.keys() ?? []), ...own.keys.members.keys()])].sort();
+    // Running agents need their nodes and checks.
+    const checks = livingIn(now).length > 0 ? [] : await removeFromCatalog(reading, members, terminal);
+    if (checks.length > 0)
+      terminal.out('The agent that was stopped last has left a critical check on its host. To remove it:');
+    const mode = own.isBesidePatroni ? 'beside' : own.keys.terms === null ? 'observe' : 'manage';
+    for (const line of [...checks, ...leavingSteps(mode)]) terminal.out(line);
     const led = own.keys.terms?.value?.at(-1)?.leader;
     // Only the removed keys told which standbys lack commits.
     if (led !== undefined)
@@ -102,8 +111,12 @@ export function withoutNestedScopes(prefix: string, keys: readonly string[]): re
   return keys.filter((key) => !nested.some((scope) => key.startsWith(prefix + scope)));
 }
 
-function refuseLiving({ keys }: OwnKeys): void {
-  const living = [...keys.members].filter(([, { session }]) => session !== null).map(([name]) => name);
+function livingIn({ keys }: OwnKeys): string[] {
+  return [...keys.members].filter(([, { session }]) => session !== null).map(([name]) => name);
+}
+
+function refuseLiving(own: OwnKeys): void {
+  const living = livingIn(own);
   if (living.length > 0)
     throw new Error(`agents are still running on ${living.sort().join(', ')}; stop them first, or use --while-alive`);
 }

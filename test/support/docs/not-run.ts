@@ -22,6 +22,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/backups.md': 'there is neither an archive nor a backup: test/unit/cli/backup-info.test.ts',
   'docs/upgrade-postgresql.md': 'nothing leads, and there is no newer PostgreSQL: test/suites/majors/upgrade.test.ts',
   'docs/manage-a-cluster.md': 'nothing leads: test/integration/cli/operator.test.ts',
+  'docs/remove.md': 'the other pages need the agents: test/cluster/remove.test.ts',
   'docs/lease.md': 'nothing leads: test/cluster/lease.test.ts',
 
   'docs/drill.md': 'it needs a standby and traffic: test/suites/drill/broken.test.ts',

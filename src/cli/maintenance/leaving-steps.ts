@@ -1,0 +1,54 @@
+// What remains to do on each host after `slotkeeper remove`. The scripts read the host's state file, so they undo only what its
+// agent did. docs/remove.md has the same text.
+
+import { reserveSetting } from '../../postgres/sql/wal-reserve.ts';
+import { ownPrefix, sidePrefix, storedFiles } from '../../domain/stored-files.ts';
+import { templatePrefix, walHolderName } from '../../domain/template.ts';
+
+const { ledger, authentication, memberConf, upstream, pgpass, savedConfig, workingVersion } = storedFiles;
+
+/** After `ha: manage`: makes the server's configuration independent of slotkeeper's files. */
+export const handBackScript = String.raw`cd "$(dirname "$(psql -XAtc 'SHOW config_file')")"
+[ "$(psql -XAtc 'SELECT pg_is_in_recovery()')" != f ] || rm -f "$PGDATA/standby.signal"
+for file in ${authentication.name} ${memberConf.name} ${upstream.name}; do
+  [ ! -e $file ] || { cat $file >> postgresql.conf && rm $file; }
+done
+sed -i "/^include_if_exists '.*slotkeeper/d; /^# Written by slotkeeper/d" postgresql.conf
+[ ! -e "$PGDATA${pgpass.name}" ] || { cp -p "$PGDATA${pgpass.name}" "$PGDATA.pgpass" && sed -i 's/${pgpass.name}/.pgpass/' postgresql.conf; }
+rm -f ./*${workingVersion.name}
+psql -XAtc 'SELECT pg_reload_conf()'`;
+
+/** Drops the copies that nothing advances any longer, resets the agent's settings, and deletes its files. */
+export const cleanUpScript = String.raw`psql -X -v ON_ERROR_STOP=1 <<'END' && rm -rf "${'$'}{PGDATA:?}"/${ownPrefix}* "$PGDATA"${sidePrefix}*
+SELECT coalesce(pg_read_file('${ledger.name}', 0, 1e9::int, true), '{}') AS state \gset
+SELECT slot_name, pg_drop_replication_slot(slot_name) FROM pg_replication_slots s
+WHERE NOT active AND NOT to_jsonb(s) @> '{"synced": true}'
+  AND (strpos(slot_name, '${templatePrefix}') = 1 OR slot_name = '${walHolderName}' OR pg_is_in_recovery() AND (
+    :'state'::jsonb -> 'clusterSlots' ? slot_name
+    OR :'state'::jsonb -> 'slots' @> jsonb_build_array(jsonb_build_object('name', slot_name, 'made', true))));
+SELECT 'ALTER SYSTEM RESET ' || name FROM pg_file_settings
+WHERE sourcefile LIKE '%/postgresql.auto.conf' AND name <> 'primary_slot_name'
+  AND (:'state'::jsonb -> 'settingsSet' ? name OR name = 'hot_standby_feedback' AND :'state'::jsonb @> '{"feedbackSet": true}')
+  AND (name LIKE '%standby_slot%' OR NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND pg_is_in_recovery())) \gexec
+SELECT pg_reload_conf();
+SELECT slot_name AS unused_slot, slot_type FROM pg_replication_slots WHERE NOT active;
+SELECT name, setting FROM pg_file_settings WHERE name = '${reserveSetting}';
+END`;
+
+/** `mode`: how the agents ran. */
+export function leavingSteps(mode: 'observe' | 'beside' | 'manage'): readonly string[] {
+  // Patroni keeps a file of this name too.
+  const saved = mode === 'beside' ? [] : [`rm -f "$PGDATA/${savedConfig.name}"`];
+  return [
+    '',
+    'Each standby still has copies of slots that nothing advances. They fill its disk, and stop VACUUM of the catalogs on the primary.',
+    "Unless you start agents again, run this on every host while all standbys are streaming, as the server's user.",
+    'PGDATA is the data directory, and psql must reach the local server as a superuser.',
+    '',
+    ...[...(mode === 'manage' ? [handBackScript] : []), cleanUpScript, ...saved].flatMap((script) =>
+      script.split('\n'),
+    ),
+    '',
+    'It lists the unused slots that it leaves. Drop those that no consumer or standby will use again.',
+  ];
+}
