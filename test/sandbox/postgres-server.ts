@@ -8,6 +8,7 @@ import { Polling } from './polling.ts';
 import { freePort } from './ports.ts';
 import type { PostgresOptions, RejoinMethod, Setting, StandbyOptions, StopMode } from './postgres-options.ts';
 import { quoteForLibpq, serverSettings, settingLine } from './postgres-settings.ts';
+import { preparedData } from './prepared-data.ts';
 import { tailOf, type Sandbox, type SandboxProcess } from './processes.ts';
 import { pgRewind, rewindTo } from './rewind.ts';
 import { runAsServer } from './server-user.ts';
@@ -98,16 +99,18 @@ export class PostgresServer {
   async initialize(): Promise<void> {
     const passwordFile = join(this.home, 'password');
     if (this.password !== undefined) await writeOwned(passwordFile, this.password);
-    await this.#runAsServer('initdb', [
-      `--pgdata=${this.dataDir}`,
+    const options = [
       `--username=${superuser}`,
       '--auth-local=trust',
       `--auth-host=${this.auth}`,
-      ...(this.password === undefined ? [] : [`--pwfile=${passwordFile}`]),
       '--encoding=UTF8',
       '--locale=C',
       '--no-sync',
-    ]);
+    ];
+    const files = [`--pgdata=${this.dataDir}`, ...(this.password === undefined ? [] : [`--pwfile=${passwordFile}`])];
+    await preparedData(this, [...options, this.password ?? ''], () =>
+      this.#runAsServer('initdb', [...options, ...files]),
+    );
     await rm(passwordFile, { force: true });
     await this.writeConfig();
   }
