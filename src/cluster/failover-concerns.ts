@@ -10,7 +10,7 @@ import { currentStatus } from './members.ts';
 import { fixInRunbook } from './outlook-fixes.ts';
 import { fateOf, isHarmless, type Outlook, type SlotOutlook } from './outlook.ts';
 import { isBesidePatroni } from './patroni-election.ts';
-import { rescueHint } from './rescue.ts';
+import { rescueHint } from './rescue-words.ts';
 import { missingMembersIn } from './roster.ts';
 import { hidesStream } from './silent-standbys.ts';
 

@@ -34,9 +34,9 @@ export interface AsPrimary extends FormerPrimaryReport {
   /** The last poll of the running primary; null = this run of the agent made none. */
   readonly polled: { readonly look: ServerLook; readonly atMs: number } | null;
   /** The confirmed positions that the agent read just before it stopped the server. */
-  readonly beforeStop?: ReadonlyMap<string, Lsn>;
+  readonly beforeStop?: ReadonlyMap<string, Lsn> | undefined;
   /** Those that a clean shutdown has saved, for the slots of `polled` that still existed. */
-  readonly atShutdown?: ReadonlyMap<string, Lsn>;
+  readonly atShutdown?: ReadonlyMap<string, Lsn> | undefined;
   /** The slots were read after the server stopped. Later positions may be the agent's own advances. */
   readonly isFinal: boolean;
   /** If this server was the primary of the preceding timeline too: the furthest that it had written or sent when it stopped. */

@@ -13,7 +13,7 @@ import {
   type StandbyOutlook,
   type Writing,
 } from '../cluster/outlook.ts';
-import { rescueHint } from '../cluster/rescue.ts';
+import { rescueHint } from '../cluster/rescue-words.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 
 /**

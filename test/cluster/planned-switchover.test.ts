@@ -17,7 +17,9 @@ async function repeatedIn(cluster: ClusterUnderTest, change: () => Promise<unkno
   const findPrimary = () => cluster.primaryUrl();
   const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 100 });
   const consumer = new Consumer({ slot: 'orders', publication: 'orders', findPrimary, onRow: (row) => rows.push(row) });
-  onTestFinished(async () => void (await Promise.all([writer.stop(), consumer.stop()])));
+  onTestFinished(async () => {
+    await Promise.all([writer.stop(), consumer.stop()]);
+  });
   await untilReady(cluster, ['orders'], ['beta'], 'alpha');
   writer.start();
   consumer.start();

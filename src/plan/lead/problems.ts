@@ -1,5 +1,6 @@
 import { shell, typed } from '../../base/command.ts';
-import { rescueHint, rescueIn } from '../../cluster/rescue.ts';
+import { rescueIn } from '../../cluster/rescue.ts';
+import { rescueHint } from '../../cluster/rescue-words.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import { foreignTimelineFix } from '../../domain/foreign-timeline.ts';

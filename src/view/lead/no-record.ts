@@ -81,7 +81,7 @@ function strictRivals(view: View, look: ServerLook): readonly string[] | null {
   const known = new Set([...keys.members.keys(), ...(keys.roster?.value?.keys() ?? []), ...synchrony.standbys]);
   const { leader } = synchrony;
   if ([...known].some((member) => member !== leader && hasLostData(member))) return null;
-  return [...known.add(leader ?? name)].filter((member) => member !== name);
+  return [...known.add(leader)].filter((member) => member !== name);
 }
 
 /** The rivals that have not shown where their WAL ends, and any member that has shown more; sorted. */

@@ -76,8 +76,8 @@ function afterStop(
   const polled = known?.polled ?? null;
   const watched = polled !== null && nowMs - polled.atMs < unwatchedMs ? logicalSlots(polled.look) : [];
   const idle = watched.filter(({ active }) => !active).map(({ name }) => name);
-  const { resumedFrom: _ofRunning, ...kept } = known ?? {};
-  return { ...kept, timeline, end, read, idle, polled, isFinal: true };
+  const { beforeStop, atShutdown } = known ?? {};
+  return { timeline, end, read, idle, polled, isFinal: true, beforeStop, atShutdown };
 }
 
 /** No slot survives a rewind or a new copy. An identity without a birth time is an inode number, which a new slot may reuse. */

@@ -51,7 +51,8 @@ export function ledgerWithConsumed(ledger: Ledger | null, memories: ReadonlyMap<
     if (known === undefined || consumedTo === null) continue;
     const isFurther = aheadSinceMs !== null && consumedTo > (known.consumedTo ?? 0n);
     if (!isFurther && known.primaryTimeline === undefined) continue;
-    const { primaryTimeline: _accountedFor, ...rest } = known;
+    const rest = { ...known };
+    delete rest.primaryTimeline;
     (changed ??= new Map(ledger.slots)).set(name, isFurther ? { ...rest, consumedTo } : rest);
   }
   return changed === null ? ledger : { ...ledger, slots: changed };

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { assess } from '../../../src/cluster/assessment.ts';
-import { rescueHint, rescueIn, resumeWarning } from '../../../src/cluster/rescue.ts';
+import { rescueIn } from '../../../src/cluster/rescue.ts';
+import { rescueHint, resumeWarning } from '../../../src/cluster/rescue-words.ts';
 import type { ClusterKeys, Key, Member } from '../../../src/domain/cluster.ts';
 import type { Bid } from '../../../src/domain/lead.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';

@@ -117,7 +117,7 @@ describe('in a Consul that has lost everything', () => {
     const view = managed('alpha');
     const keys = { ...view.consul.keys!, roster };
     const [record] = actionsOf({ ...view, consul: { ...view.consul, keys } }, 'record_term');
-    expect(record?.led?.heirs).toEqual(['beta', 'delta']);
+    expect(record?.led.heirs).toEqual(['beta', 'delta']);
   });
 
   test('a stopped primary that no agent has managed yet leads', () => {

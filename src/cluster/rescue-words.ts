@@ -1,0 +1,76 @@
+import { type Command, inProse, shell, typed } from '../base/command.ts';
+import { listed } from '../base/listed.ts';
+import { sizeText } from '../base/size.ts';
+import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
+import { formatLsn } from '../domain/lsn.ts';
+import { unfencedIn } from './former-leader.ts';
+import { primariesIn } from './members.ts';
+import { type Holder, type Rescue, rescueIn } from './rescue.ts';
+
+/** Why the end of this pause may leave the cluster without a primary; null = nothing speaks for that. */
+export function resumeWarning(keys: ClusterKeys): string | null {
+  const reports = [...keys.members.values()].flatMap(({ session, value }) =>
+    session === null ? [] : (value?.extras?.bid ?? value?.extras?.candidacy ?? []),
+  );
+  if (leaderName(keys) !== null || reports.length === 0) return null;
+  const status = typed(shell`slotkeeper status`);
+  const primaries = primariesIn(keys).map(inProse);
+  if (primaries.length > 0)
+    return `${listed(primaries)} runs as a primary without the leader key, and is stopped unless it can take the key; check ${status} afterwards`;
+  const rescue = rescueIn(keys);
+  const isUnfenced = rescue?.unheard.includes(unfencedIn(keys)?.leader ?? '') === true;
+  const mayLead = rescue?.step === 'resume' || reports.some(({ unfitCode }) => unfitCode === 'paused');
+  if (mayLead && !isUnfenced) return null;
+  return `no member will take over by itself, so the cluster stays without a primary; ${status} then prints the command that promotes one`;
+}
+
+/** `scope`: for a command that names it. */
+export function rescueHint(rescue: Rescue, scope: string | null = null): string {
+  const { step, candidate, holders, unheard } = rescue;
+  if (step === 'resume') return `run ${typed(inScope(shell`slotkeeper resume`, scope))}`;
+  const names = listed(unheard.map(inProse));
+  // An empty Consul does not know the absent members.
+  const absent = holders.some(({ code }) => code === 'no_leader_record') ? 'any member that is absent' : names;
+  const first = absent === '' ? [] : [`if possible, first start ${absent}, which may have newer commits`];
+  const ahead = holders
+    .slice(0, candidate === null ? undefined : holders.indexOf(candidate))
+    .map((holder) => `${withEnd(holder)} cannot lead: ${inProse(holder.obstacle ?? '')}`);
+  if (holders.length + unheard.length === 0) return 'no member has data; restore one from a backup';
+  if (candidate === null) return [...(unheard.length === 0 ? [] : [`start ${names}`]), ...ahead].join('; ');
+  const others = holders.slice(holders.indexOf(candidate) + 1).map(withEnd);
+  const among = ahead.length === 0 ? '' : ' of the others';
+  const most = `${withEnd(candidate)} has the most data${among}${others.length === 0 ? '' : `, before ${listed(others)}`}`;
+  const run = `make sure that no primary is running${unheard.length === 0 ? '' : `, also on ${names}`}, then run`;
+  const fed = listed(holders.filter(({ isFed }) => isFed).map(({ member }) => inProse(member)));
+  return [
+    ...(fed === '' ? [] : [`a primary may be running, since WAL still streams to ${fed}: if so, only start its agent`]),
+    ...first,
+    ...ahead,
+    most,
+    ...lossOf(rescue, candidate),
+    `${run} ${typed(commandOf(rescue, candidate, scope))}`,
+  ].join('; ');
+}
+
+function lossOf({ lacks }: Rescue, { unreadySlots }: Holder): readonly string[] {
+  const slots = unreadySlots === 0 ? [] : [`${unreadySlots} of its slots are not ready`];
+  if (lacks === 'none') return ['it has every acknowledged commit', ...slots];
+  if (lacks === null) return ['any commit that only an absent member has would be lost', ...slots];
+  if (lacks === 0n) return ["commits after the last leader's last report may be lost", ...slots];
+  return [`at least ${sizeText(lacks)} of the last leader's WAL would be lost`, ...slots];
+}
+
+function withEnd({ member, end }: Holder): string {
+  return `${inProse(member)} (${end === null ? 'stopped' : `timeline ${end.timeline}, ${formatLsn(end.position)}`})`;
+}
+
+function commandOf({ step }: Rescue, { member }: Holder, scope: string | null): Command {
+  const options = shell` --candidate ${member}`.text + (step === 'forced_failover' ? ' --primary-stopped' : '');
+  return scope === null || !scope.startsWith('-')
+    ? { text: inScope(shell`slotkeeper failover`, scope).text + options }
+    : inScope({ text: `slotkeeper failover${options}` }, scope);
+}
+
+function inScope({ text }: Command, scope: string | null): Command {
+  return { text: scope === null ? text : text + shell` ${scope}`.text };
+}
