@@ -107,6 +107,8 @@ describe('leaving ha: manage', { timeout: 3 * timeoutMs }, () => {
     await slotkeeper(alpha, 'pause', '--wait');
     for (const member of cluster().members.values()) {
       await member.agent.stop();
+      if (member !== alpha)
+        await expect(runOn(member.server, `${cleanUpScript} || exit`)).rejects.toThrow('hand-back script first');
       await runOn(member.server, handBackScript);
       await editFile(member, (file) => {
         delete file.ha;
@@ -134,7 +136,9 @@ describe('leaving ha: manage', { timeout: 3 * timeoutMs }, () => {
     await removeAsPrinted(cluster());
     const { servers, keys, nodes } = await stateOf(cluster());
     expect(
-      [...servers.flatMap(({ files }) => files), ...nodes].filter((name) => /slotkeeper|patroni/.test(name)),
+      [...servers.flatMap(({ files }) => files), ...nodes].filter((name) =>
+        /slotkeeper(?!\.postgresql\.log)|patroni/.test(name),
+      ),
     ).toEqual([]);
     expect([keys, ...servers.map(({ slots: left }) => left)]).toEqual([[], ['beta', 'orders'], []]);
     await expectWorkingAfterRestarts(cluster());

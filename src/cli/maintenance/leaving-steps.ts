@@ -5,7 +5,7 @@ import { reserveSetting } from '../../postgres/sql/wal-reserve.ts';
 import { ownPrefix, sidePrefix, storedFiles } from '../../domain/stored-files.ts';
 import { templatePrefix, walHolderName } from '../../domain/template.ts';
 
-const { ledger, authentication, memberConf, upstream, pgpass, savedConfig, workingVersion } = storedFiles;
+const { ledger, log, authentication, memberConf, upstream, pgpass, savedConfig, workingVersion } = storedFiles;
 
 /** After `ha: manage`: makes the server's configuration independent of slotkeeper's files. */
 export const handBackScript = String.raw`cd "$(dirname "$(psql -XAtc 'SHOW config_file')")"
@@ -18,8 +18,10 @@ sed -i "/^include_if_exists '.*slotkeeper/d; /^# Written by slotkeeper/d" postgr
 rm -f ./*${workingVersion.name}
 psql -XAtc 'SELECT pg_reload_conf()'`;
 
-/** Drops the copies that nothing advances any longer, resets the agent's settings, and deletes its files. */
-export const cleanUpScript = String.raw`psql -X -v ON_ERROR_STOP=1 <<'END' && rm -rf "${'$'}{PGDATA:?}"/${ownPrefix}* "$PGDATA"${sidePrefix}*
+/** Drops the copies that nothing advances any longer, resets the agent's settings, and deletes its files. A folder may hold unarchived WAL. */
+export const cleanUpScript = String.raw`psql -X -v ON_ERROR_STOP=1 <<'END' &&
+DO $$ BEGIN IF EXISTS (SELECT FROM pg_file_settings WHERE sourcefile ~ 'slotkeeper[.a-z]*conf$' OR strpos(setting, '${pgpass.name}') > 0)
+  THEN RAISE 'the server still uses files of ha: manage; run the hand-back script first'; END IF; END $$;
 SELECT coalesce(pg_read_file('${ledger.name}', 0, 1e9::int, true), '{}') AS state \gset
 SELECT slot_name, pg_drop_replication_slot(slot_name) FROM pg_replication_slots s
 WHERE NOT active AND NOT to_jsonb(s) @> '{"synced": true}'
@@ -33,7 +35,10 @@ WHERE sourcefile LIKE '%/postgresql.auto.conf' AND name <> 'primary_slot_name'
 SELECT pg_reload_conf();
 SELECT slot_name AS unused_slot, slot_type FROM pg_replication_slots WHERE NOT active;
 SELECT name, setting FROM pg_file_settings WHERE name = '${reserveSetting}';
-END`;
+END
+for file in "$PGDATA"/${ownPrefix}* "$PGDATA"${sidePrefix}*; do
+  [ ! -f "$file" ] || [ "$file" = "$PGDATA/${log.name}" ] || rm "$file"
+done`;
 
 /** `mode`: how the agents ran. */
 export function leavingSteps(mode: 'observe' | 'beside' | 'manage'): readonly string[] {
