@@ -1,6 +1,8 @@
 import { agentOf } from '../../suites/upgrade/agent-of.ts';
+import { eventually } from '../eventually.ts';
 import { releases } from '../released/recording.ts';
 import { untilHealthy } from './health.ts';
+import type { Member } from './hosts.ts';
 import { Lab } from './lab.ts';
 import { actionNames, planOf, type Action, type Mode } from './random-plan.ts';
 import { describePromises, promisesOf } from './random-promises.ts';
@@ -119,8 +121,19 @@ async function runSeed(
   }
 }
 
+/** Without a restore_command, the agent cannot add skipped timelines to this archive, and asks for one. */
+async function followArchiveHint(lab: Lab, leader: Member): Promise<void> {
+  const isAsked = async (): Promise<boolean> =>
+    JSON.stringify(await lab.ask(leader, '/patroni')).includes('requires a restore_command');
+  if (!(await isAsked())) return;
+  const setting = `postgresql.recovery_conf.restore_command=${JSON.stringify(lab.backup.restoreCommand)}`;
+  await lab.command(leader, 'edit-config', '--force', '--quiet', '--set', setting);
+  await eventually(async () => !(await isAsked()), { what: 'the archive to be complete', timeoutMs: 120_000 });
+}
+
 async function finalFailures(lab: Lab): Promise<string[]> {
   const { leader } = await untilHealthy(lab);
+  await followArchiveHint(lab, leader);
   lab.writer.stop();
   // The lock waits for the writer's last transaction.
   await lab.sql(leader, 'LOCK TABLE numbers; REVOKE INSERT ON numbers FROM app');
