@@ -38,7 +38,9 @@ describe.each(oneInCi('first', [15, 18]))(
       const printed = await slotkeeper(member(name), 'doctor', '--json');
       expect(printed).not.toContain(replicationPassword);
       const { findings } = JSON.parse(printed) as { findings: (Warning & { subject: string; state: string })[] };
-      return findings.filter(({ subject, state }) => subject === 'manual failover' && state !== 'ok');
+      return findings.filter(
+        ({ subject, state }) => subject === 'rejoin' || (subject === 'manual failover' && state !== 'ok'),
+      );
     }
 
     async function follow({ advice }: Warning): Promise<void> {
@@ -71,7 +73,7 @@ describe.each(oneInCi('first', [15, 18]))(
       await untilReady(cluster(), ['orders'], standbys, primary);
     }
 
-    test('doctor names what is missing, and its fixes supply it', async () => {
+    test('doctor names what is missing, and one round of its fixes supplies it', async () => {
       passfile = await makeByHand(cluster());
       await member('node1').server.query('create table t (id serial)');
       await cluster().configure({ slots: { orders } });
@@ -87,17 +89,14 @@ describe.each(oneInCi('first', [15, 18]))(
       expect(found).toContain('wal_keep_size is 0');
       // From 18 on, initdb enables data checksums.
       expect(found.includes('wal_log_hints')).toBe(major < 18);
+      expect(first.find((warning) => warning.found.includes('wal_keep_size'))).toMatchObject({
+        subject: 'rejoin',
+        state: 'ok',
+      });
       for (const warning of first) await follow(warning);
       await untilAllRun(cluster());
       await consumeUntilReady('node1', ['node2', 'node3']);
 
-      // The servers ask for the password only now that pg_hba.conf admits the role.
-      const second = (await warningsOn('node1')).filter((warning) => warning.member !== null);
-      expect(second.map((warning) => warning.found)).toEqual([
-        expect.stringMatching(/from node2 as repl: .*requires a password/),
-        expect.stringMatching(/from node3 as repl: .*requires a password/),
-      ]);
-      for (const warning of second) await follow(warning);
       for (const name of names)
         await eventually(async () => (await warningsOn(name)).length === 0, {
           what: `no warning on ${name}`,
