@@ -8,6 +8,7 @@ import { credentialProblems } from './credentials/problems.ts';
 import type { ClusterKeys, Member } from './domain/cluster.ts';
 import type { Problem } from './domain/problem.ts';
 import { codeOf } from './domain/reason.ts';
+import { hints } from './domain/runbook/problems.ts';
 import type { ServerTrouble } from './domain/server.ts';
 import type { SlotVerdict } from './domain/slot.ts';
 import type { Turn } from './plan/plan.ts';
@@ -175,7 +176,7 @@ function wouldNotStart(obstacle: string): Problem {
     code: 'server_start',
     severity: 'error',
     what: `the server is running, but would fail to restart with its configuration: ${obstacle}`,
-    fix: "fix the reported error, or correct postgresql.config_dir in the agent's file, before slotkeeper manages this server",
+    fix: hints.server_start,
   };
 }
 

@@ -6,6 +6,7 @@ import { adopt } from './config/reload.ts';
 import { CredentialError } from './credentials/files.ts';
 import { loadOnce } from './credentials/rotating.ts';
 import type { Problem } from './domain/problem.ts';
+import { hints } from './domain/runbook/problems.ts';
 import { roleTls } from './postgres/connection/tls-files.ts';
 import { loadTls } from './report/http/tls.ts';
 
@@ -58,11 +59,11 @@ async function checkChangedRoles(running: AgentConfig, read: AgentConfig): Promi
 
 function refused({ path }: AgentFile, mistakes: readonly string[]): Reading {
   const what = `${path} is invalid; the previous settings stay in effect: ${mistakes.join('; ')}`;
-  const fix = 'correct it, then run `slotkeeper reload`';
+  const fix = hints.agent_file;
   return { adopted: null, problems: [{ code: 'agent_file', severity: 'error', what, fix }] };
 }
 
 function keptProblem({ path }: AgentFile, kept: readonly string[]): Problem {
   const what = `${path} has changes that take effect only after a restart of the agent: ${kept.join(', ')}`;
-  return { code: 'agent_file_kept', severity: 'warning', what, fix: 'revert them, or restart the agent' };
+  return { code: 'agent_file_kept', severity: 'warning', what, fix: hints.agent_file_kept };
 }

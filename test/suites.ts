@@ -112,6 +112,14 @@ export const suites: Readonly<Record<string, Suite>> = {
     timeoutMinutes: 5,
     needs: ['python3-pip'],
   },
+  hints: {
+    about: 'every step of a hint, followed as it is printed',
+    folder: 'suites/hints',
+    ci: all,
+    ciSeconds: 600,
+    timeoutMinutes: 3,
+    needs: ['python3-pip'],
+  },
   cases: {
     about: "servers in Debian's layout",
     folder: 'suites/cases',

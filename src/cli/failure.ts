@@ -1,5 +1,6 @@
 import { describeError, Interrupted } from '../base/errors.ts';
 import { ConsulError } from '../consul/port.ts';
+import { textOf } from '../domain/hints/hint.ts';
 import type { Problem } from '../domain/problem.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { withSourcePositions } from './stack.ts';
@@ -38,7 +39,7 @@ export function explainFailure(error: unknown, terminal: Terminal, debug: boolea
 export function problemLines(problems: readonly Problem[]): readonly string[] {
   return problems.map(({ severity, what, fix }) => {
     const mark = severity === 'warning' ? 'warning: ' : '';
-    return `  - ${mark}${what}${fix === null ? '' : ` [${fix}]`}`;
+    return `  - ${mark}${what}${fix === null ? '' : ` [${textOf(fix)}]`}`;
   });
 }
 

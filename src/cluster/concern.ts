@@ -1,3 +1,4 @@
+import type { Advice } from '../domain/hints/hint.ts';
 import type { Problem } from '../domain/problem.ts';
 
 /** Something that is wrong, as far as the keys in Consul show it. */
@@ -8,7 +9,7 @@ export interface Concern {
   readonly subject: string;
   readonly state: Problem['severity'];
   readonly found: string;
-  readonly fix: string | null;
+  readonly fix: Advice | null;
   /** Its entry in the runbook; absent = it has none. */
   readonly code?: string;
   /** The slots or members that `found` names. With `member`, `subject` and `code` they identify the concern. */
@@ -53,7 +54,7 @@ export function ofCluster(
   subject: Subject,
   state: Concern['state'],
   found: string,
-  fix: string | null = null,
+  fix: Advice | null = null,
 ): Concern {
   return { member: null, subject, state, found, fix };
 }

@@ -1,9 +1,10 @@
 import { listed } from '../base/listed.ts';
-import { shellWord } from '../base/quote.ts';
 import { sizeText } from '../base/size.ts';
 import { leaderName, type ClusterKeys, type GateReport } from '../domain/cluster.ts';
 import { formatLsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
+import { afterLoss } from '../domain/runbook/after-loss.ts';
+import { actionOf } from '../domain/runbook/entry.ts';
 import { heldReasonEntries } from '../domain/runbook/held-reasons.ts';
 import { type Concern, mostNames, ofCluster } from './concern.ts';
 import { configIn } from './config.ts';
@@ -12,7 +13,6 @@ import { failoverConcerns } from './failover-concerns.ts';
 import { memberConcerns } from './member-concerns.ts';
 import { currentStatus, seesNoKeys } from './members.ts';
 import { memberSlotIn } from './names.ts';
-import { fixInRunbook } from './outlook-fixes.ts';
 import { outlookOf } from './outlook.ts';
 import { releaseConcerns } from './release-concerns.ts';
 import { lostTableSyncs } from './table-syncs.ts';
@@ -43,7 +43,7 @@ function rankOf({ subject, state, isCritical, isInOutlook, isReported }: Concern
 }
 
 const noKeysConcern: Concern = {
-  ...ofCluster('keys', 'error', sentenceOf({ code: 'no_keys' }), heldReasonEntries.no_keys.toDo),
+  ...ofCluster('keys', 'error', sentenceOf({ code: 'no_keys' }), actionOf(heldReasonEntries.no_keys)),
   code: 'no_keys',
 };
 
@@ -58,7 +58,7 @@ function unreadableKeys(keys: ClusterKeys): readonly Concern[] {
 function lostSlots({ status }: ClusterKeys): readonly Concern[] {
   return [...(status?.value?.extras?.lost ?? [])].map(([slot, { from, why }]) => {
     const found = `${slot}: its consumer cannot get the changes since ${formatLsn(from)} (${why})`;
-    const fix = fixInRunbook('changes_lost')?.replaceAll('<slot>', () => shellWord(slot)) ?? null;
+    const fix = afterLoss(slot);
     return { ...ofCluster('lost slot', 'error', found, fix), code: 'changes_lost', names: [slot], isCritical: true };
   });
 }

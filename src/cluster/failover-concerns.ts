@@ -3,6 +3,8 @@ import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
+import { joined, textOf, type Advice } from '../domain/hints/hint.ts';
+import { step } from '../domain/hints/steps.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 import { type Concern, mostNames, ofCluster } from './concern.ts';
 import { promotionHint } from './manual-promotion.ts';
@@ -51,9 +53,9 @@ function leaderConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[]
   return [{ ...ofCluster('status', 'error', `${leader} has not published its slots`), code: 'primary_status_unknown' }];
 }
 
-function leaderFix(keys: ClusterKeys, { promotes, successor, promotion, rescue, takesOverMs }: Outlook): string | null {
+function leaderFix(keys: ClusterKeys, { promotes, successor, promotion, rescue, takesOverMs }: Outlook): Advice | null {
   if (rescue !== undefined) return rescueHint(rescue);
-  if (promotes === 'slotkeeper' && successor === null) return fixInRunbook('no_leader');
+  if (promotes === 'slotkeeper' && successor === null) return fixInRunbook('no_leader', 'manage');
   if (promotes === 'slotkeeper')
     return `wait: ${inProse(successor ?? '')} ${takesOverMs === null ? 'is next' : 'is about to take over'}`;
   const hasAgent = [...keys.members.values()].some(
@@ -63,7 +65,7 @@ function leaderFix(keys: ClusterKeys, { promotes, successor, promotion, rescue, 
     ...(hasAgent ? [] : ['if the primary is running, start its agent']),
     ...(successor === null || promotion === undefined ? [] : [promotionHint(promotion, successor)]),
   ];
-  return fixes.length === 0 ? "see the logs of the primary's server and agent" : fixes.join('; ');
+  return fixes.length === 0 ? "see the logs of the primary's server and agent" : joined(fixes, '; ');
 }
 
 /** A dead leader's key still says `running` until its lease is over. Its standbys notice it sooner. */
@@ -94,7 +96,7 @@ function successorConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concer
   const { leader, successor, reason, lacks, failsafeLeader } = outlook;
   if (reason?.code === 'paused') {
     const found = 'the cluster is paused: automatic failover is off';
-    return [{ ...ofCluster('pause', 'warning', found, '`slotkeeper resume`'), code: 'paused' }];
+    return [{ ...ofCluster('pause', 'warning', found, step.resume(null)), code: 'paused' }];
   }
   if (successor !== null) {
     if (lacks === null) return [];
@@ -113,7 +115,7 @@ function successorConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concer
 /** Slots with the same outcome for the same reason are one concern. */
 function slotsAtRisk({ slots }: Outlook): readonly Concern[] {
   const causeOf = ({ outcome, on, reason, fix }: SlotOutlook): string =>
-    [outcome, on, reason === null ? '' : codeOf(reason), fix].join('\n');
+    [outcome, on, reason === null ? '' : codeOf(reason), textOf(fix)].join('\n');
   const atRisk = slots.filter((slot) => !isHarmless(slot) && slot.isBrief !== true);
   return [...grouped(atRisk, causeOf).values()].flatMap((group): readonly Concern[] => {
     const [first] = group;

@@ -1,7 +1,9 @@
-import { inProse, shell, typed } from '../base/command.ts';
+import { inProse } from '../base/command.ts';
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
+import { hint, joined, type Hint } from '../domain/hints/hint.ts';
+import { step } from '../domain/hints/steps.ts';
 import { type Reason, sentenceOf } from '../domain/reason.ts';
 import { isPausedIn } from './config.ts';
 import { furthestInKey } from './member-position.ts';
@@ -58,7 +60,7 @@ function lackedBy(keys: ClusterKeys, standby: string): bigint | null {
   return lagInElection(keys, status, received);
 }
 
-export function promotionHint(promotion: ManualPromotion, standby: string): string {
+export function promotionHint(promotion: ManualPromotion, standby: string): Hint {
   const { down, lacks } = promotion;
   const loss =
     lacks === null
@@ -66,16 +68,14 @@ export function promotionHint(promotion: ManualPromotion, standby: string): stri
       : `${inProse(standby)} lacks at least ${sizeText(lacks)} of the primary's WAL`;
   const others = listed(down.map(inProse));
   const better = down.length === 0 ? [] : [`if possible, first start ${others}, which may have more commits`];
-  return [...(lacks === 0n ? [] : [loss]), ...better, howToPromote(promotion, standby)].join('; ');
+  return joined([...(lacks === 0n ? [] : [loss]), ...better, howToPromote(promotion, standby)], '; ');
 }
 
-function howToPromote({ command, refusal, candidate }: ManualPromotion, standby: string): string {
-  if (command === 'slotkeeper promote') {
-    const run = `run ${typed({ text: command })} on ${inProse(standby)}`;
-    return `unless another tool manages failover, make sure that the primary is stopped, then ${run}`;
-  }
-  const run = `run ${typed(shell`patronictl failover --candidate ${candidate}`)}`;
+function howToPromote({ command, refusal, candidate }: ManualPromotion, standby: string): Hint {
+  if (command === 'slotkeeper promote')
+    return hint`unless another tool manages failover, make sure that the primary is stopped, then ${step.promote(standby)}`;
+  const run = step.patroniFailover(null, candidate);
   return refusal === null
-    ? `Patroni promotes once the primary has stopped; if it does not, ${run}`
-    : `Patroni may refuse ${inProse(standby)} (${sentenceOf(refusal)}); if it does, start the primary again, or to accept any loss, ${run}`;
+    ? hint`Patroni promotes once the primary has stopped; if it does not, ${run}`
+    : hint`Patroni may refuse ${inProse(standby)} (${sentenceOf(refusal)}); if it does, start the primary again, or to accept any loss, ${run}`;
 }

@@ -1,8 +1,12 @@
-import { inProse, shell, typed } from '../base/command.ts';
+import { inProse } from '../base/command.ts';
 import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
 import { checkStateOf } from '../domain/check.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
+import { hint, type Advice } from '../domain/hints/hint.ts';
+import { anySite } from '../domain/hints/site.ts';
+import { step } from '../domain/hints/steps.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import { isExcluded, slotNameFromMemberName, type SlotVerdict } from '../domain/slot.ts';
 import { writeMinute } from '../domain/timestamp.ts';
 import { type Concern, ofCluster, type Subject } from './concern.ts';
@@ -27,13 +31,12 @@ export function memberConcerns(keys: ClusterKeys): readonly Concern[] {
 
 function missingConcern({ name, lastSeenWallMs }: MissingMember): Concern {
   const seen = lastSeenWallMs === null ? 'at an unknown time' : writeMinute(lastSeenWallMs);
-  const forget = typed(shell`slotkeeper forget-member ${name}`);
   return {
     member: name,
     subject: 'missing',
     state: 'error',
     found: `its agent is not in Consul; last seen ${seen}`,
-    fix: `start the agent on ${inProse(name)}, or run ${forget} if the member was removed on purpose`,
+    fix: hint`start the agent on ${inProse(name)}; or, if the member was removed on purpose, ${step.forgetMember(name)}`,
     code: 'member_missing',
   };
 }
@@ -77,7 +80,7 @@ function namesakeConcerns({ members, namesakes = [] }: ClusterKeys): readonly Co
         subject: 'name',
         state: 'error',
         found: `a second agent${where} runs under this name, and does not take part in the cluster`,
-        fix: 'stop that agent and its server, or give it a unique name',
+        fix: hints.member_name_taken,
         code: 'member_name_taken',
       };
     });
@@ -125,7 +128,7 @@ function streamConcerns(keys: ClusterKeys, name: string, member: Member): readon
   // The leader sees only the silence. A member that knows that it has no stream also has the reason in its log.
   const cause = member.replicationState === 'streaming' ? undefined : own[0];
   const found = `it has stopped confirming WAL${cause === undefined ? '' : `; ${cause.found}`}`;
-  const fix = cause?.fix ?? 'check its host, its storage and its network';
+  const fix = cause?.fix ?? hints.standby_silent(anySite, name);
   return [{ member: name, subject: 'stream', state: 'warning', found, fix, code: 'standby_silent', isInOutlook: true }];
 }
 
@@ -174,7 +177,7 @@ export function verdictConcerns(
       subject: 'slots',
       state: status === 'critical' ? 'error' : 'warning',
       found: output.replaceAll('\n', '; '),
-      fix: unready.reduce<string | null>((fix, { reason }) => fix ?? slotFix(reason, problems), null),
+      fix: unready.reduce<Advice | null>((fix, found) => fix ?? slotFix({ ...found, on: member }, problems), null),
       names: unready.map(({ slot }) => slot),
     },
   ];

@@ -1,5 +1,6 @@
 import { onceForEach } from '../base/once.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
+import type { Advice } from '../domain/hints/hint.ts';
 import type { Bid, ReplayDelay } from '../domain/lead.ts';
 import { type Lsn, maxLsn, minLsn } from '../domain/lsn.ts';
 import { codeOf, type Reason } from '../domain/reason.ts';
@@ -40,7 +41,7 @@ export interface SlotOutlook {
   /** Null = it goes on. */
   readonly reason: Reason | null;
   /** What an operator can do about it; null = nothing known helps but time. */
-  readonly fix: string | null;
+  readonly fix: Advice | null;
   /** The slot usually ends within seconds, so its outcome does not affect the health yet. */
   readonly isBrief?: true;
 }
@@ -379,7 +380,7 @@ function slotsOn(keys: ClusterKeys, name: string): readonly SlotOutlook[] {
   const tableSyncs = runningTableSyncs(status).map(([slot, sync]) => tableSyncOutlook(slot, name, sync, member));
   const problems = member.extras?.problems ?? [];
   return [...unprotected, ...followed, ...tableSyncs]
-    .map((found) => (isHarmless(found) ? found : { ...found, fix: slotFix(found.reason, problems) }))
+    .map((found) => (isHarmless(found) ? found : { ...found, fix: slotFix(found, problems) }))
     .sort((a, b) => (a.slot < b.slot ? -1 : 1));
 }
 

@@ -1,7 +1,9 @@
-import { type Command, inProse, shell, typed } from '../base/command.ts';
+import { inProse, shell, typed } from '../base/command.ts';
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
+import { hint, joined, type Advice } from '../domain/hints/hint.ts';
+import { step } from '../domain/hints/steps.ts';
 import { formatLsn } from '../domain/lsn.ts';
 import { unfencedIn } from './former-leader.ts';
 import { primariesIn } from './members.ts';
@@ -25,9 +27,9 @@ export function resumeWarning(keys: ClusterKeys): string | null {
 }
 
 /** `scope`: for a command that names it. */
-export function rescueHint(rescue: Rescue, scope: string | null = null): string {
-  const { step, candidate, holders, unheard } = rescue;
-  if (step === 'resume') return `run ${typed(inScope(shell`slotkeeper resume`, scope))}`;
+export function rescueHint(rescue: Rescue, scope: string | null = null): Advice {
+  const { step: needed, candidate, holders, unheard } = rescue;
+  if (needed === 'resume') return step.resume(scope);
   const names = listed(unheard.map(inProse));
   // An empty Consul does not know the absent members.
   const absent = holders.some(({ code }) => code === 'no_leader_record') ? 'any member that is absent' : names;
@@ -40,16 +42,21 @@ export function rescueHint(rescue: Rescue, scope: string | null = null): string 
   const others = holders.slice(holders.indexOf(candidate) + 1).map(withEnd);
   const among = ahead.length === 0 ? '' : ' of the others';
   const most = `${withEnd(candidate)} has the most data${among}${others.length === 0 ? '' : `, before ${listed(others)}`}`;
-  const run = `make sure that no primary is running${unheard.length === 0 ? '' : `, also on ${names}`}, then run`;
+  const run = `make sure that no primary is running${unheard.length === 0 ? '' : `, also on ${names}`}, then`;
   const fed = listed(holders.filter(({ isFed }) => isFed).map(({ member }) => inProse(member)));
-  return [
-    ...(fed === '' ? [] : [`a primary may be running, since WAL still streams to ${fed}: if so, only start its agent`]),
-    ...first,
-    ...ahead,
-    most,
-    ...lossOf(rescue, candidate),
-    `${run} ${typed(commandOf(rescue, candidate, scope))}`,
-  ].join('; ');
+  return joined(
+    [
+      ...(fed === ''
+        ? []
+        : [`a primary may be running, since WAL still streams to ${fed}: if so, only start its agent`]),
+      ...first,
+      ...ahead,
+      most,
+      ...lossOf(rescue, candidate),
+      hint`${run} ${step.failover(scope, candidate.member, needed === 'forced_failover')}`,
+    ],
+    '; ',
+  );
 }
 
 function lossOf({ lacks }: Rescue, { unreadySlots }: Holder): readonly string[] {
@@ -62,15 +69,4 @@ function lossOf({ lacks }: Rescue, { unreadySlots }: Holder): readonly string[] 
 
 function withEnd({ member, end }: Holder): string {
   return `${inProse(member)} (${end === null ? 'stopped' : `timeline ${end.timeline}, ${formatLsn(end.position)}`})`;
-}
-
-function commandOf({ step }: Rescue, { member }: Holder, scope: string | null): Command {
-  const options = shell` --candidate ${member}`.text + (step === 'forced_failover' ? ' --primary-stopped' : '');
-  return scope === null || !scope.startsWith('-')
-    ? { text: inScope(shell`slotkeeper failover`, scope).text + options }
-    : inScope({ text: `slotkeeper failover${options}` }, scope);
-}
-
-function inScope({ text }: Command, scope: string | null): Command {
-  return { text: scope === null ? text : text + shell` ${scope}`.text };
 }

@@ -1,13 +1,14 @@
 import { inProse } from '../base/command.ts';
-import { listed } from '../base/listed.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
+import { hint, joined, type Advice, type Hint } from '../domain/hints/hint.ts';
+import { step } from '../domain/hints/steps.ts';
 import { addressOf, primariesIn } from './members.ts';
 
 /** Split brain: several servers accept writes at the same time. */
 export interface Split {
   readonly primaries: readonly string[];
   /** Which of them to stop, and on which host. */
-  readonly fix: string;
+  readonly fix: Advice;
 }
 
 /** Null = there is one primary at most. */
@@ -37,29 +38,27 @@ export function provenPrimaries(
 }
 
 /**
- * Which server to stop. The one that was promoted last has the newest timeline. Otherwise: clients that find the primary through slotkeeper or Consul write to the holder of the leader key. Other
- * clients may write elsewhere.
+ * Which server to stop. The one that was promoted last has the newest timeline. Without that evidence the holder of the leader key
+ * stays, because clients that find the primary through slotkeeper or Consul write there.
  */
-export function whichToStop(keys: ClusterKeys, primaries: readonly string[]): string {
-  const place = (name: string): string => {
+export function whichToStop(keys: ClusterKeys, primaries: readonly string[]): Hint {
+  const stop = (name: string): Hint => {
     const key = keys.members.get(name);
-    const host = key === undefined ? null : (addressOf(key)?.host ?? null);
-    return inProse(host === null ? name : `${name} (host ${host})`);
+    return step.stopPrimary(name, key === undefined ? null : (addressOf(key)?.host ?? null));
   };
+  const stopAllBut = (kept: string): Hint => joined(primaries.filter((name) => name !== kept).map(stop), ' and ');
   const timelineOf = (name: string): number => keys.members.get(name)?.value?.timeline ?? NaN;
   const promoted = primaries.find((one) =>
     primaries.every((name) => name === one || timelineOf(name) < timelineOf(one)),
   );
   if (promoted !== undefined && keys.terms === null) {
-    const former = listed(primaries.filter((name) => name !== promoted).map(place));
-    return `${inProse(promoted)} was promoted (timeline ${timelineOf(promoted)}), and only it has the writes that it has accepted since; stop PostgreSQL on ${former}, and copy its data directory, because clients may have written there too`;
+    return hint`${inProse(promoted)} was promoted (timeline ${String(timelineOf(promoted))}), and only it has the writes that it has accepted since; ${stopAllBut(promoted)}, and copy its data directory, because clients may have written there too`;
   }
   const leader = primaries.find((name) => name === leaderName(keys));
   if (leader === undefined)
-    return `stop PostgreSQL on all but the one that clients write to: ${listed(primaries.map(place))}`;
-  const others = listed(primaries.filter((name) => name !== leader).map(place));
+    return hint`keep only the one that clients write to: ${joined(primaries.map(stop), ', or ')}`;
   // With `ha: manage`, slotkeeper would start the leader again, and rewind the server that clients have written to.
   return keys.terms === null
-    ? `stop PostgreSQL on ${others}; if clients write there, stop it on ${place(leader)} instead`
-    : `stop PostgreSQL on ${others}; if clients have written there, copy its data directory before you do anything else`;
+    ? hint`${stopAllBut(leader)}; if clients write there, ${stop(leader)} instead`
+    : hint`${stopAllBut(leader)}; if clients have written there, copy its data directory before you do anything else`;
 }

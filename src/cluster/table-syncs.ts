@@ -1,5 +1,6 @@
 import type { ClusterKeys, Member, Status } from '../domain/cluster.ts';
-import { afterTableSyncLoss, lossOfTableSync, type TableSync } from '../domain/table-sync.ts';
+import { afterTableSyncLoss } from '../domain/runbook/after-loss.ts';
+import { lossOfTableSync, type TableSync } from '../domain/table-sync.ts';
 import { type Concern, ofCluster } from './concern.ts';
 import { currentStatus } from './members.ts';
 

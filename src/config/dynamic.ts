@@ -1,5 +1,5 @@
-import { shell, typed } from '../base/command.ts';
 import { grouped } from '../base/grouped.ts';
+import { step } from '../domain/hints/steps.ts';
 import { slotsBesidePatroni } from './beside-patroni.ts';
 import type { DecodedConfig, DynamicConfig, Ha, LeadConfig, SlotMatcher } from '../domain/config.ts';
 import {
@@ -377,9 +377,8 @@ const wording: Wording = {
   fix: ({ kind, path, allowed }) => {
     // --set has no way to quote a part of a path.
     if (!path.every((part) => /^[A-Za-z0-9_-]+$/.test(part))) return '`slotkeeper edit-config`';
-    const value = kind === 'adjusted' ? allowed : kind === 'unknown_key' || kind === 'unused' ? 'null' : '…';
-    if (value === '…') return typed(shell`slotkeeper edit-config --set ${path.join('.')}=…`);
-    return typed(shell`slotkeeper edit-config --set ${path.join('.')}=${value}`);
+    const value = kind === 'adjusted' ? allowed : kind === 'unknown_key' || kind === 'unused' ? 'null' : null;
+    return value === null ? '`slotkeeper edit-config`' : step.correctSetting(path.join('.'), value);
   },
 };
 

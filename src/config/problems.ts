@@ -1,3 +1,4 @@
+import type { Advice } from '../domain/hints/hint.ts';
 import type { Problem } from '../domain/problem.ts';
 import { shorten } from '../base/printable.ts';
 import type { Finding } from './field.ts';
@@ -9,7 +10,7 @@ const mostListed = 100;
 export interface Wording {
   /** The place in words, e.g. `slots.a.plugin (line 12)`. */
   readonly place: (path: readonly string[]) => string;
-  readonly fix: (finding: Finding) => string | null;
+  readonly fix: (finding: Finding) => Advice | null;
 }
 
 /** Errors first, in the order of the document; all of them, or the first hundred and how many there are more. */

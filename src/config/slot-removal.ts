@@ -1,7 +1,8 @@
-import { shell, typed } from '../base/command.ts';
 import { equal } from '../base/equal.ts';
 import { type ClusterKeys, removalsIn } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
+import { hint, textOf } from '../domain/hints/hint.ts';
+import { step } from '../domain/hints/steps.ts';
 import type { Removals } from '../domain/slot-drop.ts';
 import { slotKeysFolder } from '../domain/slot-key.ts';
 import { isMap, ownValue } from './field.ts';
@@ -91,7 +92,7 @@ export function slotKeyObstacle(
     if (name === null || had.has(name)) continue;
     const key = `${configKey}/slots/${name}`;
     if (nulled.includes(name))
-      return `slot ${name} is declared by its own key; to remove it, run ${typed(shell`consul kv delete ${key}`)}`;
+      return `slot ${name} is declared by its own key; ${textOf(hint`to remove it, ${step.removeSlotKey(key)}`)}`;
     if (has.has(name) && slot !== null && !equal(decoded?.slots.get(name), slot))
       return `slot ${name} is declared by its own key; to change it, write the key ${key} with consul kv put`;
   }

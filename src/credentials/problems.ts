@@ -1,4 +1,5 @@
 import type { Problem } from '../domain/problem.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import type { CertificateValidity, CredentialState } from './credential.ts';
 
 const shortestNoticeMs = 5 * 60_000;
@@ -14,7 +15,7 @@ export function credentialProblems({ errors, certificates }: CredentialState, no
   const distinct = certificates.filter(
     (it) => it === certificates.find(({ path, notAfterMs }) => path === it.path && notAfterMs === it.notAfterMs),
   );
-  const fix = 'correct the file or the setting before the previous credential is revoked or the agent restarts';
+  const fix = hints.credential_unusable;
   return [
     ...errors.map((what): Problem => ({ code: 'credential_unusable', severity: 'warning', what, fix })),
     ...distinct.flatMap((certificate) => expiryProblem(certificate, nowWallMs) ?? []),
@@ -26,7 +27,7 @@ function expiryProblem(certificate: CertificateValidity, nowWallMs: number): Pro
   if (notAfterMs - nowWallMs > noticeMs(certificate)) return null;
   const name = `the certificate from ${setting} (${path})`;
   const time = new Date(notAfterMs).toISOString();
-  const fix = 'replace the file with a renewed certificate';
+  const fix = hints.certificate_expiring;
   return notAfterMs > nowWallMs
     ? { code: 'certificate_expiring', severity: 'warning', what: `${name} expires at ${time}`, fix }
     : { code: 'certificate_expired', severity: 'error', what: `${name} expired at ${time}`, fix };

@@ -1,3 +1,4 @@
+import type { Advice } from './hints/hint.ts';
 import type { problemEntries } from './runbook/problems.ts';
 
 /** Each code needs an entry in the runbook, or it does not compile. */
@@ -5,7 +6,7 @@ export type ProblemCode = keyof typeof problemEntries;
 
 /**
  * Something that is wrong and that an operator can fix. `code` is stable, for metrics, tests and documentation. `what` describes
- * it with the place and the value found. `fix` is the command or setting that fixes it.
+ * it with the place and the value found. `fix` comes from `hints` in `runbook/problems.ts`.
  */
 export interface Problem {
   readonly code: ProblemCode;
@@ -13,5 +14,5 @@ export interface Problem {
   readonly subject?: string;
   readonly severity: 'warning' | 'error';
   readonly what: string;
-  readonly fix: string | null;
+  readonly fix: Advice | null;
 }

@@ -49,7 +49,7 @@ export interface ReplicationClient {
 
 /** A transaction that has written or may still write. A prepared one (`gid`) belongs to no process. */
 export type OpenTransaction = { readonly database: string; readonly ageMs: number } & (
-  { readonly pid: number } | { readonly gid: string }
+  { readonly pid: number; readonly xid: string } | { readonly gid: string }
 );
 
 /** The settings that slotkeeper's decisions rest on. */

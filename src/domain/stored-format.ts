@@ -86,7 +86,7 @@ export function describeNewer({ format, place, version }: NewerFormat): string {
   return `${place} has ${found}, but this slotkeeper supports only up to version ${formatVersions[format]}`;
 }
 
-const upgradeAdvice = 'install the slotkeeper release that wrote it, or a later one';
+export const upgradeAdvice = 'install the slotkeeper release that wrote it, or a later one';
 
 export class NewerFormatError extends Error {
   override readonly name = 'NewerFormatError';

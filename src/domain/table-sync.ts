@@ -1,4 +1,4 @@
-import { type Command, shell, sql, typed } from '../base/command.ts';
+import { type Command, sql } from '../base/command.ts';
 import type { Lsn } from './lsn.ts';
 import type { Xid } from './xid.ts';
 
@@ -71,9 +71,4 @@ export function tableOfSlot(slot: string): Command {
 export function copyTableAgain(slot: string): Command {
   const { subscription, table } = oidsOf(slot);
   return sql`DO $$ BEGIN UPDATE pg_subscription_rel SET srsubstate = 'd' WHERE (srsubid, srrelid, srsubstate) = (${subscription}, ${table}, 'f'); IF FOUND THEN EXECUTE format('TRUNCATE %s %s', (SELECT 'ONLY' FROM pg_class WHERE oid = ${table} AND relkind <> 'p'), ${table}::regclass); PERFORM pg_replication_origin_drop(${`pg_${subscription}_${table}`}); END IF; END $$;`;
-}
-
-/** What an operator does about a lost slot. */
-export function afterTableSyncLoss(slot: string): string {
-  return `if the table is stuck, this empties it and has it copied again, so first save any rows that come from elsewhere; as a superuser in the subscription's database on the subscriber: ${typed(copyTableAgain(slot))}; then end this report with ${typed(shell`slotkeeper recreate-slot ${slot}`)}`;
 }

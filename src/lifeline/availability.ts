@@ -8,6 +8,7 @@ import {
   type Subscription,
 } from 'rxjs';
 import type { ProblemChange } from '../credentials/watch.ts';
+import { hints } from '../domain/runbook/problems.ts';
 
 /** A lifeline must answer within this time, and counts as stable once it has worked for as long. */
 const trialMs = 10_000;
@@ -70,7 +71,7 @@ function problemChange(how: string | null): ProblemChange {
       code: 'lifeline_unavailable',
       severity: 'error',
       what: how === null ? '' : `the lifeline ${how}, so nothing would stop a primary on this host if its agent died`,
-      fix: "check that slotkeeper and Node.js are still installed, and the agent's limits on memory, processes and open files",
+      fix: hints.lifeline_unavailable,
     },
     key: 'lifeline_unavailable',
     present: how !== null,

@@ -4,15 +4,16 @@ import { invalidSlotsIn, isCurrentIn } from '../cluster/config.ts';
 import { hasSlotKey, olderMembersIn } from '../cluster/slot-keys.ts';
 import { issueText } from '../domain/config-status.ts';
 import type { Problem } from '../domain/problem.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import { isTemplateName } from '../domain/template.ts';
 import { documentVerdict, slotKeyVerdicts } from '../view/records/config-status.ts';
 import { freshLook, isTransient } from '../view/select.ts';
 import { isKeptUndeclared } from '../view/slots/retirement.ts';
 import type { View } from '../view/view.ts';
+import { siteOf } from './advice.ts';
 import { mayPublish } from './leadership.ts';
 import { isMade } from './slots/retiring-slots.ts';
 
-const fix = 'correct it with `slotkeeper edit-config`';
 const mostKeysListed = 20;
 
 /** Errors and warnings in the cluster configuration, and what they mean for this member. */
@@ -30,7 +31,7 @@ function documentProblems(view: View): readonly Problem[] {
   if (key.problem === null) return [];
   const invalid = (severity: Problem['severity'], state: string): readonly Problem[] => {
     const what = `the cluster configuration ${state}: ${key.problem ?? ''}`;
-    return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity, what, fix }];
+    return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity, what, fix: hints.config_invalid }];
   };
   if (invalidSlotsIn(keys).size > 0)
     return invalid('error', 'is in effect except for invalid slot entries; those slots are kept as they are');
@@ -51,7 +52,7 @@ function deleted(view: View): Problem {
     code: 'config_deleted',
     severity: view.config === null ? 'error' : 'warning',
     what: `the key config was deleted from Consul; ${consequence}`,
-    fix: '`slotkeeper show-config` prints the values if a running agent remembers them; save the whole configuration in a file, and write it with `slotkeeper edit-config --replace FILE`; to use the defaults, write {} to the key with consul kv put',
+    fix: hints.config_deleted.key,
   };
 }
 
@@ -74,7 +75,7 @@ function lostDeclarations(view: View): readonly Problem[] {
       code: 'config_deleted',
       severity: 'warning',
       what: `Consul has lost the declarations of slots that slotkeeper created (${listed(names, 'and', 5)}), and possibly the rest of the configuration; the defaults apply, and of these slots only the logical ones stay protected`,
-      fix: 'write their slot keys again with consul kv put, or the whole configuration with `slotkeeper edit-config --replace FILE`; a slot that it omits is dropped after its grace period',
+      fix: hints.config_deleted.declarations,
     },
   ];
 }
@@ -83,7 +84,7 @@ const unknown: Problem = {
   code: 'config_unknown',
   severity: 'error',
   what: 'no valid cluster configuration is known, so this server is not reconfigured, started or promoted',
-  fix,
+  fix: hints.config_unknown,
 };
 
 function slotKeyProblems(view: View): readonly Problem[] {
@@ -102,7 +103,7 @@ function slotKeyProblems(view: View): readonly Problem[] {
         subject: printable(path),
         severity: isRejected ? 'error' : 'warning',
         what: `the key ${printable(path)} ${outcome}: ${issues.map(issueText).join('; ')}`,
-        fix: 'correct the key with consul kv put, or remove it with consul kv delete',
+        fix: hints.slot_key_invalid,
       };
     });
   const older = olderMembersIn(keys);
@@ -116,7 +117,7 @@ function slotKeyProblems(view: View): readonly Problem[] {
     code: 'slot_keys_unsupported',
     severity: 'warning',
     what: `the keys below config/slots/ need a newer agent on ${listed(older.map(printable), 'and', 5)}; ${consequence}`,
-    fix: 'upgrade slotkeeper there, or declare the slots in the key config; if a member is gone for good, use `slotkeeper forget-member NAME`',
+    fix: hints.slot_keys_unsupported(siteOf(view), older[0] ?? ''),
   };
   return [...problems, unsupported];
 }

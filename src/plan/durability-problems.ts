@@ -2,12 +2,13 @@ import { missingMembersIn } from '../cluster/roster.ts';
 import { syncSays } from '../cluster/sync.ts';
 import { parseCommitRule } from '../domain/commit-rule.ts';
 import type { Problem } from '../domain/problem.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import type { ServerLook } from '../domain/server.ts';
 import { confirmationsOf, haveCommitsWaited } from '../view/commit-waits.ts';
 import { isOverruled } from '../view/lead/lead-memory.ts';
 import { configOf, isUnconfirmed } from '../view/select.ts';
 import type { View } from '../view/view.ts';
-import { resetParameter, restartCommand, setParameter } from './advice.ts';
+import { siteOf } from './advice.ts';
 import { clusterPostgresOf } from './lead/cluster-postgres.ts';
 
 /**
@@ -28,7 +29,7 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
       code: name,
       severity: 'error',
       what: `${name} is off: ${consequence}`,
-      fix: `${resetParameter(name)} and if it stays off, ${setParameter(view, name, 'on', 'reload')}`,
+      fix: hints[name](siteOf(view)),
     });
   };
   if (!settings.fsync) switchedOff('fsync', 'an operating system crash may silently corrupt the data');
@@ -62,7 +63,7 @@ function ignoredListProblems({ consul }: View, { role, settings }: ServerLook): 
       subject: 'ignored',
       severity: 'warning',
       what: `synchronous_standby_names is '${setting}', but synchronous_mode is off, so a failover may promote a standby that lacks acknowledged commits`,
-      fix: '`slotkeeper edit-config --set synchronous_mode=true --set synchronous_mode_strict=true`',
+      fix: hints.synchronous_standby_names.ignored,
     },
   ];
 }
@@ -84,7 +85,7 @@ function unconfirmedProblems(view: View, look: ServerLook): readonly Problem[] {
       code: 'no_synchronous_standby',
       severity: 'warning',
       what: `synchronous_standby_names is '${setting}', and ${found}`,
-      fix: 'start a standby or repair its replication, and check that the setting lists its application_name',
+      fix: hints.no_synchronous_standby.ownList,
     },
   ];
 }
@@ -104,7 +105,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       code: 'synchronous_commit',
       severity: 'error',
       what: `synchronous_commit is ${synchronousCommit} for the whole server: commits are acknowledged before a synchronous standby has them on disk, and a failover may lose them`,
-      fix: `${resetParameter('synchronous_commit')} and if it keeps its value, ${setParameter(view, 'synchronous_commit', 'on', 'reload')}`,
+      fix: hints.synchronous_commit(siteOf(view)),
     });
   }
   const isTried = !isSeen && !isUnconfirmed(view, 'settings') && !view.running.has('settings');
@@ -113,7 +114,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       code: 'synchronous_standby_names',
       severity: 'error',
       what: `synchronous_standby_names is '${settings.synchronousStandbyNames}', so no standby is listed as synchronous; a command-line option must be overriding slotkeeper's value`,
-      fix: `remove the option that sets synchronous_standby_names, then run ${restartCommand(view, 'all')}`,
+      fix: hints.synchronous_standby_names.overridden(siteOf(view)),
     });
   }
   if (isLongAlone(view)) {
@@ -127,8 +128,8 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       what: `synchronous mode is on, and no standby is synchronous: ${consequence}`,
       fix:
         nameless.length === 0
-          ? 'start a standby or repair its replication; one that is tagged nosync does not count'
-          : `PostgreSQL cannot wait for ${nameless.join(', ')}: use names of at most 63 ASCII characters`,
+          ? hints.no_synchronous_standby.managed
+          : hints.no_synchronous_standby.names(siteOf(view), nameless.join(', ')),
     });
   }
   const config = configOf(view);
@@ -138,7 +139,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       code: 'not_rewindable',
       severity: 'warning',
       what: 'pg_rewind cannot rewind this server after a failover, because data checksums and wal_log_hints are both off',
-      fix: setParameter(view, 'wal_log_hints', 'on', 'restart'),
+      fix: hints.not_rewindable(siteOf(view)),
     });
   }
   return problems;

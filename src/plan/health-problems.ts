@@ -1,20 +1,22 @@
-import { shell, typed } from '../base/command.ts';
 import { listed } from '../base/listed.ts';
 import { mostNames } from '../cluster/concern.ts';
 import { outlookOf } from '../cluster/outlook.ts';
+import { patroniNameOf } from '../cluster/patroni-election.ts';
+import type { Advice } from '../domain/hints/hint.ts';
 import type { Problem } from '../domain/problem.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import { positionOf, type ServerTrouble } from '../domain/server.ts';
 import { confirmedFault, lockedOutAfterMs, lockedOutMs } from '../view/health.ts';
 import { freshLook, holdsLeader, logicalSlots } from '../view/select.ts';
 import type { View } from '../view/view.ts';
-import { modeOf } from './advice.ts';
+import { siteOf } from './advice.ts';
 import { lockedOutSyncProblems } from './lead/locked-out-sync.ts';
 
 /** Reports a broken server, and a working one that the agent cannot query. */
 export function healthProblems(view: View): readonly Problem[] {
   const fault = confirmedFault(view.local);
   if (fault !== null && fault.kind !== 'closed') {
-    const fix = `check this host's storage and processes${replacement(view)}`;
+    const fix = brokenFix(view);
     return [
       { code: 'server_broken', severity: 'error', what: `PostgreSQL cannot serve clients: ${fault.detail}`, fix },
     ];
@@ -41,7 +43,7 @@ function newLoginProblems({ local }: View): readonly Problem[] {
       code: 'login_refused',
       severity: 'warning',
       what: `the agent's open session works, but PostgreSQL refuses a new one, which it needs for slots and after a restart: ${refusal}`,
-      fix: loginFix('refused'),
+      fix: hints.login_refused.refused,
     },
   ];
 }
@@ -70,33 +72,22 @@ function shutdownProblems({ self, running, local: { look, health } }: View): rea
       subject: 'consumers',
       severity: 'warning',
       what: `PostgreSQL is still shutting down, and a shutdown waits for logical consumers to confirm all changes; ${slots}`,
-      fix: 'stop each consumer that is still connected, or make it confirm; if none is, see the PostgreSQL log',
+      fix: hints.server_stop_failed.consumers,
     },
   ];
 }
 
-function replacement(view: View): string {
+function brokenFix(view: View): Advice {
   const { keys } = view.consul;
-  if (keys === null || !holdsLeader(view)) return '';
-  const { scope } = view.self;
-  const mode = modeOf(view);
-  if (mode === 'beside') return `; to replace this leader at once, run ${typed(shell`patronictl failover ${scope}`)}`;
-  if (mode !== 'manage') return '; to replace this primary, stop it and promote a standby';
-  const { successor } = outlookOf(keys);
-  return successor === null
-    ? ''
-    : `; to replace this leader at once, run ${typed(shell`slotkeeper failover ${scope} --candidate ${successor}`)}`;
+  const successor = keys === null || !holdsLeader(view) ? null : outlookOf(keys).successor;
+  if (keys === null || successor === null) return hints.server_broken.standby;
+  return hints.server_broken.leader(siteOf(view), successor, patroniNameOf(keys, successor));
 }
 
 /** Only a server that has answered can have refused the login. */
 function loginFix(trouble: ServerTrouble | null): string {
-  if (trouble === 'timeout')
-    return "the server does not answer in time: check its load, its storage, and locks that block the agent's queries";
-  if (trouble === 'not_running')
-    return "correct postgresql.listen in the agent's file and restart the agent, or correct the server's listen_addresses and port";
-  const what =
-    trouble === 'refused'
-      ? "pg_hba.conf, the role, the connection limit, or postgresql.authentication in the agent's file"
-      : "the password or the TLS settings under postgresql.authentication in the agent's file";
-  return `fix that error, for example ${what}; after changing that file, run \`slotkeeper reload\``;
+  const { timeout, address, refused, other } = hints.login_refused;
+  if (trouble === 'timeout') return timeout;
+  if (trouble === 'not_running') return address;
+  return trouble === 'refused' ? refused : other;
 }

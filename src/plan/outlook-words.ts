@@ -14,6 +14,8 @@ import {
   type Writing,
 } from '../cluster/outlook.ts';
 import { rescueHint } from '../cluster/rescue-words.ts';
+import { textOf } from '../domain/hints/hint.ts';
+import { step } from '../domain/hints/steps.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 
 /**
@@ -24,7 +26,7 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
   const { split, writing, leader, reason, rescue } = outlook;
   if (split !== null)
     return printable(
-      `${listed(split.primaries)} are primaries at the same time. Writes to one do not reach the others. Hint: ${split.fix}.`,
+      `${listed(split.primaries)} are primaries at the same time. Writes to one do not reach the others. Hint: ${textOf(split.fix)}.`,
     );
   const { failsafeLeader } = outlook;
   if (failsafeLeader !== undefined)
@@ -40,8 +42,8 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
     ...(outlook.excluded.length === 0 ? [] : [`The configuration leaves ${slotNames(outlook.excluded)} unprotected`]),
     ...othersIn(outlook),
     ...promotionIn(outlook),
-    ...(rescue === undefined ? [] : [`Hint: ${rescueHint(rescue)}`]),
-    ...(reason?.code === 'paused' && rescue === undefined ? ['Hint: `slotkeeper resume`'] : []),
+    ...(rescue === undefined ? [] : [`Hint: ${textOf(rescueHint(rescue))}`]),
+    ...(reason?.code === 'paused' && rescue === undefined ? [`Hint: ${textOf(step.resume(null))}`] : []),
     ...(writing === null ? [] : [writingWords[writing](leader ?? 'the primary')]),
   ];
   return printable(`${sentences.join('. ')}.`);
@@ -150,7 +152,7 @@ function grouped(slots: readonly SlotOutlook[]): readonly (readonly SlotOutlook[
   const groups = new Map<string, SlotOutlook[]>();
   for (const found of slots) {
     const { outcome, on, reason } = found;
-    const key = [outcome, on, reason === null ? '' : codeOf(reason), found.fix ?? ''].join(' ');
+    const key = [outcome, on, reason === null ? '' : codeOf(reason), textOf(found.fix)].join(' ');
     groups.set(key, [...(groups.get(key) ?? []), found]);
   }
   const order = ['lost', 'gap', 'repeats'];
@@ -166,7 +168,7 @@ function groupInWords(group: readonly SlotOutlook[], namesMember: boolean): read
   const where = namesMember ? ` on ${first.on}` : '';
   const why = first.reason === null ? '' : `, because ${inShort(first.reason, first.on, names.length === 1)}`;
   const detail = `${names.length === 1 ? 'Slot' : 'Slots'} ${shortList(names)} ${fateOf(first)}${where}${why}`;
-  return first.fix === null ? [detail] : [detail, `Hint: ${first.fix}`];
+  return first.fix === null ? [detail] : [detail, `Hint: ${textOf(first.fix)}`];
 }
 
 /** If something else promotes, any standby may become the primary. */
@@ -192,7 +194,7 @@ function promotionIn({ promotion, successor }: Outlook): readonly string[] {
           `The primary may still be running: ${streams}`,
           'A slot that was created or recreated there without its agent is not covered',
         ]),
-    `Hint: ${promotionHint(promotion, successor)}`,
+    `Hint: ${textOf(promotionHint(promotion, successor))}`,
   ];
 }
 

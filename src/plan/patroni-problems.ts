@@ -1,12 +1,13 @@
-import { shell, typed } from '../base/command.ts';
 import { hasPatroni } from '../domain/cluster.ts';
 import { coversLogical, type SlotMatcher } from '../domain/config.ts';
 import type { Problem } from '../domain/problem.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import type { ServerLook } from '../domain/server.ts';
 import { majorOf } from '../domain/version.ts';
 import { configOf, freshLook, isIgnored, isTransient, logicalSlots } from '../view/select.ts';
 import { templatesSince } from '../view/slots/method.ts';
 import type { View } from '../view/view.ts';
+import { siteOf } from './advice.ts';
 
 /** Problems that a Patroni in this cluster causes for copies of logical slots. */
 export function patroniProblems(view: View): readonly Problem[] {
@@ -24,7 +25,7 @@ export function patroniProblems(view: View): readonly Problem[] {
       code: 'patroni_drops_slots',
       severity: 'error',
       what: 'Patroni drops the copies of logical slots on standbys, because ignore_slots does not cover them',
-      fix: "`slotkeeper edit-config --set 'ignore_slots+={type: logical}'`",
+      fix: hints.patroni_drops_slots,
     });
   }
   if (patroni.copies.length > 0 && needsNoRestart) {
@@ -32,7 +33,7 @@ export function patroniProblems(view: View): readonly Problem[] {
       code: 'patroni_copies_slots',
       severity: 'warning',
       what: `Patroni copies slots to standbys itself, and restarts the standbys to do so: ${patroni.copies.join(', ')}`,
-      fix: '`slotkeeper edit-config`, and move them from slots to failover_slots.slots',
+      fix: hints.patroni_copies_slots,
     });
   }
   return problems;
@@ -57,17 +58,16 @@ function leftByPatroni(view: View, look: ServerLook): readonly Problem[] {
       code: 'slots_ignored',
       severity: 'warning',
       what: `ignore_slots covers all logical slots, so these are not copied to standbys: ${names.map(({ name }) => name).join(', ')}`,
-      fix: stopIgnoring(config.ignoreSlots),
+      fix: hints.slots_ignored(siteOf(view), stopIgnoring(config.ignoreSlots)),
     },
   ];
 }
 
 /** Removes only the entries that cover all logical slots. An empty entry covers the physical slots too, which stay ignored. */
-function stopIgnoring(matchers: readonly SlotMatcher[]): string {
+function stopIgnoring(matchers: readonly SlotMatcher[]): readonly string[] {
   const types = new Set(matchers.filter(coversLogical).map(({ type }) => type));
-  const changes = [
+  return [
     ...(types.has('logical') ? ['ignore_slots-={type: logical}'] : []),
     ...(types.has(undefined) ? ['ignore_slots-={}', 'ignore_slots+={type: physical}'] : []),
   ];
-  return typed({ text: ['slotkeeper edit-config', ...changes.map((change) => shell`--set ${change}`.text)].join(' ') });
 }

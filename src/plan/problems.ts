@@ -1,10 +1,10 @@
-import { serverIdentifier, shell, sql, typed } from '../base/command.ts';
 import { memberSlotIn } from '../cluster/names.ts';
 import { newerKeysIn } from '../cluster/newer-keys.ts';
 import { provenPrimaries, whichToStop } from '../cluster/split.ts';
+import type { Advice } from '../domain/hints/hint.ts';
 import { newerFormatProblem } from '../domain/stored-format.ts';
 import { hasTableWorker } from '../view/slots/table-syncs.ts';
-import { modeOf, setParameter } from './advice.ts';
+import { modeOf, siteOf } from './advice.ts';
 import { configProblems } from './config-problems.ts';
 import { failoverProblems } from './failover-problems.ts';
 import { healthProblems } from './health-problems.ts';
@@ -15,7 +15,7 @@ import { walLevelProblem } from './wal-level.ts';
 import type { ClusterKeys, Key } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
 import { sentenceOf } from '../domain/reason.ts';
-import { problemEntries } from '../domain/runbook/problems.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import { decodingOf, type ServerLook } from '../domain/server.ts';
 import { majorOf, oldestMajor, versionText } from '../domain/version.ts';
 import {
@@ -86,7 +86,7 @@ function copyProblems(view: View): Problem[] {
       code: 'down_after_copy',
       severity: 'error',
       what: `this server was stopped for a slot copy and fails to start; no other standby is stopped for a copy until it runs: ${failure.message}`,
-      fix: 'fix the error in the PostgreSQL log, and start the server',
+      fix: hints.down_after_copy,
     },
   ];
 }
@@ -108,7 +108,7 @@ function clusterProblems(view: View): Problem[] {
       code: 'older_timeline',
       severity: 'error',
       what: `${sentenceOf(outrun)}, so it lacks commits and does not take the leader key`,
-      fix: 'stop PostgreSQL here, and start the newer primary and its agent; if that server is lost for good, run `slotkeeper explain older_timeline`',
+      fix: hints.older_timeline(siteOf(view)),
     });
   }
   if (isTakenByAnother(view)) {
@@ -116,7 +116,7 @@ function clusterProblems(view: View): Problem[] {
       code: 'member_name_taken',
       severity: 'error',
       what: `another agent, for ${view.consul.keys?.members.get(view.self.name)?.value?.connUrl ?? '?'}, runs under the name ${view.self.name}`,
-      fix: 'give each member of the scope a unique name',
+      fix: hints.member_name_taken,
     });
   }
   if (view.consul.keys !== null) problems.push(...unreadableKeys(view.consul.keys));
@@ -138,13 +138,12 @@ export function foreignProblems(view: View, identifier: string | null): readonly
   ];
 }
 
-function foreignFix(view: View, identifier: string): string {
-  const correct = "correct scope or namespace in the agent's configuration";
-  if (view.consul.keys?.patroniIdentifier === identifier) return "start the agent on the primary's host";
-  if (rivalsOf(view).length > 0) return `${correct}, or rebuild the server from the primary`;
-  if (modeOf(view) !== 'observe' || view.local.look?.role !== 'primary') return correct;
-  const forget = typed(shell`consul kv delete ${view.self.prefix}initialize`);
-  return `${correct}; or, only if this server replaces the scope's cluster for good, run ${forget}`;
+function foreignFix(view: View, identifier: string): Advice {
+  const { scope, agent, standby, successor } = hints.system_identifier;
+  const site = siteOf(view);
+  if (view.consul.keys?.patroniIdentifier === identifier) return agent;
+  if (rivalsOf(view).length > 0) return standby(site);
+  return site.mode === 'observe' && site.role === 'primary' ? successor(site, view.self.prefix) : scope;
 }
 
 function areAllThere({ consul: { keys }, self, local }: View, names: readonly string[]): boolean {
@@ -180,7 +179,7 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
       code: 'server_too_old',
       severity: 'error',
       what: `PostgreSQL ${versionText(look.versionNum)} is too old; advancing a slot requires version ${oldestMajor} or later`,
-      fix: 'upgrade PostgreSQL',
+      fix: hints.server_too_old,
     });
   }
   if (decodingOf(look) === 'off') problems.push(walLevelProblem(look, view));
@@ -194,14 +193,13 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
 
 function privilegeProblems(view: View, look: ServerLook): Problem[] {
   const { privileges } = look;
-  const where = 'on the primary, in the database that the agent connects to';
   const problems: Problem[] = [];
   if (!privileges.replication && !privileges.superuser) {
     problems.push({
       code: 'privilege_replication',
       severity: 'error',
       what: "the agent's database role may not use replication slots",
-      fix: `on the primary: ${typed(sql`ALTER ROLE ${serverIdentifier(privileges.role)} REPLICATION;`)}`,
+      fix: hints.privilege_replication(siteOf(view), privileges.role),
     });
   }
   if (!privileges.readBinaryFile && mayRestartFor(view, look)) {
@@ -209,7 +207,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
       code: 'privilege_read_file',
       severity: 'warning',
       what: "the agent's database role may not read slot files: no standby can copy a slot from this server while it is the primary",
-      fix: `${where}: ${typed(sql`GRANT EXECUTE ON FUNCTION pg_read_binary_file(text) TO ${serverIdentifier(privileges.role)};`)}`,
+      fix: hints.privilege_read_file(siteOf(view), privileges.role),
     });
   }
   const usesTemplates =
@@ -219,7 +217,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
       code: 'privilege_log_snapshot',
       severity: 'warning',
       what: "the agent's database role may not log the running transactions: while this server is an idle primary, no standby can create a template slot",
-      fix: `${where}: ${typed(sql`GRANT EXECUTE ON FUNCTION pg_log_standby_snapshot() TO ${serverIdentifier(privileges.role)};`)}`,
+      fix: hints.privilege_log_snapshot(siteOf(view), privileges.role),
     });
   }
   if (!privileges.switchWal) {
@@ -227,7 +225,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
       code: 'privilege_switch_wal',
       severity: 'warning',
       what: "the agent's database role may not switch WAL files: if this server is promoted, consumers that were ahead of it miss changes",
-      fix: `${where}: ${typed(sql`GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO ${serverIdentifier(privileges.role)};`)}`,
+      fix: hints.privilege_switch_wal(siteOf(view), privileges.role),
     });
   }
   if (!privileges.monitor) {
@@ -235,7 +233,7 @@ function privilegeProblems(view: View, look: ServerLook): Problem[] {
       code: 'privilege_monitor',
       severity: 'warning',
       what: "the agent's database role may not see other roles' replication connections",
-      fix: `on the primary: ${typed(sql`GRANT pg_monitor TO ${serverIdentifier(privileges.role)};`)}`,
+      fix: hints.privilege_monitor(siteOf(view), privileges.role),
     });
   }
   return problems;
@@ -268,19 +266,11 @@ function standbyProblems(view: View, look: ServerLook): Problem[] {
   return problems;
 }
 
-function slotNameFix(view: View): string {
-  const { scope, name, managed } = view.self;
-  const mode = modeOf(view);
-  if (mode === 'beside')
-    return `${typed(shell`patronictl edit-config ${scope} --set postgresql.use_slots=true`)}, and remove use_slots from Patroni's file if it is there`;
-  if (mode === 'manage')
-    return managed?.useSlots === false
-      ? "remove postgresql.use_slots from the agent's file, then run `slotkeeper reload`"
-      : '`slotkeeper edit-config --set postgresql.use_slots=true`';
-  const slot = memberSlotIn(view.consul.keys, name);
-  const use = `on this standby: ${setParameter(view, 'primary_slot_name', slot, 'reload')}`;
-  if (configOf(view)?.slots.get(slot)?.type === 'physical') return use;
-  return `${typed(shell`slotkeeper edit-config --set slots.${slot}.type=physical`)}, then ${use}`;
+function slotNameFix(view: View): Advice {
+  if (view.self.managed?.useSlots === false)
+    return "remove postgresql.use_slots from the agent's file, then run `slotkeeper reload`";
+  const slot = memberSlotIn(view.consul.keys, view.self.name);
+  return hints.primary_slot_name(siteOf(view), slot, configOf(view)?.slots.get(slot)?.type === 'physical');
 }
 
 /** A consumer that reads on a standby: its slot on the primary holds WAL there. It counts until that slot has passed the copy. */
@@ -292,7 +282,7 @@ function readerProblems(memory: Memory, followed: readonly FollowedSlot[]): Prob
       subject: name,
       severity: 'warning',
       what: `a consumer has been reading the slot ${name} on this standby instead of the primary; the agent terminates such connections`,
-      fix: problemEntries.consumer_on_standby.inShort,
+      fix: hints.consumer_on_standby,
     }));
 }
 
@@ -310,10 +300,7 @@ function feedbackProblems(view: View, look: ServerLook): Problem[] {
         failure !== null
           ? `hot_standby_feedback is off and could not be enabled: ${failure.message}`
           : 'hot_standby_feedback is still off after the agent enabled it; a command-line option must be overriding it',
-      fix:
-        failure !== null
-          ? setParameter(view, 'hot_standby_feedback', 'on', 'reload')
-          : 'start the server without the option that disables hot_standby_feedback',
+      fix: hints.hot_standby_feedback[failure === null ? 'overridden' : 'refused'](siteOf(view)),
     },
   ];
 }
@@ -329,7 +316,7 @@ function ownSlotProblems(view: View, look: ServerLook): Problem[] {
       subject: name,
       severity: 'warning',
       what: `the slot ${name} on this standby is unused, and retains WAL here and dead rows on the primary; slotkeeper did not create it, and no other member has it`,
-      fix: `if its consumer will not return, run on this standby: ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`,
+      fix: hints.standby_slot_unused(siteOf(view), name),
     }));
 }
 
@@ -351,6 +338,6 @@ function idleSlotProblems(view: View, look: ServerLook): Problem[] {
       subject: slot.name,
       severity: 'warning',
       what: `the unused physical slot ${slot.name} holds xid ${slot.catalogXmin ?? slot.xmin ?? '?'}; VACUUM on the primary cannot remove newer dead rows`,
-      fix: `${typed(sql`SELECT pg_drop_replication_slot(${slot.name});`)} (slotkeeper recreates a declared slot)`,
+      fix: hints.idle_slot_xmin(siteOf(view), slot.name),
     }));
 }

@@ -1,4 +1,5 @@
 import type { Problem } from '../domain/problem.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import { keepsFailing } from '../view/refusals.ts';
 import type { View } from '../view/view.ts';
 import { ongoingFailures } from './may-start.ts';
@@ -16,7 +17,7 @@ export function refusalProblems(view: View): readonly Problem[] {
     const [, name] = action.split(':');
     if (view.verdicts.some(({ slot, verdict }) => slot === name && verdict.kind !== 'ready')) return [];
     const what = `PostgreSQL keeps refusing what the agent needs to do: ${failure.message}`;
-    const fix = 'fix that error; the PostgreSQL log may have details';
+    const fix = hints.statement_refused;
     return [{ code: 'statement_refused', subject: action, severity: 'warning', what, fix }];
   });
 }

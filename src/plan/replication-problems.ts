@@ -1,9 +1,11 @@
 import { sizeText } from '../base/size.ts';
 import { membersWithoutQuorum } from '../cluster/quorum.ts';
 import type { Problem } from '../domain/problem.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import { silentStandbys } from '../view/lead/replies.ts';
 import { configOf, holdsLeader } from '../view/select.ts';
 import type { View } from '../view/view.ts';
+import { siteOf } from './advice.ts';
 
 /** What the leader reports about its standbys. */
 export function replicationProblems(view: View): readonly Problem[] {
@@ -13,7 +15,7 @@ export function replicationProblems(view: View): readonly Problem[] {
     subject: name,
     severity: 'warning',
     what: `${name} has stopped confirming WAL, and lacks the last ${sizeText(bytes)}`,
-    fix: `check the host of ${name}, its storage, and the network between it and ${view.self.name}`,
+    fix: hints.standby_silent(siteOf(view), name),
   }));
   return [...silent, ...oldAgentProblems(view)];
 }
@@ -23,6 +25,6 @@ function oldAgentProblems(view: View): readonly Problem[] {
   const names = membersWithoutQuorum(view.consul.keys).join(', ');
   if (names === '') return [];
   const what = `quorum commit is suspended, because slotkeeper on ${names} does not support it: every commit waits for ${names}`;
-  const fix = 'upgrade slotkeeper there, or run `slotkeeper edit-config --set synchronous_mode=true`';
+  const fix = hints.quorum_unsupported;
   return [{ code: 'quorum_unsupported', severity: 'error', what, fix }];
 }

@@ -1,15 +1,15 @@
-import { shell, sql, typed } from '../base/command.ts';
 import { currentStatus } from '../cluster/members.ts';
-import { patroniNameOf } from '../cluster/patroni-election.ts';
 import { leaderName } from '../domain/cluster.ts';
+import type { Advice } from '../domain/hints/hint.ts';
 import { formatLsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import { sentenceOf } from '../domain/reason.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import { furthestOf, type ServerLook } from '../domain/server.ts';
 import { receivesNoWalBecause } from '../view/lead/receives-no-wal.ts';
 import { branchPoint, freshLook, ownUpstream, timesOf } from '../view/select.ts';
 import type { View } from '../view/view.ts';
-import { modeOf } from './advice.ts';
+import { siteOf } from './advice.ts';
 
 /** A standby retries every five seconds, and after a failover all standbys change their upstream at once. */
 const changeOverMs = 15_000;
@@ -54,38 +54,15 @@ function divergence(view: View, look: ServerLook): readonly Problem[] {
   const branch = branchPoint(view, look.timeline);
   if (branch === null || (look.replayedLsn ?? 0n) <= branch) return [];
   const what = `the data has diverged from the leader's, which left timeline ${look.timeline} at ${formatLsn(branch)}`;
-  return [{ code: 'diverged', severity: 'error', what, fix: `use pg_rewind, or ${remedies(view).copy}` }];
+  return [{ code: 'diverged', severity: 'error', what, fix: hints.diverged.member(siteOf(view)) }];
 }
 
-function remedies(view: View): { readonly login: string; readonly copy: string } {
-  const { scope, name } = view.self;
-  const patroni = view.consul.keys === null ? name : patroniNameOf(view.consul.keys, name);
-  return {
-    manage: {
-      login: 'correct postgresql.authentication.replication.password and run `slotkeeper reload`',
-      copy: `run ${typed(shell`slotkeeper reinit ${scope} ${name}`)}`,
-    },
-    beside: {
-      login: "correct the replication password in Patroni's file",
-      copy: `run ${typed(shell`patronictl reinit ${scope} ${patroni}`)}`,
-    },
-    observe: { login: 'correct primary_conninfo', copy: 'rebuild this standby from a new base backup' },
-  }[modeOf(view) ?? 'observe'];
-}
-
-function streamFix(view: View, look: ServerLook): string {
+function streamFix(view: View, look: ServerLook): Advice {
   const { keys } = view.consul;
   const slot = look.settings.primarySlotName;
   const upstream = ownUpstream(view);
   const isMissing = slot !== '' && currentStatus(keys)?.extras?.physical.has(slot) === false;
-  if (isMissing && keys !== null && upstream === leaderName(keys)) {
-    const create = typed(sql`SELECT pg_create_physical_replication_slot(${slot}, true);`);
-    return `its physical slot does not exist; on the primary, run ${create}`;
-  }
-  const { login, copy } = remedies(view);
-  const ofLogin = `if the login fails, ${login}`;
+  if (isMissing && keys !== null && upstream === leaderName(keys)) return hints.no_stream.slot(siteOf(view), slot);
   // A new copy would discard the past state that such a standby exists to keep.
-  return look.settings.delaysReplay === true
-    ? `this standby has recovery_min_apply_delay, and PostgreSQL reconnects only after it has replayed the WAL that it has: wait for that, then see the PostgreSQL log; ${ofLogin}`
-    : `see the PostgreSQL log; ${ofLogin}; if the leader has removed the required WAL, ${copy}`;
+  return hints.no_stream[look.settings.delaysReplay === true ? 'delayed' : 'other'](siteOf(view));
 }

@@ -1,7 +1,8 @@
 import type { Problem } from '../domain/problem.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import type { ServerLook } from '../domain/server.ts';
 import type { View } from '../view/view.ts';
-import { restartCommand, setParameter } from './advice.ts';
+import { siteOf } from './advice.ts';
 
 /** `view` is needed only for the hint. */
 export function walLevelProblem({ settings }: ServerLook, view?: View): Problem {
@@ -9,13 +10,6 @@ export function walLevelProblem({ settings }: ServerLook, view?: View): Problem 
     code: 'wal_level',
     severity: 'error',
     what: `wal_level is ${settings.walLevel}, but logical slots require logical`,
-    fix: view === undefined ? null : walLevelFix(view),
+    fix: view === undefined ? null : hints.wal_level(siteOf(view)),
   };
-}
-
-/** With `ha: manage` the agent has already configured the level. */
-function walLevelFix(view: View): string {
-  return view.self.ha === 'manage'
-    ? restartCommand(view, 'all')
-    : setParameter(view, 'wal_level', 'logical', 'restart');
 }

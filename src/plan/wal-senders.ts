@@ -1,7 +1,9 @@
 import { leaderName } from '../domain/cluster.ts';
+import type { Advice } from '../domain/hints/hint.ts';
+import { setParameter } from '../domain/hints/site.ts';
 import { freshLook } from '../view/select.ts';
 import type { View } from '../view/view.ts';
-import { setParameter } from './advice.ts';
+import { siteOf } from './advice.ts';
 
 /** `pg_basebackup` takes two WAL senders. */
 export const backupSenders = 2;
@@ -16,6 +18,6 @@ export function neededSenders({ consul: { keys }, local }: View): number {
   return Math.max(standbys + consumers, here.length) + backupSenders;
 }
 
-export function raiseSenders(view: View, value: number): string {
-  return setParameter(view, 'max_wal_senders', value, 'restart', 'pending');
+export function raiseSenders(view: View, value: number): Advice {
+  return setParameter(siteOf(view), 'max_wal_senders', value, 'restart', 'pending');
 }

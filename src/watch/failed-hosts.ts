@@ -3,8 +3,9 @@
 
 import { concatMap, EMPTY, expand, Observable, pairwise, startWith, timer } from 'rxjs';
 import { type Clock, momentOf } from '../base/clock.ts';
-import { inProse } from '../base/command.ts';
 import type { ConsulPort, FailedInstances } from '../consul/port.ts';
+import { anySite } from '../domain/hints/site.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import type { Observation } from '../view/observation.ts';
 
 /** Between two reads. A read for a service that the token may not see can return at every change in the catalog. */
@@ -44,7 +45,7 @@ export function watchFailedHosts(
 function changeOf(id: string, present: boolean, clock: Clock): Observation {
   const subject = id.slice(id.lastIndexOf('/') + 1);
   const what = `Consul cannot reach the host of the leader, ${subject}; it may be down`;
-  const fix = `check the host of ${inProse(subject)}, and its Consul agent`;
+  const fix = hints.leader_host_failed(anySite, subject);
   const problem = { code: 'leader_host_failed', subject, severity: 'warning', what, fix } as const;
   return { kind: 'problem', problem, present, key: id, ...momentOf(clock) };
 }

@@ -8,6 +8,7 @@ import type { NotesOnDisk } from '../domain/disk.ts';
 import type { Ledger } from '../domain/local.ts';
 import { type Lsn, maxLsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import { senderCounts } from '../domain/senders.ts';
 import type { ServerLook } from '../domain/server.ts';
 import type { DeclaredSlot } from '../domain/slot.ts';
@@ -329,7 +330,7 @@ function historyProblem(what: string): Problem {
     code: 'timeline_history_unreadable',
     severity: 'warning',
     what,
-    fix: 'check postgresql.authentication.replication.password, that the role has REPLICATION, and that pg_hba.conf admits it',
+    fix: hints.timeline_history_unreadable,
   };
 }
 

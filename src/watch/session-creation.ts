@@ -1,10 +1,11 @@
 import type { Clock } from '../base/clock.ts';
-import { shell, typed } from '../base/command.ts';
 import { describeError } from '../base/errors.ts';
 import { TtlRefusedError, type ConsulPort, type SessionSpec } from '../consul/port.ts';
 import { createOnAllowedNode } from '../consul/session-node.ts';
+import { anySite } from '../domain/hints/site.ts';
 import { leaseSeconds } from '../domain/lead.ts';
 import type { Problem } from '../domain/problem.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import { answerWithin } from './timeout.ts';
 
 /** A session that Consul made for us. Times are monotonic milliseconds. */
@@ -85,7 +86,7 @@ export function nodeProblem({ deniedNode }: HeldSession): Problem {
     what:
       "Consul's ACLs do not allow a dedicated node for the session, so the session ends whenever the Consul agent on this host " +
       'is stopped and leaves its cluster',
-    fix: `grant the token write access to node and session "${deniedNode ?? ''}" (\`slotkeeper policy agent\` prints the rules), or at least set \`leave_on_terminate = false\` in the configuration of the Consul agent`,
+    fix: hints.session_node(anySite, deniedNode ?? ''),
   };
 }
 
@@ -100,6 +101,6 @@ export function clampProblem(session: HeldSession): Problem {
     what:
       `Consul rejects a session TTL of ${wanted} s (${share} of the configured ttl): ` +
       `the session has ${session.ttlSeconds} s`,
-    fix: `${typed(shell`slotkeeper edit-config --set ttl=${Math.ceil(session.ttlSeconds * times)}`)}, or set session_ttl_min on the Consul servers`,
+    fix: hints.session_ttl(anySite, Math.ceil(session.ttlSeconds * times)),
   };
 }

@@ -1,5 +1,6 @@
 import { distinctUntilChanged, EMPTY, exhaustMap, map, type Observable, timer } from 'rxjs';
 import type { Clock } from '../base/clock.ts';
+import { hints } from '../domain/runbook/problems.ts';
 import type { Lifeline } from '../postgres/managed-port.ts';
 import type { Observation } from '../view/observation.ts';
 
@@ -18,7 +19,7 @@ export function watchWatchdog(lifeline: Lifeline | null, leaseMs: () => number, 
         code: 'watchdog_unusable',
         severity: 'error',
         what: what ?? '',
-        fix: 'fix the device, or change watchdog.mode and restart the agent',
+        fix: hints.watchdog_unusable,
       },
       present: what !== null,
       atMs: clock.monotonicMs(),

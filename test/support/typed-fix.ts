@@ -1,33 +1,51 @@
 import { spawn } from 'node:child_process';
-import { mkdtemp, writeFile } from 'node:fs/promises';
+import { mkdtemp, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { isCommand, piecesOf } from '../../src/base/advice.ts';
+import { type Step, textOf, type Advice } from '../../src/domain/hints/hint.ts';
 import { slotkeeperScript, type SandboxMember } from '../sandbox/cluster.ts';
+import { findConsul } from '../sandbox/locate.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
+import { run } from '../sandbox/run.ts';
 
 const sql = /^(?:ALTER|COMMIT|GRANT|ROLLBACK|SELECT) /;
 
 /** The commands in what mends something, in their order. */
-export function commandsIn(fix: string): readonly string[] {
-  return piecesOf(fix)
+export function commandsIn(fix: Advice): readonly string[] {
+  return piecesOf(textOf(fix))
     .filter(isCommand)
     .map(({ text }) => text);
 }
 
 /** Types a command as it stands, on the host of that member: SQL at the prompt of psql, anything else at that of a shell. */
-export async function typeOn(sandbox: Sandbox, { server, agent }: SandboxMember, command: string): Promise<void> {
-  if (sql.test(command)) {
-    // As psql does: what is typed in one line goes to the server one statement after the other.
-    for (const statement of command.split(/;\s*/).filter((text) => text !== '')) await server.query(statement);
+export async function typeOn(
+  sandbox: Sandbox,
+  { server, agent, consul }: SandboxMember,
+  command: string,
+  { user, database }: Pick<Step, 'user' | 'database'> = {
+    user: sql.test(command) ? 'superuser' : 'any',
+    database: null,
+  },
+): Promise<void> {
+  if (user === 'superuser') {
+    const psql = [join(server.binDir, 'psql'), '-X', '-v', 'ON_ERROR_STOP=1', server.connUrl(database ?? 'postgres')];
+    await run('sh', ['-c', `printf '%s\\n' "$0" | "$@"`, command, ...psql]);
     return;
   }
   const folder = await mkdtemp(join(sandbox.folder, 'typed-'));
   const [node, script] = [process.execPath, slotkeeperScript()];
   await writeFile(join(folder, 'slotkeeper'), `#!/bin/sh\nexec '${node}' '${script}' "$@"\n`, { mode: 0o755 });
+  await symlink((await findConsul()).file, join(folder, 'consul'));
   const path = `${folder}:${process.env['PATH'] ?? ''}`;
   // A clever terminal is moved about in after each question.
-  const env = { ...process.env, TERM: 'dumb', PATH: path, PATRONICTL_CONFIG_FILE: agent.configFile };
+  const env = {
+    ...process.env,
+    TERM: 'dumb',
+    PATH: path,
+    PATRONICTL_CONFIG_FILE: agent.configFile,
+    CONSUL_HTTP_ADDR: consul.url,
+  };
   await atTerminal(command, env);
 }
 

@@ -1,6 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { shell, typed } from '../../base/command.ts';
+import { step } from '../../domain/hints/steps.ts';
 import type { Finding } from './checkup.ts';
 import { debianClusters, debianSetting, startsAtBoot } from '../../postgres/control/debian-cluster.ts';
 
@@ -35,10 +35,7 @@ export async function bootUnits(dataDir: string, root = '/'): Promise<readonly s
 
 export function bootUnitFinding(member: string, unit: string): Finding {
   const { major, cluster = '' } = unitName.exec(unit)?.groups ?? {};
-  const fix =
-    major === undefined
-      ? typed(shell`systemctl disable ${unit}`)
-      : typed(shell`echo manual > /etc/postgresql/${major}/${cluster}/start.conf && systemctl disable ${unit}`);
+  const fix = step.disableUnit(member, unit, major === undefined ? null : `${major}/${cluster}`);
   return {
     member,
     subject: 'boot',

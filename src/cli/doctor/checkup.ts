@@ -1,4 +1,4 @@
-import { inProse, serverIdentifier, sql, typed } from '../../base/command.ts';
+import { inProse } from '../../base/command.ts';
 import type { Concern } from '../../cluster/concern.ts';
 import { clusterConfigOf } from '../../cluster/config.ts';
 import { verdictConcerns } from '../../cluster/member-concerns.ts';
@@ -7,11 +7,15 @@ import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
 import { checkStateOf } from '../../domain/check.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { hint, textOf, type Advice } from '../../domain/hints/hint.ts';
+import type { Site } from '../../domain/hints/site.ts';
+import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook, ServerTrouble } from '../../domain/server.ts';
 import type { SlotVerdict } from '../../domain/slot.ts';
 import { versionText } from '../../domain/version.ts';
-import { modeOf } from '../../plan/advice.ts';
+import { modeOf, siteOf } from '../../plan/advice.ts';
 import { hasRoom, roomProblem } from '../../plan/slots/budget.ts';
 import type { Turn } from '../../plan/plan.ts';
 import { accessOf, isOpenToAll } from '../../report/rest/access.ts';
@@ -27,15 +31,16 @@ export interface Finding {
   readonly subject: string;
   readonly state: 'ok' | Problem['severity'];
   readonly found: string;
-  /** With the state `ok`: only an optional procedure needs it. */
-  readonly fix: string | null;
+  readonly fix: Advice | null;
+  /** Present if only this optional procedure needs the fix. The state is then `ok`. */
+  readonly needed_for?: 'rejoin';
 }
 
 export function findingOf(member: string | null, { code, severity, what, fix }: Problem): Finding {
   return { member, subject: code, state: severity, found: what, fix };
 }
 
-function about(subject: string, state: Finding['state'], found: string, fix: string | null = null): Finding {
+function about(subject: string, state: Finding['state'], found: string, fix: Advice | null = null): Finding {
   return { member: null, subject, state, found, fix };
 }
 
@@ -69,7 +74,7 @@ function configFindings(keys: ClusterKeys): readonly Finding[] {
 function patroniLeaderFindings(keys: ClusterKeys, ofPatroni: ClusterKeys): readonly Finding[] {
   const leader = leaderName(ofPatroni);
   if (leader === null) {
-    const fix = "check Patroni's log on each member; to choose a leader, run `patronictl failover`";
+    const fix = hint`check Patroni's log on each member; to choose a leader, ${step.patroniFailover(null, null)}`;
     return [about('leader', 'error', 'Patroni has no leader', fix)];
   }
   const led = about('leader', 'ok', `${leader} (Patroni)`);
@@ -121,7 +126,7 @@ export function localFindings({ view, plan }: Turn, isStandbyData = false): read
     ...sessionFindings(view),
     ...(look === null ? [unreachable(view, isStandbyData)] : met),
     ...wrong,
-    ...(isUnchecked ? [fileCheckFinding(member, look.privileges.role)] : []),
+    ...(isUnchecked ? [fileCheckFinding(siteOf(view), look.privileges.role)] : []),
     ...(look?.role === 'standby' && look.settings.conninfoHasPassword && modeOf(view) === 'observe'
       ? [passwordFinding(member)]
       : []),
@@ -143,14 +148,14 @@ export function restFinding(member: string, restapi: RestConfig): Finding {
   };
 }
 
-function fileCheckFinding(member: string, role: string): Finding {
+function fileCheckFinding({ member, database }: Site, role: string): Finding {
   return {
     member,
     subject: 'privileges',
     state: 'warning',
     found:
       "the agent's database role may not check the configuration files: a standby that is restarted to copy a slot stays down if they contain an error",
-    fix: `on the primary, in the database that the agent connects to: ${typed(sql`GRANT SELECT ON pg_file_settings, pg_hba_file_rules TO ${serverIdentifier(role)}; GRANT EXECUTE ON FUNCTION pg_show_all_file_settings(), pg_hba_file_rules() TO ${serverIdentifier(role)};`)}`,
+    fix: step.grantCheckFiles(role, database),
   };
 }
 
@@ -170,7 +175,7 @@ interface Prerequisite {
   readonly unless: RegExp;
   readonly found: string;
   /** Present if it is only just met. */
-  readonly fix?: string | null;
+  readonly fix?: Advice | null;
 }
 
 function prerequisites(look: ServerLook): readonly Prerequisite[] {
@@ -241,13 +246,13 @@ function walLevelOf(look: ServerLook): string {
 }
 
 /** Starting a primary's data is safe only if no other member has been promoted since. */
-function startHint({ self, consul: { keys } }: View, isStandbyData: boolean): string {
-  if (isStandbyData) return 'start the server';
+function startHint({ self, consul: { keys } }: View, isStandbyData: boolean): Advice {
+  if (isStandbyData) return step.startStandby(self.name);
   const last = keys?.leaderHistory?.value?.at(-1)?.leader;
   const other = [...(keys === null ? [] : primariesIn(keys)), last ?? self.name].find((name) => name !== self.name);
   if (other !== undefined)
-    return `do not start it as it is: the last primary is ${inProse(other)}, and nothing shows that this server would start as a standby; rejoin it as a standby, as "Rejoin the former primary" in the manual describes`;
-  return 'make sure that no standby has been promoted, also none without a running agent; then start the server';
+    return hint`do not start it as it is: the last primary is ${inProse(other)}, and nothing shows that this server would start as a standby; ${step.rejoin(self.name)}`;
+  return hint`make sure that no standby has been promoted, also none without a running agent; then ${step.startPrimary(self.name)}`;
 }
 
 function unreachable(view: View, isStandbyData: boolean): Finding {
@@ -266,7 +271,7 @@ function agentFindings({ self, consul }: View): readonly Finding[] {
   const otherUrl = key?.value?.extras == null || key.value.connUrl === self.connUrl ? null : key.value.connUrl;
   if (runs && otherUrl !== null) {
     const found = `the agent of another server, ${otherUrl}, already uses this name, so this agent cannot start`;
-    return [{ ...finding, state: 'error', found, fix: 'give each member a unique name' }];
+    return [{ ...finding, state: 'error', found, fix: hints.member_name_taken }];
   }
   return runs
     ? [{ ...finding, state: 'ok', found: 'an agent runs under this name' }]
@@ -275,7 +280,7 @@ function agentFindings({ self, consul }: View): readonly Finding[] {
           ...finding,
           state: 'warning',
           found: 'no agent runs under this name',
-          fix: '`systemctl start slotkeeper`, or `slotkeeper agent <this file>`',
+          fix: hint`${step.startAgent(self.name)}, or start the agent as this host usually does`,
         },
       ];
 }
@@ -306,7 +311,7 @@ export function slotFinding(member: string, verdicts: readonly SlotVerdict[], pr
 /** Findings that several members report in the same words are shown once, for the cluster. */
 export function merged(findings: readonly Finding[]): readonly Finding[] {
   const sayers = new Map<string, Set<string | null>>();
-  const keyOf = ({ subject, found, state, fix }: Finding): string => [subject, state, found, fix].join('\n');
+  const keyOf = ({ subject, found, state, fix }: Finding): string => [subject, state, found, textOf(fix)].join('\n');
   for (const finding of findings) {
     if (finding.state === 'ok') continue;
     sayers.set(keyOf(finding), (sayers.get(keyOf(finding)) ?? new Set()).add(finding.member));

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { settingNames, sql, typed } from '../../base/command.ts';
+import { step } from '../../domain/hints/steps.ts';
 import { clusterPostgresOf } from '../../plan/lead/cluster-postgres.ts';
 import { isShared } from '../../plan/lead/server-plan.ts';
 import { foreignProblems } from '../../plan/problems.ts';
@@ -45,7 +45,7 @@ function overriddenFindings(view: View, altered: ReadonlyMap<string, string>): r
     const key = name.toLowerCase();
     if ((altered.get(key) ?? value) !== value && !altersItself.test(key)) {
       const found = `ALTER SYSTEM overrides the cluster's ${name}`;
-      const fix = `on this server: ${typed(sql`ALTER SYSTEM RESET ${settingNames([key])}; SELECT pg_reload_conf();`)}`;
+      const fix = step.resetSystem(view.self.name, key);
       return [{ ...finding, state: 'warning', found, fix }];
     }
     const isOwn = view.self.managed?.parameters[name] !== undefined && parameters[name] !== value && !isShared(name);

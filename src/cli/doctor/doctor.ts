@@ -1,10 +1,10 @@
-import { onlyCommandIn } from '../../base/advice.ts';
 import { printable } from '../../base/printable.ts';
 import { assess } from '../../cluster/assessment.ts';
 import type { Concern } from '../../cluster/concern.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
+import { textOf, onlyCommandOf, withFixAsText } from '../../domain/hints/hint.ts';
 import type { ProblemCode } from '../../domain/problem.ts';
 import { headlineOf, healthWord } from '../../plan/assessment-words.ts';
 import { assessmentOfView } from '../../plan/outlook.ts';
@@ -23,7 +23,6 @@ import { toJson } from '../terminal/json.ts';
 import { detailedConcerns } from '../status/detailed-concerns.ts';
 import { barrierFindings } from './barrier-checkup.ts';
 import { dataFindings, startsAsStandby } from './data-checkup.ts';
-import { rejoinSubject } from './failover/members.ts';
 import { restartFindings } from './restart-checkup.ts';
 import { memberFindings } from './member-checkup.ts';
 import { groupsFinding } from './server-groups.ts';
@@ -77,7 +76,8 @@ export async function doctor(
 
 /** For JSON. Scripts run a fix that is a single command, and a shell would take backticks for a substitution. */
 export function withCommand(finding: Finding): Finding & { readonly advice: string | null } {
-  return { ...finding, fix: onlyCommandIn(finding.fix ?? '') ?? finding.fix, advice: finding.fix };
+  const json = withFixAsText(finding);
+  return { ...json, fix: onlyCommandOf(finding.fix) ?? json.fix, advice: json.fix };
 }
 
 /** All findings of `doctor` on a member with this configuration. */
@@ -196,7 +196,7 @@ export function findingLines(
   fitting: Fitting,
   worst: readonly string[] = [],
 ): readonly string[] {
-  const optional = findings.filter(({ subject }) => subject === rejoinSubject);
+  const optional = findings.filter((finding) => finding.needed_for === 'rejoin');
   const members = [...new Set(findings.map(({ member }) => member))].sort((a, b) => rank(a, here) - rank(b, here));
   const count = (state: Finding['state']): string => {
     const number = findings.filter((finding) => finding.state === state).length;
@@ -230,6 +230,6 @@ function linesOf(
 ): readonly string[] {
   return [
     `  ${paint(text, colour, fitting)} ${printable(`${subject}: ${found}`)}`,
-    ...(fix === null ? [] : adviceLines('          fix: ', fix, { columns: null })),
+    ...(fix === null ? [] : adviceLines('          fix: ', textOf(fix), { columns: null })),
   ];
 }

@@ -4,6 +4,7 @@ import { replicationStateIn } from '../../cluster/silent-standbys.ts';
 import { verdictsOn } from '../../cluster/slot-table.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import type { ClusterKeys, Member } from '../../domain/cluster.ts';
+import type { Hint } from '../../domain/hints/hint.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { versionText } from '../../domain/version.ts';
 import { askMember } from '../../peer/member-rest.ts';
@@ -75,7 +76,19 @@ async function askForProblems(apiUrl: string, signal: AbortSignal, rest?: RestAc
   const body = JSON.parse(text) as { readonly slotkeeper?: { readonly problems?: unknown } } | null;
   const problems = body?.slotkeeper?.problems;
   if (!Array.isArray(problems) || !problems.every(isProblem)) throw new Error(`no slotkeeper answers at ${apiUrl}`);
-  return problems.slice(0, mostProblems);
+  return problems
+    .slice(0, mostProblems)
+    .map((problem) => ('hint' in problem && isHint(problem.hint) ? { ...problem, fix: problem.hint } : problem));
+}
+
+/** Agents up to 0.3.0 send only the text. */
+function isHint(value: unknown): value is Hint {
+  const { words, steps } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  const isStep = (one: unknown): boolean => {
+    const { command, risk, member, database } = (one ?? {}) as Readonly<Record<string, unknown>>;
+    return [command, risk, member, database].every((field) => field === null || typeof field === 'string');
+  };
+  return typeof words === 'string' && Array.isArray(steps) && steps.every(isStep);
 }
 
 function isProblem(value: unknown): value is Problem {

@@ -1,12 +1,14 @@
 import { readFile } from 'node:fs/promises';
-import { basename } from 'node:path';
-import { typed } from '../../base/command.ts';
+import { basename, join } from 'node:path';
 import type { AgentConfig } from '../../config/agent.ts';
+import { hiddenServerFix, hiddenServerText } from '../../domain/hidden-server.ts';
+import { hint } from '../../domain/hints/hint.ts';
+import { step } from '../../domain/hints/steps.ts';
 import { withoutRestarts } from '../../plan/slots/restart-problems.ts';
 import { whyUnrestartable } from '../../postgres/control/unrestartable.ts';
 import { dataDirectory } from '../../postgres/files/data-directory.ts';
 import { majorOnDisk } from '../../postgres/files/recovery-signal.ts';
-import { findServer, hiddenServerFix, hiddenServerText } from '../../postgres/files/server-processes.ts';
+import { findServer } from '../../postgres/files/server-processes.ts';
 import { templatesSince } from '../../view/slots/method.ts';
 import { unitOf } from '../../postgres/control/server-unit.ts';
 import { byUnit } from '../init/server-commands.ts';
@@ -27,7 +29,7 @@ export async function restartFindings({ name, managed, postgresql }: AgentConfig
   if (why === null && control.kind === 'pg_ctl') return unitFindings(name, dataDir);
   if (why === null) {
     const groups = postmaster === null ? '' : await readFile(`/proc/${postmaster.pid}/cgroup`, 'utf8').catch(() => '');
-    return control.kind === 'commands' ? strayFindings(name, control.stop, groups) : [];
+    return control.kind === 'commands' ? strayFindings(name, control.stop, groups, postgresql) : [];
   }
   const found = `this agent cannot restart its server: ${why}`;
   if (managed !== null) return [{ ...finding, state: 'warning', found, fix: withoutRestarts.layout }];
@@ -54,7 +56,12 @@ async function unitFindings(member: string, dataDir: string): Promise<readonly F
 }
 
 /** A server that was started with pg_ctl, as by a managing agent, ignores its unit. `controlGroups`: the postmaster's; empty = unknown. */
-export function strayFindings(member: string, stop: readonly string[], controlGroups: string): readonly Finding[] {
+export function strayFindings(
+  member: string,
+  stop: readonly string[],
+  controlGroups: string,
+  { dataDir, binDir }: Pick<AgentConfig['postgresql'], 'dataDir' | 'binDir'>,
+): readonly Finding[] {
   const unit = stop.some((word) => basename(word) === 'systemctl') ? stop.at(-1) : undefined;
   if (unit === undefined || controlGroups === '' || controlGroups.includes(`/${unit.replace(/\.service$/, '')}`))
     return [];
@@ -64,7 +71,7 @@ export function strayFindings(member: string, stop: readonly string[], controlGr
       subject: 'unit',
       state: 'warning',
       found: `the server runs outside ${unit}, so postgresql.commands.stop does not stop it`,
-      fix: `when it may be restarted, stop it with pg_ctl, then run ${typed({ text: byUnit(unit).start })}`,
+      fix: hint`when it may be restarted, ${step.returnToUnit(member, dataDir, unit, join(binDir ?? '', 'pg_ctl'))}`,
     },
   ];
 }

@@ -1,7 +1,7 @@
-import { inProse, serverIdentifier, sql, typed } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
 import type { AgentConfig } from '../../config/agent.ts';
+import { step } from '../../domain/hints/steps.ts';
 import { connect } from '../../postgres/connection/client.ts';
 import { localAddress } from '../../postgres/connection/local-address.ts';
 import { type SubscriptionCommits, subscriptionCommits } from '../../postgres/sql/subscription-commits.ts';
@@ -50,6 +50,6 @@ export function commitFindings(
       found:
         `subscription ${name} in database ${database} has synchronous_commit = ${synchronousCommit}, so it confirms rows to its ` +
         'publisher before a synchronous standby has them; a failover can lose those rows',
-      fix: `on the primary, in database ${inProse(database)}: ${typed(sql`ALTER SUBSCRIPTION ${serverIdentifier(name)} SET (synchronous_commit = on);`)}`,
+      fix: step.synchronizeSubscription(name, database),
     }));
 }

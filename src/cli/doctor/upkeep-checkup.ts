@@ -1,8 +1,10 @@
 import { realpath } from 'node:fs/promises';
-import { inProse, sql, typed } from '../../base/command.ts';
+import { inProse } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import { redact } from '../../base/redact.ts';
 import type { AgentConfig } from '../../config/agent.ts';
+import { hint } from '../../domain/hints/hint.ts';
+import { step } from '../../domain/hints/steps.ts';
 import { connect } from '../../postgres/connection/client.ts';
 import { localAddress } from '../../postgres/connection/local-address.ts';
 import { type UnreadSlot, type Upkeep, upkeep } from '../../postgres/sql/upkeep.ts';
@@ -83,7 +85,7 @@ function idleFinding(member: string, { name, bytes, transactions }: UnreadSlot):
     subject: 'idle slot',
     state: 'warning',
     found: `slot ${name} has no consumer, and retains ${kept.join(' and ')}`,
-    fix: `start its consumer; if the slot is no longer needed, remove it with \`slotkeeper edit-config\`, or ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`,
+    fix: hint`start its consumer; if the slot is no longer needed, remove any declaration of it and ${step.dropOnPrimary(name)}`,
   };
 }
 

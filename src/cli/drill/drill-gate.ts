@@ -1,4 +1,5 @@
 import { type DrillResult, isFailed, type SlotDrill } from '../../domain/drill.ts';
+import { textOf } from '../../domain/hints/hint.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { foreignGateFix } from '../../plan/slots/standby-gate-problems.ts';
 import { notUsableNow } from '../../postgres/drill/findings.ts';
@@ -13,7 +14,9 @@ export function withGateBlocks(result: DrillResult, view: View): DrillResult {
     const copy = look === null ? undefined : findSlot(look, found.slot);
     if (look === null || copy?.type !== 'logical' || isFailed(found)) return null;
     const block = blockAfterPromotion(view, look, copy);
-    return block === null ? null : notUsableNow(found.slot, sentenceOf(block), foreignGateFix(look, block));
+    return block === null
+      ? null
+      : notUsableNow(found.slot, sentenceOf(block), textOf(foreignGateFix(view, look, block)));
   };
   return { ...result, slots: result.slots.map((found) => blocked(found) ?? found) };
 }

@@ -1,10 +1,13 @@
 import { printable } from '../../base/printable.ts';
 import { nearest } from '../../base/nearest.ts';
 import { subjectEntries } from '../../cluster/concern.ts';
+import { wordsOf } from '../../domain/hints/hint.ts';
+import { actionOf, actionsOf, riskSentenceOf } from '../../domain/runbook/entry.ts';
 import { leadingDocument, leadingTables } from '../../report/manual/leading-tables.ts';
 import { entryOf, type RunbookCode, runbookCodes, runbookDocument } from '../../report/manual/runbook.ts';
 import { exitCodes, type ExitCode } from '../exit-code.ts';
-import { left, noteLines, tableLines } from '../terminal/table.ts';
+import { adviceLines } from '../terminal/advice-lines.ts';
+import { left, tableLines } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 const codeOfSubject: ReadonlyMap<string, RunbookCode> = new Map(Object.entries(subjectEntries));
@@ -38,22 +41,32 @@ export function explain({ code, json, markdown }: ExplainOptions, terminal: Term
     return exitCodes.failure;
   }
   if (json) {
-    const rows = found.map(({ code: one, means, byItself = null, toDo = null, over = null }) => ({
-      ...{ code: one, means },
-      ...{ by_itself: byItself, to_do: toDo, over },
-    }));
+    const rows = found.map((entry) => {
+      const action = actionOf(entry);
+      return {
+        code: entry.code,
+        means: entry.means,
+        by_itself: entry.byItself ?? null,
+        to_do: action === null ? null : wordsOf(action),
+        risk: riskSentenceOf(entry),
+        over: entry.over ?? null,
+      };
+    });
     terminal.out(JSON.stringify(code === 'all' ? rows : rows[0], null, 2));
     return exitCodes.ok;
   }
-  for (const { code: one, means, byItself, toDo = 'Nothing.', over } of found) {
+  for (const entry of found) {
+    const { code: one, means, byItself, over } = entry;
+    const actions = actionsOf(entry).map(wordsOf);
     const parts: readonly (readonly [mark: string, text: string | undefined])[] = [
       [`${one}: `, means],
       ['  Automatic:     ', byItself],
-      ['  Action:        ', toDo],
+      ...(actions.length === 0 ? ['Nothing.'] : actions).map((action) => ['  Action:        ', action] as const),
+      ['  Risk:          ', riskSentenceOf(entry) ?? undefined],
       ['  Resolved when: ', over],
     ];
     for (const [mark, text] of parts)
-      if (text !== undefined) for (const line of noteLines(mark, text, terminal)) terminal.out(line);
+      if (text !== undefined) for (const line of adviceLines(mark, text, terminal)) terminal.out(line);
   }
   return exitCodes.ok;
 }

@@ -3,6 +3,7 @@ import { assess } from '../../cluster/assessment.ts';
 import type { Concern } from '../../cluster/concern.ts';
 import { isHarmless } from '../../cluster/outlook.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
+import { textOf, type Advice } from '../../domain/hints/hint.ts';
 import { codeOf } from '../../domain/reason.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
 
@@ -14,7 +15,7 @@ export function repeatsLoss(keys: ClusterKeys, { subject, names }: Concern): boo
 /** Whether the headline of `status` and its table of slots say all that this concern does, including the fix. */
 export function repeatsOutlook(keys: ClusterKeys, { member, subject, code, names, fix }: Concern): boolean {
   const { outlook } = assess(keys);
-  const isFixShown = fix === null || sayOutlook(outlook).includes(fix);
+  const isFixShown = fix === null || sayOutlook(outlook).includes(textOf(fix));
   if (code === 'two_primaries') return isFixShown;
   if (code === 'no_leader') return isFixShown || (outlook.promotes === 'slotkeeper' && outlook.successor !== null);
   if (subject !== 'slots' || names === undefined || !isFixShown) return false;
@@ -30,11 +31,12 @@ export function repeatsOutlook(keys: ClusterKeys, { member, subject, code, names
 }
 
 /** The fix without the commands that the headline has; null = nothing else is left. */
-export function fixBelow(headline: string, fix: string | null): string | null {
+export function fixBelow(headline: string, advice: Advice | null): string | null {
+  const fix = textOf(advice);
   if (fix === null || headline.includes(fix)) return null;
   const pieces = piecesOf(fix).map(({ text, isTyped }) => {
     if (!isTyped) return text;
-    return headline.includes(`Hint: \`${text}\``) ? 'the command above' : `\`${text}\``;
+    return text.includes(' ') && headline.includes(`run \`${text}\``) ? 'the command above' : `\`${text}\``;
   });
   return pieces.join('');
 }

@@ -5,6 +5,7 @@ import type { AccessOptions } from '../../config/cluster-access.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
+import { textOf, withFixAsText } from '../../domain/hints/hint.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { askMember } from '../../peer/member-rest.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
@@ -43,7 +44,14 @@ export async function status(
       const wrong = merged(detailed).toSorted((a, b) => Number(b.state === 'error') - Number(a.state === 'error'));
       const { members, missing_members } = summarize(access.scope, keys, configProblems);
       const document = {
-        ...{ scope: access.scope, health, outlook: outlookToJson(outlook), problems: wrong, members, missing_members },
+        ...{
+          scope: access.scope,
+          health,
+          outlook: outlookToJson(outlook),
+          problems: wrong.map(withFixAsText),
+          members,
+          missing_members,
+        },
         leader_changes: failoversOf(keys)
           .filter(({ isPromotion }) => isPromotion)
           .map(failoverToJson),
@@ -104,7 +112,7 @@ const healthColours = { ok: 'green', warning: 'yellow', critical: 'red', unknown
 function findingLines({ member, subject, state, found, fix }: Finding, fitting: Fitting): readonly string[] {
   const [first = '', ...rest] = paragraph(`${member ?? 'cluster'}: ${subject}: ${found}`, '  ', fitting);
   const mark = paint('!', state === 'error' ? 'red' : 'yellow', fitting);
-  return [`${mark}${first.slice(1)}`, ...rest, ...(fix === null ? [] : adviceLines('  hint: ', fix, fitting))];
+  return [`${mark}${first.slice(1)}`, ...rest, ...(fix === null ? [] : adviceLines('  hint: ', textOf(fix), fitting))];
 }
 
 function paragraph(text: string, indent: string, { columns }: Fitting): readonly string[] {

@@ -1,3 +1,12 @@
+import { hint, type Hint } from '../hints/hint.ts';
+import { step } from '../hints/steps.ts';
+
 /** The slot must exist before the snapshot is taken. Otherwise the changes in between reach neither. */
-export const afterLoss =
-  "Stop the consumer and run `slotkeeper recreate-slot <slot>`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, run `slotkeeper recreate-slot <slot> --database postgres --plugin pgoutput`, then run `SELECT pg_drop_replication_slot('<slot>')` on the primary.";
+export function afterLoss(slot = '<slot>'): Hint {
+  return hint`Stop the consumer and ${step.recreateSlot(slot)}, with \`--database\` and \`--plugin\` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, ${step.recreateUnknownSlot(slot)}, then ${step.dropOnPrimary(slot)}.`;
+}
+
+/** What an operator does about a lost table synchronization slot. */
+export function afterTableSyncLoss(slot: string): Hint {
+  return hint`if the table is stuck, first save any rows that come from elsewhere, because this has it copied again; in the subscription's database, ${step.copyTableAgain(slot)}; then, to end this report, ${step.recreateSlot(slot)}`;
+}

@@ -5,15 +5,17 @@ export const credentialProblemEntries = {
     means: 'A certificate, key, token or password is missing, incomplete or mismatched, or the server refuses it.',
     byItself:
       'The agent keeps using the last one that worked and checks again every few seconds. A restart loses that copy.',
-    toDo: 'Correct the file, or correct the setting and run `slotkeeper reload`. Do not revoke the previous credential yet.',
+    toDo: 'correct the file, or the setting and run `slotkeeper reload`, before the previous credential is revoked or the agent restarts',
   },
   certificate_expiring: {
     means: 'A certificate in use is in the last fifth of its lifetime, and expires within 30 days.',
-    toDo: 'Replace the file with a renewed certificate. The log of the agent names the file.',
+    toDo: 'replace the file with a renewed certificate',
+    also: 'The log of the agent names the file.',
   },
   certificate_expired: {
     means: 'A certificate in use has expired. Open connections continue, but new ones fail.',
     byItself: 'With `ha: manage`, a primary whose agent cannot reach Consul is stopped at the end of its lease.',
-    toDo: 'Replace the file with a renewed certificate now. The log of the agent names the file.',
+    toDo: 'replace the file with a renewed certificate',
+    also: 'The log of the agent names the file.',
   },
-} as const satisfies Readonly<Record<string, Entry>>;
+} satisfies Readonly<Record<string, Entry>>;

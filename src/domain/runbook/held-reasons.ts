@@ -1,3 +1,5 @@
+import { hint } from '../hints/hint.ts';
+import { example } from '../hints/steps.ts';
 import type { heldReasons } from '../reason-words/held.ts';
 import { afterLoss } from './after-loss.ts';
 import type { Entry } from './entry.ts';
@@ -24,7 +26,7 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
     toDo: 'If `slotkeeper show-config` reports an error, correct it with `slotkeeper edit-config`.',
   },
   no_ledger: { means: 'The agent has not yet read its ledger, the record of the slots that it created.' },
-  paused: { means: 'The cluster is paused.', toDo: 'Run `slotkeeper resume` when the maintenance is finished.' },
+  paused: { means: 'The cluster is paused.', toDo: hint`${example.resume()} when the maintenance is finished.` },
   not_primary: { means: 'This action runs only on the primary, and this server is not known to be the primary.' },
   not_looked_at: { means: 'The agent has not polled the server yet.' },
   gap_not_recorded: {
@@ -48,12 +50,12 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   loss_would_be_hidden: {
     means:
       'The slot is missing, and its consumer has lost changes. Recreating the slot automatically would hide the loss.',
-    toDo: afterLoss,
+    toDo: afterLoss(),
   },
   loss_not_recorded: { means: 'The agent records the loss before it recreates the slot.' },
   lost_for_consumer: {
     means: 'The slot exists, but can no longer deliver changes to its consumer.',
-    toDo: afterLoss,
+    toDo: afterLoss(),
   },
   templates_first: { means: 'The slot is created once the standbys are prepared to copy it, usually within seconds.' },
   idle_slot_has_changes: {
@@ -68,7 +70,7 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   no_privilege_for_snapshots: {
     means:
       "New slots on standbys wait for the primary to log its running transactions. The agent's role lacks the privilege to request that.",
-    toDo: 'Run `GRANT EXECUTE ON FUNCTION pg_log_standby_snapshot() TO <role>` on the primary, in the database that the agent connects to.',
+    toDo: hint`${example.grantLogSnapshot()}.`,
   },
   drop_waits: { means: dropLater },
   drop_waits_for_disuse: { means: dropLater, toDo: 'If the slot is still in use, stop its consumer.' },
@@ -98,13 +100,13 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
     means: "The agent drops its copy, so that PostgreSQL's native synchronization can create the slot.",
   },
   recreated: { means: 'The slot is dropped and recreated, for the reason in the message.' },
-  lost: { means: 'The slot can no longer deliver changes to its consumer.', toDo: afterLoss },
+  lost: { means: 'The slot can no longer deliver changes to its consumer.', toDo: afterLoss() },
   template_recreated: { means: 'The template slot is dropped and recreated.' },
   stays_ahead: { means: 'The copy remains ahead of its consumer, so it is recreated.' },
   stops_synchronisation: {
     means:
       "The slot blocks PostgreSQL's native synchronization of all slots. The message says why the agent cannot drop it.",
-    toDo: 'If the slot is not needed, drop it on this standby.',
+    toDo: hint`If the slot is not needed, ${example.dropOnStandby()}.`,
   },
   name_taken: { means: 'Another slot already has the required name.', toDo: 'Drop that slot if it is not needed.' },
   physical_slot_here: {
@@ -154,9 +156,9 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   },
   restart_forbidden: {
     means: 'Copying the slot requires a restart of this standby, which the configuration forbids.',
-    toDo: 'Run `slotkeeper edit-config --set failover_slots.restart=allow`.',
+    toDo: hint`${example.allowRestart()}.`,
   },
-  replay_paused: { means: 'WAL replay is paused on this standby.', toDo: 'Run `SELECT pg_wal_replay_resume()`.' },
+  replay_paused: { means: 'WAL replay is paused on this standby.', toDo: hint`${example.resumeReplay()}.` },
   other_major: {
     means: 'Slot files can be copied only between servers of the same major version.',
     toDo: 'Upgrade the standby, or the primary.',
@@ -183,7 +185,7 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   others_turn: { means: "Standbys restart one at a time, and it is another standby's turn." },
   upstream_slot_missing: {
     means: 'The physical slot that this standby needs does not exist on the primary.',
-    toDo: 'If this persists, declare it: `slotkeeper edit-config --set slots.<name>.type=physical`.',
+    toDo: hint`If this persists, ${example.declarePhysicalSlots()}.`,
   },
   upstream_slot_empty: { means: 'The physical slot on the primary has not been used yet.' },
   upstream_slot_in_use: {

@@ -1,12 +1,12 @@
+import { hint } from '../hints/hint.ts';
+import { example } from '../hints/steps.ts';
 import type { leaderReasons } from '../reason-words/leader.ts';
 import type { replacedDataReasons } from '../reason-words/replaced-data.ts';
 import type { ProblemCode } from '../problem.ts';
 import type { Entry } from './entry.ts';
 
-const startFormer =
-  'Start the agent of that member. If its machine is permanently lost, run `slotkeeper failover --candidate <member>`.';
-const restoreOriginal =
-  'Bring back a member with its original data. If none is left, run `slotkeeper failover --candidate <member>`, which may lose commits.';
+const startFormer = hint`Start the agent of that member. If its machine is permanently lost, ${example.failover()}.`;
+const restoreOriginal = hint`Bring back a member with its original data. If none is left, ${example.failover()}.`;
 const noNeed = 'Another eligible member takes over.';
 
 type LeaderReasonCode = Exclude<keyof typeof leaderReasons | keyof typeof replacedDataReasons, ProblemCode>;
@@ -81,7 +81,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   standby_cluster_unreadable: {
     means:
       'The configuration in Consul has an error, and this agent has no earlier one. It appears to describe a standby cluster, which must not accept writes.',
-    toDo: 'Find the error with `slotkeeper show-config`, and correct it with `slotkeeper edit-config`. To promote the cluster, run `slotkeeper edit-config --set standby_cluster=null`.',
+    toDo: 'Find the error with `slotkeeper show-config`, and correct it with `slotkeeper edit-config`. Removing `standby_cluster` there promotes the cluster.',
   },
   sync_key_awaited: { means: 'The agent records which standbys are synchronous before the server may accept writes.' },
   other_leads: { means: 'Another member is the leader.' },
@@ -106,7 +106,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   no_privilege_to_pass: {
     means:
       "The agent's role lacks the privileges for the WAL skip. Consumers that were ahead of this primary miss changes.",
-    toDo: 'Run `GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO <role>` on the primary, and give consumers that have read since the failover a new snapshot.',
+    toDo: hint`${example.grantSwitchWal()}, and give consumers that have read since the failover a new snapshot.`,
   },
 
   failsafe_without_us: {
@@ -124,7 +124,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
 
   patroni_is_primary: {
     means: 'A server that Patroni manages is the primary.',
-    toDo: 'Run `patronictl switchover`, or stop that Patroni.',
+    toDo: 'Switch over with `patronictl`, or stop that Patroni.',
   },
   former_may_write: {
     means: 'The former leader may still accept writes. No member takes over until it has stopped.',
@@ -142,20 +142,20 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   },
   former_may_write_paused: {
     means: 'The former leader is not fenced while the cluster is paused, so no member takes over.',
-    toDo: 'Run `slotkeeper resume`. Or, once that server is stopped, run `slotkeeper failover --candidate <member> --primary-stopped`.',
+    toDo: hint`${example.resume()}. Or, once that server is stopped, ${example.failover(null, '<member>', true)}.`,
   },
   former_unfenced: {
     means:
       'The former leader stopped fencing during a pause, and may not know that the pause has ended. No member takes over, however long it is silent.',
     byItself: 'The wait ends when its agent reaches Consul again.',
-    toDo: 'If its host is lost or was replaced, make sure that the old server is stopped. Then run `slotkeeper failover --candidate <member>`. Add `--primary-stopped` if a failover was already requested during the pause.',
+    toDo: hint`If its host is lost or was replaced, make sure that the old server is stopped. Then ${example.failover()}. Add \`--primary-stopped\` if a failover was already requested during the pause.`,
   },
   former_starts: {
     means:
       "The former leader's agent is alive and its data is intact, but its server is not running yet. It may have commits that no standby has.",
     byItself:
       'The election follows when the server has recovered, has failed to start three times, or makes no progress after `primary_start_timeout`.',
-    toDo: 'Wait. `slotkeeper failover --candidate <member>` ends the wait, but can lose those commits.',
+    toDo: hint`Wait, or ${example.failover()}.`,
   },
   former_streams: {
     means:
@@ -187,7 +187,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   has_handed_over: { means: 'This member has just handed over, so another member is to become the leader.' },
   lacks_data: {
     means: 'This member lacks committed data, or may lack it. It does not become the leader automatically.',
-    toDo: 'Start the member that has the data. If that member is lost, run `slotkeeper failover --candidate <member>`, which loses the missing data.',
+    toDo: hint`Start the member that has the data. If that member is lost, ${example.failover()}.`,
   },
   heirs_absent: {
     means:
@@ -210,12 +210,12 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   slots_required: {
     means: 'Slots on this member are not ready, so `promotion_guard: require` prevents its promotion.',
     byItself: noNeed,
-    toDo: 'Wait until the slots are ready. If no member is eligible, run `slotkeeper edit-config --set promotion_guard=prefer`.',
+    toDo: hint`Wait until the slots are ready. If no member is eligible, ${example.configureManaged([['promotion_guard', 'prefer']])}.`,
   },
   lags: {
     means: 'This member is further behind than `maximum_lag_on_failover` allows, or its lag is unknown.',
     byItself: noNeed,
-    toDo: 'If no member is eligible, start the former leader. Or run `slotkeeper failover --candidate <member>`, which loses the missing data.',
+    toDo: hint`If no member is eligible, start the former leader. Or ${example.failover()}.`,
   },
   old_timeline: {
     means: 'This member has missed the last failover, and lacks what was written since.',
@@ -224,12 +224,12 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   quorum_commit: {
     means: 'With quorum commit, too few members have shown that they have no more WAL than this one.',
     byItself: 'The standby with the most WAL takes over once enough members of the key `sync` have voted.',
-    toDo: 'Start one of the named members. If they are lost, run `slotkeeper failover --candidate <member>`, which may lose commits.',
+    toDo: hint`Start one of the named members. If they are lost, ${example.failover()}.`,
   },
   not_synchronous: {
     means: 'Synchronous mode is on, and this member may lack acknowledged commits.',
     byItself: 'A synchronous member takes over.',
-    toDo: 'If none is left, run `slotkeeper failover --candidate <member>`, which may lose commits.',
+    toDo: hint`If none is left, ${example.failover()}.`,
   },
   data_replaced: {
     means:
@@ -247,7 +247,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   sync_unreadable: {
     means: 'The key `sync` is missing or invalid, so it is unknown which standby has every commit.',
     byItself: 'A leader rewrites the key. The last leader can still be elected.',
-    toDo: 'If the last leader is lost, run `slotkeeper failover --candidate` with the most advanced standby.',
+    toDo: hint`If the last leader is lost, ${example.failover()} with the most advanced standby.`,
   },
   lifeline_required: {
     means: 'This member cannot lead, because it has no working lifeline.',
@@ -272,7 +272,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   },
   starved: {
     means: 'This standby receives no WAL, although the leader is writing.',
-    toDo: 'Check the PostgreSQL log on this host. A standby with `recovery_min_apply_delay` reconnects only after that delay, so wait for it. For any other, if the leader has removed the required WAL, run `slotkeeper reinit <member>`. If the leader is lost, bring it back, or run `slotkeeper failover --candidate <member>`: this standby may then lack commits, or have some that the leader never made.',
+    toDo: hint`Check the PostgreSQL log on this host. A standby with \`recovery_min_apply_delay\` reconnects only after that delay, so wait for it. For any other, if the leader has removed the required WAL, ${example.reinit()}. If the leader is lost, bring it back, or ${example.failover()}: this standby may then lack commits, or have some that the leader never made.`,
   },
   stray_wal_of_last: {
     means: 'This member has WAL that the last leader never wrote, so it cannot become the leader.',
@@ -302,7 +302,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
 
   time_unreadable: {
     means: 'The time of the scheduled switchover is invalid.',
-    toDo: 'Schedule it again with `slotkeeper switchover`.',
+    toDo: 'Schedule the switchover again.',
   },
   does_not_lead: {
     means: 'The member that the switchover names as the leader is not the leader.',
@@ -310,11 +310,11 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   },
   paused_without_candidate: {
     means: 'While the cluster is paused, a switchover requires a candidate.',
-    toDo: 'Name a candidate, or run `slotkeeper resume`.',
+    toDo: hint`Name a candidate, or ${example.resume()}.`,
   },
   paused_with_time: {
     means: 'Scheduled actions do not run while the cluster is paused.',
-    toDo: 'Run `slotkeeper resume`, or switch over now.',
+    toDo: hint`${example.resume()}, or switch over now.`,
   },
   no_other_member: { means: 'There is no other member to take over.', toDo: 'Start another member.' },
   nobody_at_site: {
@@ -329,7 +329,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   checkpoint_first: { means: 'The leader runs a checkpoint so that it can shut down quickly. This can take minutes.' },
   request_unreadable: {
     means: 'The key `failover` is invalid. The leader deletes it and keeps running.',
-    toDo: 'Correct the value, or use `slotkeeper switchover`.',
+    toDo: hint`Correct the value, or ${example.switchover()}.`,
   },
   request_spent: {
     means: "The requested member did not take over, or the leader's agent was restarted. The request is deleted.",
@@ -377,6 +377,6 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   },
   candidate_slots_unready: {
     means: 'Slots on the candidate are not ready. Their consumers would lose changes.',
-    toDo: 'Wait until they are ready. To switch over without waiting for them, run `slotkeeper switchover --unready-slots`.',
+    toDo: 'Wait until they are ready. To switch over without waiting for them, repeat the command with `--unready-slots`.',
   },
 };

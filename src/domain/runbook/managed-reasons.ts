@@ -1,3 +1,5 @@
+import { hint } from '../hints/hint.ts';
+import { example } from '../hints/steps.ts';
 import type { serverReasons } from '../reason-words/server.ts';
 import type { ProblemCode } from '../problem.ts';
 import type { Entry } from './entry.ts';
@@ -23,7 +25,7 @@ export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverRe
   },
   down_in_pause: {
     means: 'PostgreSQL is not running, and is not started while the cluster is paused.',
-    toDo: 'Run `slotkeeper resume`, or start the server manually.',
+    toDo: hint`${example.resume()}, or start the server manually.`,
   },
   stop_timeout: { means: 'The shutdown takes too long, so the server is stopped immediately.' },
   start_timeout: {
@@ -55,7 +57,7 @@ export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverRe
   },
   reinitialize_leader: {
     means: 'The leader cannot be reinitialized, because the other members clone its data.',
-    toDo: 'Run `slotkeeper switchover` first.',
+    toDo: hint`${example.switchover()} first.`,
   },
 
   may_not_bootstrap: {
@@ -83,11 +85,11 @@ export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverRe
   },
   no_leader_to_copy_synchronous: {
     means: 'This member was a synchronous standby and has lost its data. There is no leader to clone from.',
-    toDo: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`, which may lose commits.',
+    toDo: hint`Start the last leader. If it is lost, ${example.failover()}.`,
   },
   no_remote_host: {
     means: 'The configuration of this standby cluster names no host to clone from.',
-    toDo: 'Run `slotkeeper edit-config --set standby_cluster.host=<host>`.',
+    toDo: hint`${example.configureManaged([['standby_cluster.host', '<host>']])}.`,
   },
   leader_server_awaited: { means: "The clone starts once the leader's server is running." },
 
@@ -106,7 +108,7 @@ export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverRe
   stray_wal: inDoubt,
   wal_not_comparable: {
     ...inDoubt,
-    toDo: "If this persists, check that the agent's role may open a replication connection to the leader (`pg_hba.conf`), or run `slotkeeper reinit <member>`.",
+    toDo: hint`If this persists, check that the agent's role may open a replication connection to the leader (\`pg_hba.conf\`), or ${example.reinit()}.`,
   },
   written_under_unlisted_term: inDoubt,
   written_without_term: inDoubt,
@@ -116,26 +118,26 @@ export const managedReasonEntries: Readonly<Record<Exclude<keyof typeof serverRe
   wal_beyond_switch: inDoubt,
   unproven_without_leader: {
     means: 'There is no leader, and this member may lack the latest commits. The server waits for a leader.',
-    toDo: 'Start the last leader. If it is lost, run `slotkeeper failover --candidate <member>`.',
+    toDo: hint`Start the last leader. If it is lost, ${example.failover()}.`,
   },
 
   rewind_needs_hints: {
     means: '`pg_rewind` works only with data checksums or `wal_log_hints`.',
-    toDo: 'Clone the member again with `slotkeeper reinit <member>`. To allow future rewinds, run `slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`.',
+    toDo: hint`${example.reinit()}. To allow future rewinds, ${example.configureManaged([['postgresql.parameters.wal_log_hints', 'on']])}.`,
   },
   rewind_off: {
     means: 'The configuration does not allow `pg_rewind`.',
-    toDo: 'Clone the member again with `slotkeeper reinit <member>`. To allow future rewinds, run `slotkeeper edit-config --set postgresql.use_pg_rewind=true`.',
+    toDo: hint`${example.reinit()}. To allow future rewinds, ${example.configureManaged([['postgresql.use_pg_rewind', 'true']])}.`,
   },
   diverged_unmended: {
     means: "This member's data has diverged from the leader's, and the agent is not allowed to repair it.",
-    toDo: 'If you need none of the data that only this member has, run `slotkeeper reinit <member>`.',
+    toDo: hint`If you need none of the data that only this member has, ${example.reinit()}.`,
   },
   diverged_without_source: {
     means: "This member's data is rewound or cloned as soon as the leader's server is running.",
   },
   rewound_in_vain: {
     means: 'The server was rewound, but still cannot follow the leader. The rewind is retried later.',
-    toDo: 'Check the PostgreSQL log on this host, or clone the member again with `slotkeeper reinit <member>`.',
+    toDo: hint`Check the PostgreSQL log on this host, or ${example.reinit()}.`,
   },
 };

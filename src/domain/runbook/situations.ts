@@ -1,3 +1,5 @@
+import { hint } from '../hints/hint.ts';
+import { example } from '../hints/steps.ts';
 import type { Entry } from './entry.ts';
 
 /** Situations that only external monitoring can detect, so no agent has a code for them. */
@@ -11,7 +13,7 @@ export const situationEntries = {
   member_missing: {
     means:
       'A member of the cluster has no key in Consul: its host is down, or its agent has stopped or cannot reach Consul. Its slots are not maintained, and it cannot take over.',
-    toDo: '`slotkeeper list` shows which member is missing and when it was last seen. Start its agent. If the member was removed on purpose, run `slotkeeper forget-member <member>`.',
+    toDo: hint`\`slotkeeper list\` shows which member is missing and when it was last seen. Start its agent. If the member was removed on purpose, ${example.forgetMember()}.`,
     over: '`slotkeeper list` shows no member as missing.',
   },
   table_sync_lost: {
@@ -19,7 +21,7 @@ export const situationEntries = {
       'The slot through which a subscription was synchronizing a table is lost or invalidated. If the copy of the table had ended, the subscription gets no further changes of it, and logs an error every few seconds.',
     byItself:
       'A copy that had not ended starts again. The report ends when the agent sees the new slot, which it can miss for a small table, or after 24 hours.',
-    toDo: 'Run `slotkeeper recreate-slot <slot>`. It prints a statement for the subscriber that empties a stuck table and has it copied again. Then confirm, to end the report. Save any rows that come from elsewhere first, and drop foreign keys to the table until it is copied. If the statement finds the replication origin in use, repeat it. Never create this slot yourself.',
+    toDo: hint`${example.recreateSlot()}. It prints a statement for the subscriber that empties a stuck table and has it copied again. Then confirm, to end the report. Save any rows that come from elsewhere first, and drop foreign keys to the table until it is copied. If the statement finds the replication origin in use, repeat it. Never create this slot yourself.`,
     over: 'On the subscriber, `pg_subscription_rel` has the state `r` for every table.',
   },
   known_fault: {
@@ -42,7 +44,7 @@ export const situationEntries = {
   consumer_behind: {
     means:
       'The consumer of this slot is lagging or disconnected. The primary retains WAL for it until the disk is full or `max_slot_wal_keep_size` is reached.',
-    toDo: "Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or drop it: `SELECT pg_drop_replication_slot('<slot>')`.",
+    toDo: hint`Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or ${example.dropOnPrimary()}.`,
     over: "The slot's lag in `slotkeeper slots` decreases.",
   },
   slot_without_standby: {

@@ -1,13 +1,13 @@
+import { hint } from '../hints/hint.ts';
+import { example } from '../hints/steps.ts';
 import type { slotReasons } from '../reason-words/slots.ts';
 import type { standbyReasons } from '../reason-words/standbys.ts';
 import { afterLoss } from './after-loss.ts';
 import type { Entry } from './entry.ts';
 
-const startConsumer =
-  "Start the consumer. If it is connected but has nothing to read, write a heartbeat to its database: `SELECT pg_logical_emit_message(true, 'heartbeat', '')`.";
+const startConsumer = hint`Start the consumer. If it is connected but has nothing to read, ${example.writeHeartbeat()}.`;
 
-const allowRestart =
-  'If the problem `restart_never` names the slot, run `slotkeeper edit-config --set failover_slots.restart=allow`, or start the consumer.';
+const allowRestart = hint`If the problem \`restart_never\` names the slot, ${example.allowRestart()}, or start the consumer.`;
 const advancedAgain =
   'The agent advances the copy again. If that is not enough and the consumer is idle, it replaces the copy.';
 const copiedIfIdle =
@@ -40,13 +40,13 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     means:
       "PostgreSQL has invalidated the slot, for the reason in the message. If this is the primary, the slot's consumer has lost changes.",
     byItself: 'On a standby, the slot is recreated.',
-    toDo: `On the primary: ${afterLoss}`,
+    toDo: hint`On the primary: ${afterLoss()}`,
   },
   wal_removed: {
     means: 'The primary has removed WAL that the standby using this physical slot still needs.',
     byItself:
       'The slot is replaced; for an absent member, when that member returns. A standby with a `restore_command` fetches the WAL from the archive.',
-    toDo: 'Without an archive, rebuild the standby from a new base backup. With `ha: manage`, `slotkeeper reinit <member>` does that. To prevent this in future, raise `max_slot_wal_keep_size`.',
+    toDo: hint`Without an archive, rebuild the standby from a new base backup. With \`ha: manage\`, ${example.reinit()}. To prevent this in future, raise \`max_slot_wal_keep_size\`.`,
   },
   wal_missing: {
     means:
@@ -55,7 +55,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   changes_lost: {
     means: 'The consumer of this slot cannot receive the changes from the position in the message onward.',
-    toDo: afterLoss,
+    toDo: afterLoss(),
     over: '`slotkeeper slots` no longer shows the slot as lost.',
   },
   far_behind: {
@@ -65,7 +65,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   unprotected: {
     means: 'A consumer created this slot, and no standby has a copy. The next failover loses it.',
-    toDo: 'Run the command in the message. On PostgreSQL 15 and older, each standby restarts once to copy the slot.',
+    toDo: 'See `slotkeeper explain slot_unprotected`.',
   },
   table_sync: {
     means:
@@ -86,18 +86,18 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   consumers_own: {
     means: 'A consumer created this slot directly on the standby. It is not copied to other members for a failover.',
-    toDo: 'If it is no longer needed, drop it, because it retains WAL here.',
+    toDo: hint`It retains WAL here. If it is no longer needed, ${example.dropOnStandby()}.`,
   },
   name_taken_by_consumer: {
     means:
       "A consumer created a slot on this standby with the same name as a slot on the primary. The primary's slot therefore has no copy here.",
-    toDo: 'Give one of the two consumers another slot name, and drop the slot on this standby.',
-    inShort: 'drop the slot of the same name that a consumer created there',
+    toDo: hint`Give one of the two consumers another slot name, and ${example.dropOnStandby()}.`,
+    inShort: 'give the consumer on that standby another slot name; see `slotkeeper explain name_taken_by_consumer`',
   },
   name_taken_by_physical: {
     means:
       'A physical slot on this standby has the same name as a logical slot on the primary. The logical slot therefore has no copy here.',
-    toDo: 'Drop the physical slot with the statement in the message, if no server streams through it.',
+    toDo: hint`If no server streams through the physical slot, ${example.dropOnStandby()}.`,
   },
   other_slot: {
     means:
@@ -120,7 +120,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   not_replayed: {
     means: "This standby has not replayed WAL up to the slot's position.",
-    toDo: 'If this persists, check whether replay is paused (`SELECT pg_wal_replay_resume()`) or blocked by a long query.',
+    toDo: hint`If this persists, look for a long query that blocks replay. If replay is paused, ${example.resumeReplay()}.`,
   },
   other_timeline: {
     means: "This standby has not switched to the new primary's timeline yet.",
@@ -137,14 +137,14 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
       "PostgreSQL 17 does not synchronize the position at which a slot's two-phase decoding began. After a promotion, the consumer would get only the `COMMIT PREPARED` of a transaction that was prepared before it, without the changes.",
     byItself:
       'This resolves when such transactions have ended and the consumer has advanced. If a restart is allowed, the agent replaces the copy after 10 seconds if it finds such a transaction or the consumer is idle. Otherwise it waits until the restart position has not moved for 5 minutes.',
-    toDo: 'Finish old transactions in `pg_prepared_xacts` on the primary and start the consumer, or run `slotkeeper edit-config --set failover_slots.restart=allow`.',
+    toDo: hint`Finish old transactions in \`pg_prepared_xacts\` on the primary and start the consumer, or ${example.allowRestart()}.`,
   },
   drill_failed: {
     means:
       'The last `slotkeeper drill` on this standby showed that the consumer could not continue from this copy after a promotion. Elections prefer another standby, but this one is promoted if there is no better one.',
     byItself:
       'The result applies until the copy passes a drill or is replaced. A result for damaged WAL also ends when the copy no longer needs that WAL.',
-    toDo: "Run `slotkeeper drill --slot <slot>` on that host, fix the cause that it names, and run it again. To replace a damaged copy, run `SELECT pg_drop_replication_slot('<slot>')` on that standby. PostgreSQL refuses that for the method `native`: run `slotkeeper pause --wait`, stop that server, delete `pg_replslot/<slot>` in its data directory, start it, and run `slotkeeper resume`. Beside Patroni, pause and resume with `patronictl`.",
+    toDo: hint`Run \`slotkeeper drill --slot <slot>\` on that host, fix the cause that it names, and run it again. To replace a damaged copy, ${example.dropOnStandby()}. PostgreSQL refuses that for the method \`native\`: ${example.pause()}, ${example.deleteSlotFiles()}, and ${example.resume()}. Beside Patroni, pause and resume with \`patronictl\`.`,
     inShort: 'run `slotkeeper drill` there, fix the cause that it names, and run it again',
     over: '`slotkeeper slots` shows the slot as ready on that standby.',
   },
@@ -192,7 +192,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   restart_not_allowed: {
     means: 'Copying the slot requires a restart of this standby, which the configuration forbids.',
-    toDo: 'Run `slotkeeper edit-config --set failover_slots.restart=allow`. Each standby restarts once, one at a time.',
+    toDo: hint`${example.allowRestart()}. The standbys restart one at a time.`,
   },
   copy_failed: {
     means: 'The slot could not be copied to this standby. The message says why.',
@@ -227,7 +227,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   older_than_template_waits: {
     means: 'The slot is older than the template slot on this standby, so it cannot be created from the template yet.',
     byItself: 'It is copied as soon as its consumer confirms a newer position.',
-    toDo: `${startConsumer} Or allow one restart of the standby: \`slotkeeper edit-config --set failover_slots.restart=allow\`.`,
+    toDo: hint`${startConsumer} Or ${example.allowRestart()}.`,
   },
 };
 
@@ -260,7 +260,7 @@ export const standbyReasonEntries: Readonly<Record<keyof typeof standbyReasons, 
     means:
       'After `VACUUM FULL` or `CLUSTER` of a catalog, decoding needs these files. Without them it can fail or omit columns.',
     byItself: 'The agent retries.',
-    toDo: "Run the agent as the server's user or as root. If WAL is missing or invalid, drop the slot on this standby so that it is copied again.",
+    toDo: hint`Run the agent as the server's user or as root. If WAL is missing or invalid, ${example.dropOnStandby()}, so that the slot is copied again.`,
   },
   no_catalog_xmin: { means: 'The slot has just been created on this standby, and protects no catalog rows yet.' },
   protection_not_confirmed: {
@@ -302,7 +302,7 @@ export const standbyReasonEntries: Readonly<Record<keyof typeof standbyReasons, 
       'A physical slot between this standby and the primary is invalidated, so VACUUM may remove catalog rows that the copies need.',
     byItself:
       'Member slots and declared physical slots are replaced, unless the cluster is paused or `ignore_slots` covers them.',
-    toDo: 'Recreate any other slot yourself. Except beside Patroni, you can instead declare it: `slotkeeper edit-config --set slots.<name>.type=physical`.',
+    toDo: hint`Recreate any other slot yourself. Except beside Patroni, you can instead ${example.declarePhysicalSlots()}.`,
   },
   link_protects_less: {
     means: 'A server between this standby and the primary protects fewer catalog rows than the slot needs.',

@@ -2,6 +2,7 @@ import { equal } from '../../base/equal.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { FailsafeCall } from '../../domain/failsafe.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import { servingServer } from '../../view/health.ts';
 import { silentAfterTtls } from '../../view/lead/acceptance.ts';
 import { failsafeOthers } from '../../view/lead/failsafe.ts';
@@ -98,11 +99,11 @@ export function failsafeProblems(view: View): readonly Problem[] {
   if (objections.size > 0) {
     const why = [...objections].map(([name, one]) => `${name} (${one})`).sort();
     const what = `Consul is unreachable, and this primary stops unless all members agree that it continues; not agreed: ${why.join(', ')}`;
-    return [{ code: 'failsafe_refused', severity: 'error', what, fix: 'restore Consul or those members' }];
+    return [{ code: 'failsafe_refused', severity: 'error', what, fix: hints.failsafe_refused }];
   }
   if (agreedTerm(view) === null) return [];
   const names = [...(failsafeOthers(view)?.keys() ?? [])].sort();
   const whose = names.length === 0 ? 'as the only member' : `with the consent of ${names.join(', ')}`;
   const what = `Consul is unreachable; this primary continues in failsafe mode, ${whose}`;
-  return [{ code: 'failsafe_active', severity: 'warning', what, fix: 'restore Consul' }];
+  return [{ code: 'failsafe_active', severity: 'warning', what, fix: hints.failsafe_active }];
 }

@@ -3,6 +3,7 @@ import { restrictedTo, syncStateOf } from '../../domain/commit-rule.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { SyncState } from '../../domain/lead.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import { answeringServer, lockedOutAfterMs, lockedOutMs } from '../../view/health.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
 import { configOf } from '../../view/select.ts';
@@ -40,7 +41,7 @@ export function lockedOutSyncProblems(view: View): readonly Problem[] {
       code: 'no_synchronous_standby',
       severity: 'warning',
       what: `the agent cannot choose a synchronous standby without a login: ${consequence}`,
-      fix: "restore the agent's login, then run `slotkeeper reload`",
+      fix: hints.no_synchronous_standby.login,
     },
   ];
 }

@@ -1,6 +1,7 @@
 import type { DiscardOptions, DiskState } from '../../domain/disk.ts';
-import { foreignTimelineFix, isAboutForeignTimeline } from '../../domain/foreign-timeline.ts';
+import { isAboutForeignTimeline } from '../../domain/foreign-timeline.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import { freshLook } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { act, type Intent } from '../intent.ts';
@@ -44,11 +45,11 @@ export function pendingWalProblems(failures: View['failures']): readonly Problem
         subject: 'foreign timeline',
         severity: 'error',
         what: failure.message,
-        fix: foreignTimelineFix,
+        fix: hints.wal_not_archived.foreign,
       },
     ];
   const what = `the WAL archive is incomplete: ${failure.message}`;
-  const fix = 'fix the reported cause; files in a spool directory can also be saved elsewhere, and then deleted there';
+  const fix = hints.wal_not_archived.incomplete;
   return [{ code: 'wal_not_archived', severity: 'warning', what, fix }];
 }
 

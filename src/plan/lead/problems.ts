@@ -1,11 +1,12 @@
-import { shell, typed } from '../../base/command.ts';
 import { rescueIn } from '../../cluster/rescue.ts';
 import { rescueHint } from '../../cluster/rescue-words.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import { foreignTimelineFix } from '../../domain/foreign-timeline.ts';
+import { hint, type Advice } from '../../domain/hints/hint.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import { leadingTerm, mayWrite } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
@@ -15,7 +16,7 @@ import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
 import { answeredFailure, freshLook, timesOf } from '../../view/select.ts';
 import { declaredUnderPatroni } from '../../view/slots/declared-under-patroni.ts';
 import type { Failure, View } from '../../view/view.ts';
-import { restartCommand } from '../advice.ts';
+import { siteOf } from '../advice.ts';
 import { ongoingFailures } from '../may-start.ts';
 import { foreignBecause } from '../refusal.ts';
 import { backupSenders, neededSenders, raiseSenders } from '../wal-senders.ts';
@@ -56,18 +57,12 @@ export function leadProblems(view: View): readonly Problem[] {
   ];
 }
 
-const firstRemedies = {
-  led_elsewhere: "correct scope or namespace in the agent's file",
-  not_taken_over: 'start the agent beside that server, with the same scope, namespace and datacenter',
-  failsafe_unlisted: 'start a listed member',
-} as const;
-
 /** While nobody leads: what an operator must do or decide. */
 function takeoverProblems(view: View): readonly Problem[] {
   if (view.memory.lead.vacant === null) return [];
   const unled = (isStuck(view) ? unlistedBecause(view) : null) ?? notTakenOverBecause(view);
   if (unled === null || unled.code === 'no_leader_record') return [];
-  const first = firstRemedies[unled.code];
+  const first = hints[unled.code];
   const otherwise = rescueFix(view);
   const what = `this member cannot become the leader: ${sentenceOf(unled)}`;
   return [
@@ -75,7 +70,7 @@ function takeoverProblems(view: View): readonly Problem[] {
       code: unled.code,
       severity: 'error',
       what,
-      fix: otherwise === null ? first : `${first}; otherwise: ${otherwise}`,
+      fix: otherwise === null ? first : hint`${first}; otherwise: ${otherwise}`,
     },
   ];
 }
@@ -87,14 +82,14 @@ function diskProblems(view: View, disk: DiskState): readonly Problem[] {
         code: 'data_directory_foreign',
         severity: 'error',
         what: `the data directory contains files that are not a PostgreSQL cluster (${disk.what}); the agent writes nothing there`,
-        fix: "correct postgresql.data_dir in the agent's file, or empty the directory",
+        fix: hints.data_directory_foreign,
       },
     ];
   }
   if (disk.kind !== 'cluster') return [];
   const foreign = foreignBecause(view, disk.control.systemIdentifier);
   if (foreign !== null) {
-    const fix = "correct scope or namespace in the agent's file, or empty the data directory";
+    const fix = hints.system_identifier.standby(siteOf(view));
     return [{ code: 'system_identifier', severity: 'error', what: sentenceOf(foreign), fix }];
   }
   // During an election no operator needs to name this member.
@@ -111,23 +106,25 @@ function diskProblems(view: View, disk: DiskState): readonly Problem[] {
   return remedy.kind === 'nothing' ? [diverged(view, `${sentenceOf(relation.why)}; ${sentenceOf(remedy.why)}`)] : [];
 }
 
-function diverged({ self: { scope, name } }: View, why: string): Problem {
+function diverged(view: View, why: string): Problem {
   const what = `the data has diverged from the leader's: ${why}`;
-  return { code: 'diverged', severity: 'error', what, fix: typed(shell`slotkeeper reinit ${scope} ${name}`) };
+  return { code: 'diverged', severity: 'error', what, fix: hints.diverged.member(siteOf(view)) };
 }
 
 /** A standby normally connects to its upstream within seconds of its start. */
 const startStalledMs = 60_000;
 
 /** A rewound or copied standby accepts no connections before it has received WAL that its upstream may have removed. */
-function startProblems({ consul: { keys }, local, memory: { lead }, nowMs, running, self }: View): readonly Problem[] {
+function startProblems(view: View): readonly Problem[] {
+  const { consul, local, memory, nowMs, running } = view;
+  const { lead } = memory;
   const { plan, atMs } = lead.configured;
-  const upstream = keys?.members.get(plan?.upstream?.member ?? '')?.value;
+  const upstream = consul.keys?.members.get(plan?.upstream?.member ?? '')?.value;
   const isStalled = nowMs - Math.max(atMs, lead.downSinceMs ?? nowMs) >= startStalledMs;
   if (local.trouble !== 'starting' || running.has('server') || !isStalled || upstream?.state !== 'running') return [];
   if (upstream.extras?.physical.get(plan?.upstream?.slot ?? '')?.active === true) return [];
   const what = `the server has accepted no connection for a minute, and is not known to stream from ${plan?.upstream?.member}; it may need WAL that was removed there`;
-  const fix = `if its log says that a requested WAL segment has been removed, run ${typed(shell`slotkeeper reinit ${self.scope} ${self.name}`)}; if it is still replaying WAL, wait`;
+  const fix = hints.start_stalled(siteOf(view));
   return [{ code: 'start_stalled', severity: 'error', what, fix }];
 }
 
@@ -138,8 +135,7 @@ function remoteProblems(view: View): readonly Problem[] {
   const failure = view.failures.get('read_line');
   if (failure !== undefined) {
     const what = `this standby cluster receives no WAL, and cannot query the remote primary: ${failure.message}`;
-    const fix =
-      'check that it is running and accepts connections from this host, or correct standby_cluster with `slotkeeper edit-config`';
+    const fix = hints.remote_primary;
     return [{ code: 'remote_primary', severity: 'error', what, fix }];
   }
   const relation = relationOfStandby(view, look.timeline, look.replayedLsn ?? furthest(look));
@@ -147,30 +143,26 @@ function remoteProblems(view: View): readonly Problem[] {
   return [
     {
       ...diverged(view, `${sentenceOf(relation.why)}; use_pg_rewind is off`),
-      fix: '`slotkeeper edit-config --set postgresql.use_pg_rewind=true`, or rebuild the cluster',
+      fix: hints.diverged.site,
     },
   ];
 }
 
 /** Failed actions on the server, with what to do. */
 const failing = {
-  start_server: ['server_start', 'the server could not be started', 'see the PostgreSQL log'],
-  promote: ['promotion', 'the server could not be promoted', 'see the PostgreSQL log'],
-  bootstrap: [
-    'bootstrap',
-    'the cluster could not be bootstrapped',
-    "correct the bootstrap section of the agent's file",
-  ],
-  clone: ['clone', 'the data could not be copied', 'see the logs of the agent and of the source server'],
-  restore_data: ['restore', 'the data could not be restored from a backup', "see the agent's log"],
-  remove_data: ['data_removal', 'the data could not be removed for a fresh copy', 'fix the reported cause'],
-  rewind: ['rewind', 'the data could not be rewound', 'fix the reported cause'],
+  start_server: ['server_start', 'the server could not be started', hints.server_start_failed],
+  promote: ['promotion', 'the server could not be promoted', hints.promotion_failed],
+  bootstrap: ['bootstrap', 'the cluster could not be bootstrapped', hints.bootstrap_failed],
+  clone: ['clone', 'the data could not be copied', hints.clone_failed],
+  restore_data: ['restore', 'the data could not be restored from a backup', hints.restore_failed],
+  remove_data: ['data_removal', 'the data could not be removed for a fresh copy', hints.data_removal_failed],
+  rewind: ['rewind', 'the data could not be rewound', hints.rewind_failed.other],
   configure_server: [
     'configuration',
     "the server's configuration could not be fully applied",
-    "correct the named setting with `slotkeeper edit-config`, or under postgresql in the agent's file",
+    hints.configuration_failed,
   ],
-  stop_server: ['server_stop', 'the server could not be stopped', 'see the PostgreSQL log'],
+  stop_server: ['server_stop', 'the server could not be stopped', hints.server_stop_failed.other],
 } as const;
 
 /** These actions need another server, which may have died. The next attempt asks the leader of that moment. */
@@ -218,11 +210,8 @@ function failureProblems(view: View): readonly Problem[] {
       return [{ code: `${code}_failed`, severity: 'error', what: `${what}: ${failure.message}`, fix: raise }];
     }
     // If the cause is not the data, a copy may fail too, after the data was removed for it.
-    const copy =
-      kind === 'rewind' && isDueToData(failure)
-        ? `, or take a fresh copy: ${typed(shell`slotkeeper reinit ${view.self.scope} ${view.self.name}`)}`
-        : '';
-    return [{ code: `${code}_failed`, severity: 'error', what: `${what}: ${failure.message}`, fix: `${fix}${copy}` }];
+    const advice = kind === 'rewind' && isDueToData(failure) ? hints.rewind_failed.data(siteOf(view)) : fix;
+    return [{ code: `${code}_failed`, severity: 'error', what: `${what}: ${failure.message}`, fix: advice }];
   });
 }
 
@@ -261,7 +250,7 @@ function vacancyProblems(view: View): readonly Problem[] {
 }
 
 /** Every member gives the same advice, so that an operator promotes the furthest one. */
-function rescueFix({ consul: { keys }, self }: View): string | null {
+function rescueFix({ consul: { keys }, self }: View): Advice | null {
   const rescue = keys === null ? null : rescueIn(keys);
   return rescue === null ? null : rescueHint(rescue, self.scope);
 }
@@ -270,7 +259,7 @@ function pauseProblems(view: View): readonly Problem[] {
   const isUnguarded = isLeftUnfenced(view) && mayWrite(view) && freshLook(view.local)?.role === 'primary';
   if (!isUnguarded || leadingTerm(view) !== null) return [];
   const what = 'the cluster is paused and this primary has no lease; it is not fenced if another server is promoted';
-  return [{ code: 'unguarded', severity: 'warning', what, fix: '`slotkeeper resume`' }];
+  return [{ code: 'unguarded', severity: 'warning', what, fix: hints.unguarded }];
 }
 
 /** While a cluster moves from Patroni to slotkeeper, each manager must wait for information that the other does not publish. */
@@ -283,8 +272,7 @@ function mixedProblems(view: View): readonly Problem[] {
   const slots =
     declaredUnderPatroni(view).length > 0 ? ', and while Patroni leads, no logical slot becomes ready here' : '';
   const what = `Patroni still manages ${names.join(', ')}; elections take longer${slots}`;
-  const fix =
-    'migrate the remaining members: in any order during a pause, otherwise the leader last, with a switchover';
+  const fix = hints.mixed_managers;
   return [{ code: 'mixed_managers', severity: 'warning', what, fix }];
 }
 
@@ -298,7 +286,7 @@ function restartProblems(view: View): readonly Problem[] {
       subject: [...pendingRestart.keys()].join(),
       severity: 'warning',
       what,
-      fix: restartCommand(view, 'pending'),
+      fix: hints.pending_restart(siteOf(view)),
     },
   ];
 }
@@ -322,6 +310,6 @@ function strangerProblems(view: View): readonly Problem[] {
     subject: name,
     severity: 'error',
     what: `a server at ${clientAddress ?? 'an unknown address'} is streaming under the name ${name}, but ${name} itself is not; it may be a clone of that machine`,
-    fix: 'stop that server, or give it its own application_name and slot',
+    fix: hints.foreign_standby,
   }));
 }

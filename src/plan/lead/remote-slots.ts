@@ -1,4 +1,6 @@
+import type { Advice } from '../../domain/hints/hint.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import { leadingTerm } from '../../view/lead/lease.ts';
 import { linksOf, remoteSettledMs } from '../../view/lead/remote-slots.ts';
 import { followsRemoteSlots } from '../../view/lead/standby-cluster.ts';
@@ -19,15 +21,12 @@ const refusedEveryMs = 60_000;
 /** The fix for each refusal of PostgreSQL, by its SQLSTATE. */
 const fixes: Readonly<Record<string, string>> = {
   // invalid_authorization_specification
-  '28000': "allow the replication role to connect to the database in that server's pg_hba.conf",
+  '28000': hints.remote_slots.refused,
   // invalid_password
-  '28P01': 'correct postgresql.authentication.replication here, or the password of that role there',
+  '28P01': hints.remote_slots.password,
   // object_not_in_prerequisite_state: it is another database cluster
-  '55000': 'correct standby_cluster with `slotkeeper edit-config`',
+  '55000': hints.remote_slots.wrongServer,
 };
-const fixOfOthers = 'that server is reachable; fix the error that it reports';
-const fixOfSilence =
-  'fix the network or standby_cluster; only if that site is lost and certainly accepts no more writes, run `slotkeeper promote-cluster`';
 
 /**
  * The leader of a standby cluster reads the remote primary's slots for all members. Without `follow_slots` it only wants to know
@@ -60,7 +59,7 @@ export function untilRemoteReadMs(view: View): number {
  */
 export function remoteSlotProblems(view: View): readonly Problem[] {
   if (!followsRemoteSlots(view) || untilRemoteReadMs(view) === Infinity) return [];
-  const problem = (why: string, fix: string): readonly Problem[] => {
+  const problem = (why: string, fix: Advice): readonly Problem[] => {
     const what = `the slots of the remote primary cannot be read, so their copies do not advance: ${why}`;
     return [{ code: 'remote_slots', severity: 'error', what, fix }];
   };
@@ -68,10 +67,13 @@ export function remoteSlotProblems(view: View): readonly Problem[] {
   if (standby !== null && standby.atMs - (standby.ledSinceMs ?? Infinity) >= remoteSettledMs)
     return problem(
       'standby_cluster points to a standby, while another server at that site accepts writes',
-      'point standby_cluster at the current primary of that site with slotkeeper edit-config',
+      hints.remote_slots.wrongServer,
     );
   const failure = view.failures.get('read_remote_slots');
   if (failure === undefined || view.nowMs - failure.sinceMs < remoteSettledMs) return [];
   const { message, sqlstate } = failure;
-  return problem(message, sqlstate === null ? fixOfSilence : (fixes[sqlstate] ?? fixOfOthers));
+  return problem(
+    message,
+    sqlstate === null ? hints.remote_slots.silent : (fixes[sqlstate] ?? hints.remote_slots.error),
+  );
 }

@@ -1,11 +1,12 @@
-import { shell, typed } from '../../base/command.ts';
 import type { ConfigureMode, ServerPlan } from '../../domain/managed.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { standbyMinimumLabels } from '../../domain/standby-minimums.ts';
 import { isJustInterrupted } from '../../view/lead/interruption.ts';
 import { answeredFailure, freshLook } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
+import { siteOf } from '../advice.ts';
 import { act, type Intent } from '../intent.ts';
 
 /** Changes come in bursts, for example after a promotion. A recheck must not hold their lane. */
@@ -40,8 +41,8 @@ function dueMode(view: View, readAtWallMs: number | null): ConfigureMode | null 
 
 /** Settings that are not in effect, and a replay that may be waiting for them. */
 export function settingsProblems(view: View): readonly Problem[] {
-  const { review } = view.memory.lead.configured;
-  const fix = "correct it with `slotkeeper edit-config`, in the agent's file, or wherever it was set";
+  const { review, pendingRestart } = view.memory.lead.configured;
+  const fix = hints.configuration_failed;
   const hasFailed = answeredFailure(view, 'configure_server') !== null;
   const problems = (review?.objections ?? [])
     .filter(({ code }) => code !== 'configuration_failed' || !hasFailed)
@@ -51,7 +52,7 @@ export function settingsProblems(view: View): readonly Problem[] {
     code: 'recovery_paused',
     severity: 'warning',
     what: 'WAL replay is paused on this standby',
-    fix: `unless it was paused on purpose: ${typed(shell`slotkeeper restart ${view.self.scope} ${view.self.name}`)}`,
+    fix: hints.recovery_paused[pendingRestart.size > 0 ? 'limits' : 'other'](siteOf(view)),
   };
   return [...problems, paused];
 }

@@ -2,6 +2,7 @@ import type { Lsn } from '../../domain/lsn.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { Reason } from '../../domain/reason.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { positionOf } from '../../domain/server.ts';
 import { logicalSlots } from '../../view/select.ts';
@@ -16,7 +17,7 @@ export function roomProblem(look: ServerLook): Problem {
     code: 'max_replication_slots',
     severity: 'error',
     what: `no further slot can be created: max_replication_slots is ${look.settings.maxReplicationSlots}, and ${look.slots.length} slots exist`,
-    fix: 'raise max_replication_slots on every member and restart them, or drop unused slots',
+    fix: hints.max_replication_slots,
   };
 }
 
@@ -44,6 +45,6 @@ export function retentionProblems(look: ServerLook): readonly Problem[] {
       subject: slot.name,
       severity: 'error',
       what: `the slot ${slot.name} holds more WAL than max_slot_wal_keep_size allows, from ${slot.restartLsn === null ? '?' : formatLsn(slot.restartLsn)} on; the next checkpoint may invalidate it`,
-      fix: 'raise max_slot_wal_keep_size (a reload is enough), and find out why its consumer does not advance',
+      fix: hints.wal_retention,
     }));
 }

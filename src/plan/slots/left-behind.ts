@@ -1,9 +1,11 @@
-import { inProse, sql, typed } from '../../base/command.ts';
+import { typed } from '../../base/command.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { missingMembersIn } from '../../cluster/roster.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import type { Advice } from '../../domain/hints/hint.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type LogicalSlot, type PhysicalSlot, tableSyncSlotPattern } from '../../domain/slot.ts';
 import { tableOfSlot } from '../../domain/table-sync.ts';
@@ -17,7 +19,7 @@ import { isForMembersElsewhere, isOwnSlot, usersOf } from '../../view/slots/slot
 import { isCascade } from '../../view/slots/native.ts';
 import { followedTableSyncs, hasTableWorker } from '../../view/slots/table-syncs.ts';
 import type { View } from '../../view/view.ts';
-import { modeOf } from '../advice.ts';
+import { modeOf, siteOf } from '../advice.ts';
 import { isSynchronisedHere } from './native.ts';
 import { handMadeMemberSlots, holdsXmin } from './physical-slots.ts';
 import { isLastCopy } from './standby-slots.ts';
@@ -38,14 +40,13 @@ export function leftBehindProblems(view: View, look: ServerLook): readonly Probl
     if (why === null || slot.temporary) return [];
     const retained = slot.type === 'logical' || holdsXmin(slot) ? 'retains WAL and blocks VACUUM' : 'retains WAL';
     const isDeclared = view.config?.slots.has(slot.name) === true;
-    const drop = typed(sql`SELECT pg_drop_replication_slot(${slot.name});`);
     return [
       {
         code: 'slot_left_behind',
         subject: slot.name,
         severity: 'warning',
         what: `the unused ${slot.type} slot ${slot.name} ${retained}: ${why}`,
-        fix: `if nothing needs it, ${isDeclared ? 'remove its declaration and ' : ''}run on ${inProse(view.self.name)}: ${drop}`,
+        fix: hints.slot_left_behind.unused(siteOf(view), slot.name, isDeclared),
       },
     ];
   });
@@ -57,7 +58,7 @@ export function leftBehindProblems(view: View, look: ServerLook): readonly Probl
  */
 function tableSyncProblems(view: View, look: ServerLook, slot: LogicalSlot): readonly Problem[] {
   const { name } = slot;
-  const problem = (why: string, fix: string): readonly Problem[] => [
+  const problem = (why: string, fix: Advice): readonly Problem[] => [
     {
       code: 'slot_left_behind',
       subject: name,
@@ -67,14 +68,13 @@ function tableSyncProblems(view: View, look: ServerLook, slot: LogicalSlot): rea
     },
   ];
   if (slot.temporary || invalidationOf(slot) !== null || hasTableWorker(look, slot)) return [];
-  const drop = `run on ${inProse(view.self.name)}: ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`;
+  const drop = hints.slot_left_behind.unused(siteOf(view), name, false);
   const stage = currentStatus(view.consul.keys)?.extras?.tableSyncs?.get(name)?.stage;
   if (look.role === 'primary') {
-    const check = `in the subscription's database on the subscriber, run ${typed(tableOfSlot(name))}`;
     return stage === 'overdue'
       ? problem(
           'no subscription is connected under its name',
-          `${check}; if that shows a table, let its copy finish, or enable or repair the subscription; otherwise ${drop}`,
+          hints.slot_left_behind.tableSync(siteOf(view), name, typed(tableOfSlot(name))),
         )
       : [];
   }
@@ -85,7 +85,7 @@ function tableSyncProblems(view: View, look: ServerLook, slot: LogicalSlot): rea
       ? []
       : problem(
           'only PostgreSQL can drop it, and its slot synchronization is off',
-          `run on ${inProse(view.self.name)}: \`SELECT pg_sync_replication_slots();\``,
+          hints.slot_left_behind.synchronized(siteOf(view)),
         );
   }
   if (isIgnored(view.config, slot)) return problem('ignore_slots covers it', drop);

@@ -1,5 +1,6 @@
 import { listed } from '../../base/listed.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { mostSlots } from '../../domain/slot-limit.ts';
 import { slotsOverLimit } from '../../view/slots/unprotected.ts';
@@ -14,7 +15,7 @@ export function limitProblems(view: View, look: ServerLook): readonly Problem[] 
       code: 'too_many_slots',
       severity: 'error',
       what: `slotkeeper protects at most ${mostSlots} logical slots; the next failover loses ${listed(names, 'and', 5)}`,
-      fix: 'drop unused slots, or add those that need not survive a failover to ignore_slots',
+      fix: hints.too_many_slots,
     },
   ];
 }

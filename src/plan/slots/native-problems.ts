@@ -1,7 +1,7 @@
-import { sql, typed } from '../../base/command.ts';
 import { keyOf } from '../../domain/action.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
 import { answeredFailure, followedSlots, freshLook, logicalSlots } from '../../view/select.ts';
@@ -9,7 +9,7 @@ import { nativeSince } from '../../view/slots/method.ts';
 import type { NativeSetting } from '../../view/slots/native.ts';
 import { isCascade, missingNativeSettings, nativeOrphans } from '../../view/slots/native.ts';
 import type { View } from '../../view/view.ts';
-import { modeOf, setParameter } from '../advice.ts';
+import { siteOf } from '../advice.ts';
 import { keptOrphanBecause } from './native-orphans.ts';
 import { isOverruled, isSynchronisedHere, settingAction } from './native.ts';
 
@@ -37,21 +37,13 @@ function settingProblems(view: View, look: ServerLook): readonly Problem[] {
         what: `PostgreSQL's slot synchronization needs ${name}, which ${failure === null ? 'was set without effect' : `could not be set: ${failure.message}`}`,
         fix:
           failure === null
-            ? 'start the server without the command-line option that overrides it'
+            ? hints.native_setting.overridden(siteOf(view))
             : name === 'dbname in primary_conninfo'
-              ? databaseFix(view)
-              : setParameter(view, name, 'on', 'reload'),
+              ? hints.native_setting.database(siteOf(view))
+              : hints.native_setting.refused(siteOf(view), name),
       },
     ];
   });
-}
-
-/** No command is given, because the rest of `primary_conninfo` must stay and may contain a password. */
-function databaseFix(view: View): string {
-  const mode = modeOf(view);
-  if (mode === 'beside') return 'upgrade Patroni to a version that writes dbname into primary_conninfo';
-  if (mode === 'manage') return 'run `slotkeeper reload`, which rewrites primary_conninfo';
-  return 'add dbname=postgres to primary_conninfo, keeping its other options, then `SELECT pg_reload_conf();`';
 }
 
 /** A reload takes a moment, so the agent first waits for its effect. */
@@ -70,7 +62,7 @@ function orphanProblems(view: View, look: ServerLook): readonly Problem[] {
         subject: slot.name,
         severity: 'error',
         what: `the slot ${slot.name} blocks PostgreSQL's synchronization of all slots, which did not create it; ${sentenceOf(kept)}`,
-        fix: `stop its consumer, then on this standby: ${typed(sql`SELECT pg_drop_replication_slot(${slot.name});`)}`,
+        fix: kept.code === 'in_use' ? hints.native_orphan_in_use : hints.native_orphan(siteOf(view), slot.name),
       },
     ];
   });
@@ -83,6 +75,6 @@ function stuckProblems(view: View, look: ServerLook): readonly Problem[] {
     subject: name,
     severity: 'warning',
     what: `the slot ${name} retains WAL and catalog rows, and cannot be advanced or dropped; PostgreSQL synchronized it before this became a cascading standby`,
-    fix: 'make this standby stream from the primary, or rebuild it',
+    fix: hints.native_stuck(siteOf(view)),
   }));
 }

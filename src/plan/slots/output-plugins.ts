@@ -1,16 +1,16 @@
-import { inProse } from '../../base/command.ts';
 import { onceForEach } from '../../base/once.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import { listOfNames, namesIn } from '../../domain/list-setting.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { templatePlugin } from '../../domain/template.ts';
 import { configOf, type FollowedSlot, followedSlots, isTransient, logicalSlots } from '../../view/select.ts';
 import { pluginObstacle, undecodableWith } from '../../view/slots/output-plugins.ts';
 import { templateDatabase } from '../../view/slots/templates.ts';
 import type { View } from '../../view/view.ts';
-import { setParameter } from '../advice.ts';
+import { siteOf } from '../advice.ts';
 
 const setting = 'output_plugin_libraries';
 
@@ -35,8 +35,8 @@ export function pluginProblems(view: View, look: ServerLook): readonly Problem[]
         severity: 'error',
         what: `${sentenceOf(why)}; slots that use it cannot be read on this server`,
         fix: isRefused
-          ? setParameter(view, setting, list, 'reload')
-          : `install the package that provides ${inProse(plugin)} on this host`,
+          ? hints.output_plugin_refused(siteOf(view), list)
+          : hints.output_plugin_missing(siteOf(view), plugin),
       },
     ];
   });

@@ -1,10 +1,11 @@
-import { serverIdentifier, sql, typed } from '../../base/command.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import { freshLook } from '../../view/select.ts';
 import { passingOf } from '../../view/slots/positions.ts';
 import type { View } from '../../view/view.ts';
+import { siteOf } from '../advice.ts';
 import type { Intent } from '../intent.ts';
 import { act } from '../intent.ts';
 import { walReserveProblems } from './wal-reserve.ts';
@@ -28,15 +29,9 @@ export function positionProblems(view: View): readonly Problem[] {
     `consumers of the former primary may have read up to ${formatLsn(passing.beyond)}, and miss what this server writes until its WAL ` +
     `gets there. The WAL cannot be advanced: ${sentenceOf(passing.why)}`;
   const privileges = freshLook(view.local)?.privileges;
-  const grant =
-    privileges?.switchWal === false
-      ? `${typed(sql`GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO ${serverIdentifier(privileges.role)};`)} and `
-      : '';
+  const { limit, disk, privilege, other } = hints.consumers_ahead;
+  const ofOthers = privileges?.switchWal === false ? privilege(siteOf(view), privileges.role) : other;
   const fix =
-    passing.why.code === 'skip_exceeds_limit'
-      ? 'raise max_slot_wal_keep_size'
-      : passing.why.code === 'skip_exceeds_disk'
-        ? 'free disk space for pg_wal'
-        : `${grant}give the consumers that have read since the failover new slots and a new snapshot`;
+    passing.why.code === 'skip_exceeds_limit' ? limit : passing.why.code === 'skip_exceeds_disk' ? disk : ofOthers;
   return [{ code: 'consumers_ahead', severity: 'error', what, fix }];
 }

@@ -1,8 +1,10 @@
 import { grouped } from '../../base/grouped.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
+import { anySite } from '../../domain/hints/site.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { Reason } from '../../domain/reason.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import { decodingOf, type ServerLook } from '../../domain/server.ts';
 import { matchesFilter } from '../../domain/slot-filter.ts';
 import type { DeclaredSlot, LogicalSlot, Slot } from '../../domain/slot.ts';
@@ -191,7 +193,7 @@ function obstacle(
       subject: name,
       severity: 'error',
       what: `slots.${name}.database is ${declared.database}, which is not a database of this cluster (there are ${look.databases.join(', ')})`,
-      fix: `create the database, or ${correctDeclaration(config, name, 'database')}`,
+      fix: hints.slot_database_missing(anySite, correctDeclaration(config, name, 'database')),
     };
   }
   if (decodingOf(look) === 'off') return walLevelProblem(look);
@@ -203,7 +205,7 @@ export function declaredSlotProblems(view: View): readonly Problem[] {
   const look = freshLook(view.local);
   const problems = [...retirementProblems(view)];
   if (look?.role !== 'primary' || view.config === null) return problems;
-  problems.push(...publicationProblems(view.config, look));
+  problems.push(...publicationProblems(view, view.config, look));
   for (const [name, declared] of unmetDeclarations(view.config, look)) {
     const slot = findSlot(look, name);
     if (declared.type === 'physical') {
@@ -235,7 +237,7 @@ function conflict(config: DynamicConfig, declared: string, slot: Slot): Problem 
     subject: name,
     severity: 'error',
     what: `slots.${name} is declared as ${declared}, but the server has ${found} under that name: ${consequence}`,
-    fix: `${correctDeclaration(config, name)}, or drop the slot on the primary if it is not needed`,
+    fix: hints.slot_conflict(anySite, name, correctDeclaration(config, name)),
   };
 }
 
@@ -245,7 +247,7 @@ function creationFailed(config: DynamicConfig, name: string, message: string): P
     subject: name,
     severity: 'error',
     what: `the declared slot ${name} could not be created: ${message}`,
-    fix: `${correctDeclaration(config, name)}, or install what is missing on the server`,
+    fix: hints.slot_creation_failed(anySite, correctDeclaration(config, name)),
   };
 }
 

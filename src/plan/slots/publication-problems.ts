@@ -1,17 +1,22 @@
-import { identifiers, inProse, sql, typed } from '../../base/command.ts';
+import { inProse } from '../../base/command.ts';
 import { listed } from '../../base/listed.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
+import { hint } from '../../domain/hints/hint.ts';
+import type { Site } from '../../domain/hints/site.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { type PublicationCheck, skipsMissingPublicationsSince } from '../../domain/publications.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Gap } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
 import { findSlot } from '../../view/select.ts';
 import { missingPublications } from '../../view/slots/publications.ts';
+import type { View } from '../../view/view.ts';
+import { siteOf } from '../advice.ts';
 import { correctDeclaration } from './declaration-advice.ts';
 
 /** Slots on the primary that wait for a publication, or cannot deliver because of one. */
-export function publicationProblems(config: DynamicConfig, look: ServerLook): readonly Problem[] {
+export function publicationProblems(view: View, config: DynamicConfig, look: ServerLook): readonly Problem[] {
   return [...(look.publications ?? [])].flatMap(([name, check]) => {
     const { declared, tooNew, skipping } = check;
     const missing = missingPublications(look, name, config.slots.get(name)) ?? [];
@@ -19,8 +24,10 @@ export function publicationProblems(config: DynamicConfig, look: ServerLook): re
     const hasNone = exists && declared.length === 0 && skipping !== undefined;
     const lacking = missing.length > 0 || hasNone;
     return [
-      ...(lacking ? [missingProblem(config, look, name, check, missing)] : unreadableProblems(name, check)),
-      ...(tooNew.length > 0 && exists ? [tooNewProblem(name, check)] : []),
+      ...(lacking
+        ? [missingProblem(siteOf(view), config, look, name, check, missing)]
+        : unreadableProblems(siteOf(view), name, check)),
+      ...(tooNew.length > 0 && exists ? [tooNewProblem(siteOf(view), name, check)] : []),
     ];
   });
 }
@@ -38,6 +45,7 @@ export function publicationGaps(look: ServerLook): readonly Gap[] {
 
 /** `missing` is empty if the slot declares no publications and its database has none. */
 function missingProblem(
+  site: Site,
   config: DynamicConfig,
   look: ServerLook,
   slot: string,
@@ -51,11 +59,14 @@ function missingProblem(
     majorOf(look.versionNum) >= skipsMissingPublicationsSince
       ? `${isUnused ? 'a consumer would silently miss' : 'its consumer silently misses'} those changes`
       : 'its consumer fails at the next change';
-  const creations = missing.map((name) => typed(sql`CREATE PUBLICATION ${identifiers([name])} FOR TABLE ...`));
   const remedy =
     missing.length === 0
-      ? `create the publication that the slot's consumer asks for${dropped.length > 0 ? ', and declare it for the slot if it has a new name' : ''}`
-      : `run ${listed(creations, 'and', 5)} with your tables, or ${correctDeclaration(config, slot, 'publications')}`;
+      ? `${hints.slot_publication_missing.any}${dropped.length > 0 ? ', and declare it for the slot if it has a new name' : ''}`
+      : hints.slot_publication_missing.declared(
+          site,
+          inWords(missing),
+          correctDeclaration(config, slot, 'publications'),
+        );
   const snapshot = exists ? '; if the slot has a consumer already, take a new snapshot of its tables afterwards' : '';
   return {
     code: 'slot_publication_missing',
@@ -64,11 +75,11 @@ function missingProblem(
     what: exists
       ? `the slot ${slot} cannot deliver: ${lacks}, so ${consequence}`
       : `the slot ${slot} is not created yet: ${lacks}`,
-    fix: `in that database, ${remedy}${snapshot}`,
+    fix: remedy + snapshot,
   };
 }
 
-function unreadableProblems(slot: string, { database, unreadable }: PublicationCheck): readonly Problem[] {
+function unreadableProblems(site: Site, slot: string, { database, unreadable }: PublicationCheck): readonly Problem[] {
   if (unreadable === undefined) return [];
   return [
     {
@@ -76,24 +87,23 @@ function unreadableProblems(slot: string, { database, unreadable }: PublicationC
       subject: slot,
       severity: 'warning',
       what: `it is unknown whether the publications of the slot ${slot} exist: ${unreadable}`,
-      fix: `allow the agent's role to connect to the database ${inProse(database)} on the primary`,
+      fix: hints.slot_publication_missing.unreadable(site, database),
     },
   ];
 }
 
-function tooNewProblem(slot: string, { database, declared, tooNew }: PublicationCheck): Problem {
+function tooNewProblem(site: Site, slot: string, { database, declared, tooNew }: PublicationCheck): Problem {
   // The server does not know which publications a consumer asks for.
   const ifGuessed =
     declared.length > 0
       ? ''
       : `if its consumer does not use ${inWords(tooNew)}, declare the slot with the publications that it uses; otherwise `;
-  const advance = typed(sql`SELECT pg_replication_slot_advance(${slot}, pg_current_wal_lsn());`);
   return {
     code: 'slot_predates_publication',
     subject: slot,
     severity: 'error',
     what: `the slot ${slot} cannot deliver: it has changes from before ${inWords(tooNew)} existed, and pgoutput fails on them`,
-    fix: `${ifGuessed}stop its consumer, and run on the primary, in the database ${inProse(database)}: ${advance}; this discards the undelivered changes, so take a new snapshot of the consumer's tables afterwards`,
+    fix: hint`${ifGuessed}${hints.slot_predates_publication(site, slot, database)}`,
   };
 }
 

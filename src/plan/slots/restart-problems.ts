@@ -1,5 +1,7 @@
-import { heartbeat } from '../../domain/heartbeat.ts';
+import { joined, type Advice } from '../../domain/hints/hint.ts';
+import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
 import { configOf, findSlot, type FollowedSlot } from '../../view/select.ts';
@@ -8,6 +10,7 @@ import { mayRestartFor, methodOf, templatesSince, whyNoRestart } from '../../vie
 import { isStalled } from '../../view/slots/stalled.ts';
 import { templateFor } from '../../view/slots/templates.ts';
 import type { View } from '../../view/view.ts';
+import { siteOf } from '../advice.ts';
 import { needsNewFeedback } from './feedback.ts';
 import { stuckNativeSlots } from './native-copies.ts';
 import { needsReplacement } from './standby-slots.ts';
@@ -15,8 +18,7 @@ import { needsReplacement } from './standby-slots.ts';
 /** What an operator is told about an agent that cannot restart its server. */
 export const withoutRestarts = {
   effect: `slots cannot be copied by file, which is the only method before PostgreSQL ${templatesSince}`,
-  layout:
-    "set postgresql.bin_dir on a host; with containers, run the agent in the server's, which must outlive the postmaster",
+  layout: hints.restart_impossible,
 } as const;
 
 /** Slots that wait for a restart that is not allowed or not possible, or for their consumers to confirm something newer. */
@@ -45,20 +47,26 @@ export function restartProblems(view: View, look: ServerLook, followed: readonly
     (slot) => (impossible === null && uncopied.has(slot)) || (!isAllowed && needsNewFeedback(view, look, slot)),
   );
   return [
-    ...(impossible === null || uncopied.size === 0 ? [] : [impossibleProblem(look, [...uncopied], impossible)]),
+    ...(impossible === null || uncopied.size === 0 ? [] : [impossibleProblem(view, look, [...uncopied], impossible)]),
     ...(forbidden.length === 0 ? [] : [forbiddenProblem(view, look, forbidden)]),
   ];
 }
 
-const advanceConsumers = `advance their consumers with a heartbeat in their database (\`${heartbeat}\`)`;
+/** An idle consumer advances when its own database has a new change. */
+function heartbeatsFor(slots: readonly FollowedSlot[]): Advice {
+  const databases = [...new Set(slots.map(({ report }) => report.database))].sort();
+  const more = databases.length > mostDatabases ? ['do the same in their other databases'] : [];
+  return joined(
+    [...databases.slice(0, mostDatabases).map((database) => step.writeHeartbeat(database)), ...more],
+    ' and ',
+  );
+}
+
+const mostDatabases = 2;
 
 function forbiddenProblem(view: View, look: ServerLook, slots: readonly FollowedSlot[]): Problem {
   const names = namesOf(slots);
-  // Patroni would drop the copy, which would then cost another restart.
-  const allow =
-    configOf(view)?.patroni?.dropsCopies === true
-      ? "run `slotkeeper edit-config --set failover_slots.restart=allow --set 'ignore_slots+={type: logical}'`"
-      : 'run `slotkeeper edit-config --set failover_slots.restart=allow`';
+  const allow = step.allowRestart(configOf(view)?.patroni?.dropsCopies === true);
   // Before PostgreSQL 16, a missing copy always needs a restart. A consumer's progress helps only a copy that exists.
   const isOnlyWay =
     majorOf(look.versionNum) < templatesSince && slots.every(({ name }) => findSlot(look, name) === undefined);
@@ -67,11 +75,13 @@ function forbiddenProblem(view: View, look: ServerLook, slots: readonly Followed
     subject: names,
     severity: 'warning',
     what: `slots cannot become ready here until ${isOnlyWay ? '' : 'their consumers advance or '}you allow a restart: ${names}`,
-    fix: isOnlyWay ? allow : `${advanceConsumers}, or ${allow}`,
+    fix: isOnlyWay
+      ? hints.restart_never.restart(siteOf(view), allow)
+      : hints.restart_never.either(siteOf(view), heartbeatsFor(slots), allow),
   };
 }
 
-function impossibleProblem(look: ServerLook, slots: readonly FollowedSlot[], why: string): Problem {
+function impossibleProblem(view: View, look: ServerLook, slots: readonly FollowedSlot[], why: string): Problem {
   const names = namesOf(slots);
   const isOnlyMethod = majorOf(look.versionNum) < templatesSince;
   return {
@@ -79,7 +89,9 @@ function impossibleProblem(look: ServerLook, slots: readonly FollowedSlot[], why
     subject: names,
     severity: isOnlyMethod ? 'error' : 'warning',
     what: `slots need a file copy here (${names}), but ${why}`,
-    fix: isOnlyMethod ? withoutRestarts.layout : `${advanceConsumers}, or ${withoutRestarts.layout}`,
+    fix: isOnlyMethod
+      ? withoutRestarts.layout
+      : hints.restart_never.either(siteOf(view), heartbeatsFor(slots), withoutRestarts.layout),
   };
 }
 

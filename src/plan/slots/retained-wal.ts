@@ -1,14 +1,17 @@
-import { sql, typed } from '../../base/command.ts';
 import { sizeText } from '../../base/size.ts';
 import type { Retention } from '../../domain/consumer.ts';
+import type { Advice } from '../../domain/hints/hint.ts';
+import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import { positionOf, type ServerLook } from '../../domain/server.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
-import { followedSlots, physicalSlots } from '../../view/select.ts';
+import { followedSlots, physicalSlots, localLogical } from '../../view/select.ts';
 import { leastWalBytes, muchWalBytes } from '../../view/slots/retention-alarms.ts';
 import { followedTableSyncs } from '../../view/slots/table-syncs.ts';
 import type { View } from '../../view/view.ts';
+import { siteOf } from '../advice.ts';
 import { leftBehindProblems } from './left-behind.ts';
 
 /** Slots that retain much WAL, or WAL that nobody needs. */
@@ -40,28 +43,27 @@ function timeText(seconds: number): string {
   return seconds < 172_800 ? `${Math.round(seconds / 3_600)} h` : `${Math.round(seconds / 86_400)} days`;
 }
 
-function logicalFix(view: View, look: ServerLook, name: string): string {
-  const drop = typed(sql`SELECT pg_drop_replication_slot(${name});`);
+function logicalFix(view: View, look: ServerLook, name: string): Advice {
+  const [fixes, site] = [hints.slot_retains_wal, siteOf(view)];
   if (look.role === 'standby') {
     const isOurs =
       isTemplateName(name) ||
       followedSlots(view)
         ?.concat(followedTableSyncs(view))
         .some((slot) => slot.name === name) !== false;
-    return isOurs
-      ? "let the consumers catch up, or add disk space; if they have caught up, see this standby's log for why the slot does not advance"
-      : `if nothing needs the slot, run on this standby: ${drop}`;
+    return isOurs ? fixes.copy : fixes.other(site, name);
   }
-  const removal = view.config?.slots.has(name) === true ? 'remove its declaration' : `run ${drop}`;
-  const advice =
-    view.memory.consumerWatch?.reports.get(name)?.isConnected === true
-      ? 'find out why its consumer does not confirm; one whose database is quiet needs a heartbeat there'
-      : 'start its consumer';
-  return `${advice}; if the slot is no longer needed, ${removal}`;
+  const database = localLogical(look, name)?.database;
+  if (database !== undefined && view.memory.consumerWatch?.reports.get(name)?.isConnected === true)
+    return fixes.connected(site, database);
+  return fixes.disconnected(
+    site,
+    view.config?.slots.has(name) === true ? 'remove its declaration' : step.dropOnPrimary(name),
+  );
 }
 
 /** Unused physical slots. `member_slots_ttl` does not limit the slot of a member whose agent runs. */
-function physicalProblems({ consul }: View, look: ServerLook): readonly Problem[] {
+function physicalProblems(view: View, look: ServerLook): readonly Problem[] {
   const end = positionOf(look) ?? 0n;
   // Both are more than a failover skips.
   const tooMuch = Math.min(muchWalBytes, Number(look.walFreeBytes ?? Infinity) * 2);
@@ -69,7 +71,7 @@ function physicalProblems({ consul }: View, look: ServerLook): readonly Problem[
     const bytes = Number(end - (restartLsn ?? end));
     if (active || invalidation !== undefined || bytes < leastWalBytes) return [];
     const [broken] =
-      [...(consul.keys?.members ?? [])].find(
+      [...(view.consul.keys?.members ?? [])].find(
         ([member, { value }]) =>
           slotNameFromMemberName(member) === name && value?.extras?.problems.includes('no_stream') === true,
       ) ?? [];
@@ -77,8 +79,8 @@ function physicalProblems({ consul }: View, look: ServerLook): readonly Problem[
     const what = `the unused physical slot ${name} holds ${sizeText(bytes)} of WAL`;
     const fix =
       broken === undefined
-        ? `start its standby, or set max_slot_wal_keep_size; if the slot is no longer needed, remove any declaration of it and run ${typed(sql`SELECT pg_drop_replication_slot(${name});`)}`
-        : `repair replication on ${broken}, which reports no_stream`;
+        ? hints.idle_slot_wal.away(siteOf(view), name)
+        : hints.idle_slot_wal.broken(siteOf(view), broken);
     return [{ code: 'idle_slot_wal', subject: name, severity: 'warning', what, fix }];
   });
 }

@@ -1,10 +1,10 @@
-import { shell, typed } from '../../base/command.ts';
 import { onceForEach } from '../../base/once.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import { slotsWithKeys } from '../../cluster/slot-keys.ts';
 import type { StatusExtras } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { matchesFilter } from '../../domain/slot-filter.ts';
 import { type LogicalSlot, type Slot } from '../../domain/slot.ts';
@@ -25,6 +25,7 @@ import {
 } from '../../view/slots/retirement.ts';
 import { isFollowedUnasked, slotsOverLimit } from '../../view/slots/unprotected.ts';
 import type { View } from '../../view/view.ts';
+import { siteOf } from '../advice.ts';
 import { mayPublish } from '../leadership.ts';
 
 /** Whether the configuration asks standbys to follow this slot of the primary. */
@@ -146,7 +147,7 @@ export function retirementProblems(view: View): readonly Problem[] {
         subject: name,
         severity: 'warning',
         what: `the ${type} slot ${name} is no longer covered by the cluster configuration; its grace period lasts until ${deadline}; ${fate}`,
-        fix: `to keep it, declare it again with \`slotkeeper edit-config\` or its slot key; to remove it now: ${typed(shell`slotkeeper edit-config --set slots.${name}=null`)}`,
+        fix: hints.slot_retiring(siteOf(view), name),
       },
     ];
   });

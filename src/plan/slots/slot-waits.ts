@@ -1,9 +1,13 @@
-import { inProse, sql, typed } from '../../base/command.ts';
+import { inProse } from '../../base/command.ts';
 import { sqlLiteral } from '../../base/quote.ts';
+import type { Advice } from '../../domain/hints/hint.ts';
+import type { Site } from '../../domain/hints/site.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { OpenTransaction, ServerLook } from '../../domain/server.ts';
 import { configOf, logicalSlots, membersWaiting } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
+import { siteOf } from '../advice.ts';
 
 /** Most transactions end within this time, and so does the creation of a slot. */
 const usualMs = 10_000;
@@ -23,29 +27,29 @@ export function waitProblems(view: View, look: ServerLook): readonly Problem[] {
   const elsewhere = isLong(view.memory.awaitingSnapshot.sinceMs) ? membersWaiting(view) : [];
   const waiting = [...here, ...elsewhere.map((member) => `slots on ${member}`)];
   if (waiting.length === 0) return [];
-  const { who, end } = inWords(oldest);
+  const { who, end } = inWords(siteOf(view), oldest);
   return [
     {
       code: 'slot_waits_for_transaction',
       severity: 'warning',
       what: `${waiting.join(', ')} cannot be created until the running transactions end; the oldest, ${who}, has been open for ${Math.round(oldest.ageMs / 1_000)} s`,
-      fix: `wait until it ends, or end it: ${end}`,
+      fix: end,
     },
   ];
 }
 
-function inWords(transaction: OpenTransaction): { readonly who: string; readonly end: string } {
+function inWords(site: Site, transaction: OpenTransaction): { readonly who: string; readonly end: Advice } {
   const { database } = transaction;
   if ('pid' in transaction) {
-    const { pid } = transaction;
+    const { pid, xid } = transaction;
     return {
       who: `of pid ${pid} in database ${inProse(database)}`,
-      end: typed(sql`SELECT pg_terminate_backend(${pid});`),
+      end: hints.slot_waits_for_transaction.open(site, pid, xid),
     };
   }
   const { gid } = transaction;
   return {
     who: `prepared as ${sqlLiteral(gid)} in database ${inProse(database)}`,
-    end: `in that database, ${typed(sql`COMMIT PREPARED ${gid};`)} or ${typed(sql`ROLLBACK PREPARED ${gid};`)}`,
+    end: hints.slot_waits_for_transaction.prepared(site, gid, database),
   };
 }

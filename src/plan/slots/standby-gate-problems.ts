@@ -1,12 +1,15 @@
-import { serverIdentifier, settingNames, shell, sql, typed } from '../../base/command.ts';
+import { hint, type Advice } from '../../domain/hints/hint.ts';
+import { setParameter } from '../../domain/hints/site.ts';
+import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { majorOf, versionText } from '../../domain/version.ts';
+import { versionText } from '../../domain/version.ts';
 import { answeredFailure, configOf, findSlot, freshLook } from '../../view/select.ts';
 import { blockOnPrimary, type GateBlock, namesInList } from '../../view/slots/foreign-gate.ts';
 import { gateSettings, listedAsSynchronous, listedSlots } from '../../view/slots/standby-gate.ts';
 import type { GateSlotMemory, View } from '../../view/view.ts';
-import { modeOf, resetParameter, setParameter } from '../advice.ts';
+import { modeOf, siteOf } from '../advice.ts';
 import { mayPublish } from '../leadership.ts';
 import { ongoingFailures } from '../may-start.ts';
 import { enforcerOf, gateOverruledAtMs, wantedSlots } from './standby-gate.ts';
@@ -37,28 +40,24 @@ function settingProblems(view: View, look: ServerLook): Problem[] {
   const failure = key === undefined ? null : answeredFailure(view, key);
   if (key !== undefined && failure !== null) {
     const names = gateSettings.filter((name) => key.includes(name));
-    return [settingProblem(`could not be changed: ${failure.message}`, permissionFor(look, names))];
+    return [
+      settingProblem(
+        `could not be changed: ${failure.message}`,
+        hints.gate_setting.refused(siteOf(view), look.privileges.role, names),
+      ),
+    ];
   }
   const overruledAtMs = gateOverruledAtMs(view);
   if (overruledAtMs === null || view.nowMs - overruledAtMs < settlesWithinMs) return [];
   return [
     settingProblem(
       'was changed, but the server still has the old one; a command-line option must be overriding it',
-      'start the server without an option that sets synchronized_standby_slots',
+      hints.gate_setting.overridden(siteOf(view)),
     ),
   ];
 }
 
-/** The right to change a setting does not include the right to reload the server. */
-function permissionFor({ versionNum, privileges: { role } }: ServerLook, names: readonly string[]): string {
-  return majorOf(versionNum) < 15
-    ? `only superusers may do that before PostgreSQL 15: ${typed(sql`ALTER ROLE ${serverIdentifier(role)} SUPERUSER;`)}`
-    : typed(
-        sql`GRANT ALTER SYSTEM ON PARAMETER ${settingNames(names)} TO ${serverIdentifier(role)}; GRANT EXECUTE ON FUNCTION pg_reload_conf() TO ${serverIdentifier(role)};`,
-      );
-}
-
-function settingProblem(what: string, fix: string): Problem {
+function settingProblem(what: string, fix: Advice): Problem {
   return {
     code: 'gate_setting',
     severity: 'error',
@@ -72,7 +71,7 @@ function notEnforced(look: ServerLook): Problem {
     code: 'gate_not_enforced',
     severity: 'warning',
     what: `consumers can get ahead of the next primary: PostgreSQL ${versionText(look.versionNum)} cannot make them wait for standbys, and pg_failover_slots is not loaded`,
-    fix: 'add pg_failover_slots to the present shared_preload_libraries, upgrade to PostgreSQL 17, or remove failover_slots.standby_slot_names from the configuration',
+    fix: hints.gate_not_enforced.version,
   };
 }
 
@@ -88,7 +87,7 @@ function ungatedSlots(view: View, look: ServerLook): Problem[] {
       code: 'gate_not_enforced',
       severity: 'warning',
       what: `consumers of ${names.join(', ')} can get ahead of the next primary: PostgreSQL makes only failover slots wait for standbys`,
-      fix: '`slotkeeper edit-config --set failover_slots.method=native`, or slots.<name>.failover=true for one of them',
+      fix: hints.gate_not_enforced.slots,
     },
   ];
 }
@@ -105,7 +104,7 @@ function shortage(view: View, look: ServerLook, slots: ReadonlyMap<string, GateS
       code: 'gate_incomplete',
       severity: 'warning',
       what: `consumers wait for ${asked === -1 ? 'none' : `${listed} of the ${asked}`} standbys that are configured: ${describe(out)}`,
-      fix: 'start the standbys, each with primary_slot_name set to a physical slot on the primary',
+      fix: hints.gate_incomplete,
     },
   ];
 }
@@ -127,7 +126,7 @@ function waits(view: View, look: ServerLook, slots: ReadonlyMap<string, GateSlot
       code: 'gate_waits',
       severity: 'error',
       what: `consumers are stalled, waiting for these standbys: ${describe(overdue)}`,
-      fix: `start them again, or ${wayOn(view, look, asked, inService)}`,
+      fix: hints.gate_waits(siteOf(view), wayOn(view, look, asked, inService)),
     },
   ];
 }
@@ -142,33 +141,34 @@ function foreignWaits(view: View, look: ServerLook): Problem[] {
       code: 'gate_waits',
       severity: 'error',
       what: `consumers are stalled, because ${block.setting} lists slots that no standby streams through: ${block.slots.join(', ')}`,
-      fix: `start those standbys, or ${foreignGateFix(look, block)}`,
+      fix: hints.gate_waits(siteOf(view), foreignGateFix(view, look, block)),
     },
   ];
 }
 
 /** `ALTER SYSTEM` overrides the list wherever it was set. */
-export function foreignGateFix(look: ServerLook, { setting, slots }: GateBlock): string {
+export function foreignGateFix({ self }: View, look: ServerLook, { setting, slots }: GateBlock): Advice {
   const rest = namesInList(look, setting).filter((name) => !slots.includes(name));
-  const change = sql`ALTER SYSTEM SET ${settingNames([setting])} = ${rest.join(',')}; SELECT pg_reload_conf();`;
   return look.settings.forbidsAlterSystem === true
     ? `remove those names from ${setting} in the server's configuration, then reload the server`
-    : `remove those names from the list: ${typed(change)}`;
+    : hint`remove those names from the list: ${step.alterSystem(self.name, setting, rest.join(','), true)}`;
 }
 
-function wayOn(view: View, look: ServerLook, asked: number, inService: number): string {
+function wayOn(view: View, look: ServerLook, asked: number, inService: number): Advice {
   // Without the leader key the agent changes nothing, whatever the configuration says.
   if (!mayPublish(view)) {
     const setting =
       enforcerOf(look) === 'pg_failover_slots' ? 'pg_failover_slots.standby_slot_names' : 'synchronized_standby_slots';
     // On a managed server the list is the agent's own ALTER SYSTEM, which the cluster configuration cannot override.
-    return modeOf(view) === 'observe' ? setParameter(view, setting, '', 'reload') : resetParameter(setting);
+    return modeOf(view) === 'observe'
+      ? setParameter(siteOf(view), setting, '', 'reload')
+      : step.resetSystem(view.self.name, setting);
   }
   // In strict synchronous mode, commits wait for the same standbys.
   const isStrict = configOf(view)?.lead.synchronousModeStrict === true && listedAsSynchronous(view).size > 0;
-  if (isStrict) return '`slotkeeper edit-config --set synchronous_mode_strict=false`';
-  if (asked === -1) return '`slotkeeper edit-config --set failover_slots.standby_slots_grace=10`';
-  return typed(shell`slotkeeper edit-config --set failover_slots.standby_slots_min_confirmed=${inService}`);
+  if (isStrict) return step.endStrictMode();
+  if (asked === -1) return step.limitGateGrace();
+  return step.lowerGateCount(inService);
 }
 
 /** A name that belongs to no member and no slot is a mistake, or a standby that never existed. */
@@ -183,7 +183,7 @@ function unknownNames(look: ServerLook, slots: ReadonlyMap<string, GateSlotMemor
       subject: unknown.join(),
       severity: 'warning',
       what: `failover_slots.standby_slot_names contains ${unknown.join(', ')}, but no live member or physical slot here has that name`,
-      fix: 'correct failover_slots.standby_slot_names with `slotkeeper edit-config`, or start the member',
+      fix: hints.gate_name_unknown,
     },
   ];
 }

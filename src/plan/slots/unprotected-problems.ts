@@ -1,3 +1,4 @@
+import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { protectionOf, unprotectedSlots } from '../../view/slots/unprotected.ts';
@@ -10,13 +11,15 @@ export function unprotectedProblems(view: View, look: ServerLook): readonly Prob
   if (tooMany.length > 0) return tooMany;
   return unprotectedSlots(view, look).map((slot) => {
     const { command, restarts } = protectionOf(view, look, slot);
-    const purpose = view.config === null ? 'repair the cluster configuration first: ' : '';
     return {
       code: 'slot_unprotected',
       subject: slot.name,
       severity: 'warning',
       what: `the slot ${slot.name} is not protected: no standby has it, and the next failover loses it`,
-      fix: `${purpose}\`${command}\`${restarts ? ' (each standby restarts once for it)' : ''}`,
+      fix:
+        view.config === null
+          ? 'repair the cluster configuration first, with `slotkeeper edit-config`'
+          : step.declareSlot(command, restarts),
     };
   });
 }

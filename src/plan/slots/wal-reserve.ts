@@ -1,6 +1,7 @@
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import { defaultWalSegmentBytes, furthestOf, type ServerLook } from '../../domain/server.ts';
 import { reserveWithSkip, type WalReserve } from '../../domain/wal-skip.ts';
 import { freshLook } from '../../view/select.ts';
@@ -61,10 +62,7 @@ export function walReserveProblems(view: View): readonly Problem[] {
       code: 'wal_skip_limited',
       severity: 'warning',
       what: `after a failover to this standby, consumers could miss changes: ${sentenceOf(why)}`,
-      fix:
-        why.code === 'skip_exceeds_disk'
-          ? 'free disk space for pg_wal'
-          : 'raise max_slot_wal_keep_size, let the consumer catch up, or let the agent use ALTER SYSTEM as a superuser',
+      fix: hints.wal_skip_limited[why.code === 'skip_exceeds_disk' ? 'disk' : 'limit'],
     },
   ];
 }

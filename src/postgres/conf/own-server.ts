@@ -1,9 +1,10 @@
 import process from 'node:process';
+import { hiddenServerFix } from '../../domain/hidden-server.ts';
 import { hasProc, isOwnTable, sharesMounts } from '../../process/process-table.ts';
 import { type ConnectOptions, type Connection, connect } from '../connection/client.ts';
 import { dataDirectory, hasLockFile } from '../files/data-directory.ts';
 import { ServerError } from '../port.ts';
-import { findServer, hiddenServerFix, uncertaintyOf } from '../files/server-processes.ts';
+import { findServer, uncertaintyOf } from '../files/server-processes.ts';
 import { missingProgram } from '../control/installed.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';

@@ -1,9 +1,10 @@
 import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
+import { hiddenServerText } from '../../domain/hidden-server.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { childrenOf, parentOf, type ProcessIdentity, programOf } from '../../process/process-table.ts';
 import { dataDirectory, hasLockFile } from '../files/data-directory.ts';
-import { findServer, hiddenServerText } from '../files/server-processes.ts';
+import { findServer } from '../files/server-processes.ts';
 import type { ControlSettings } from '../settings.ts';
 import { missingProgram } from './installed.ts';
 import { variablesOf } from './start-environment.ts';

@@ -1,5 +1,6 @@
 import { realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { hiddenServerFix, hiddenServerText } from '../../domain/hidden-server.ts';
 import { bounded } from '../../process/bounded.ts';
 import {
   childrenOf,
@@ -50,14 +51,6 @@ const serverProgram = /^(postgres|postmaster)$/;
 const inquiry = / (-C|--check|--describe-config|-V|--version)( |$)/;
 /** Children that write no data. The logger always outlives the postmaster. */
 export const harmlessChild = /: (logger|stats collector|archiver( +(archiving|last was|failed on) .*)?)$/;
-
-/** What to do about a server that `isHidden`. */
-export const hiddenServerFix =
-  "run slotkeeper as the server's user and in its PID namespace (Docker: --pid=container:NAME; Kubernetes: shareProcessNamespace: true)";
-
-export function hiddenServerText(dataDir: string): string {
-  return `a server is running on ${dataDir}, but its processes are not visible to slotkeeper`;
-}
 
 /** Why no answer is possible when `findServer` is not certain. */
 export function uncertaintyOf({ isHidden }: ServerProcesses, dataDir: string): string {

@@ -120,10 +120,10 @@ function settingsOf(row: LookRow['settings']): ServerSettings {
 
 function openTransaction(row: LookRow['oldestTransaction']): OpenTransaction | null {
   if (row === null) return null;
-  const { pid, gid, ageMs } = row;
+  const { pid, xid, gid, ageMs } = row;
   const database = row.database ?? '';
   if (gid !== null) return { gid, database, ageMs };
-  return pid === null ? null : { pid, database, ageMs };
+  return pid === null ? null : { pid, xid, database, ageMs };
 }
 
 function slotOf(row: SlotRow, seen: SeenOnDisk): Slot {

@@ -1,10 +1,11 @@
 import { stat } from 'node:fs/promises';
 import type { Fault } from '../../domain/health.ts';
+import { hiddenServerFix, hiddenServerText } from '../../domain/hidden-server.ts';
 import { bounded } from '../../process/bounded.ts';
 import type { ProcessIdentity } from '../../process/process-table.ts';
 import { type LockFile, readLockFile } from '../files/lock-file.ts';
 import type { ServerMonitor } from '../monitor-port.ts';
-import { findServer, hiddenServerFix, hiddenServerText } from '../files/server-processes.ts';
+import { findServer } from '../files/server-processes.ts';
 import { isHeldByBarrier, resumeAbandoned } from '../promotion/suspension.ts';
 import type { LocalServerSettings } from '../settings.ts';
 import { type ActivitySample, hasWorked, hasWritten, sampleActivity } from './activity.ts';

@@ -93,6 +93,7 @@ const lookRow = z.object({
   oldestTransaction: z
     .object({
       pid: z.number().nullable(),
+      xid: z.string(),
       gid: z.string().nullable(),
       database: z.string().nullable(),
       ageMs: z.number(),
@@ -318,12 +319,12 @@ SELECT (pg_catalog.json_build_object(
   'checkpointerListens', coalesce((
     SELECT ${checkpointerListens(major)} FROM pg_catalog.pg_stat_activity a WHERE a.backend_type = 'checkpointer'), true),
   'oldestTransaction', CASE WHEN NOT in_recovery THEN (
-    SELECT pg_catalog.json_build_object('pid', o.pid, 'gid', o.gid, 'database', o.database,
+    SELECT pg_catalog.json_build_object('pid', o.pid, 'xid', o.xid::text, 'gid', o.gid, 'database', o.database,
       'ageMs', pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - o.began) * 1000))
     FROM (
-      SELECT a.pid, NULL AS gid, a.datname AS database, a.xact_start AS began
+      SELECT a.pid, a.backend_xid AS xid, NULL AS gid, a.datname AS database, a.xact_start AS began
       FROM pg_catalog.pg_stat_activity a WHERE a.backend_xid IS NOT NULL
-      UNION ALL SELECT NULL, p.gid, p.database, p.prepared FROM pg_catalog.pg_prepared_xacts p) o
+      UNION ALL SELECT NULL, p.transaction, p.gid, p.database, p.prepared FROM pg_catalog.pg_prepared_xacts p) o
     WHERE o.began < pg_catalog.clock_timestamp() - interval '5 seconds'
     ORDER BY o.began
     LIMIT 1) END,

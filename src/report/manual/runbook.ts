@@ -1,8 +1,11 @@
+import { piecesOf } from '../../base/advice.ts';
+import { typed } from '../../base/command.ts';
+import { wordsOf } from '../../domain/hints/hint.ts';
 import type { ReasonCode } from '../../domain/reason.ts';
 import type { ProblemCode } from '../../domain/problem.ts';
 import { clusterProblems, configProblems } from '../../domain/runbook/cluster-problems.ts';
 import { credentialProblemEntries } from '../../domain/runbook/credential-problems.ts';
-import type { Entry } from '../../domain/runbook/entry.ts';
+import { type Entry, actionOf, actionsOf, riskSentenceOf } from '../../domain/runbook/entry.ts';
 import { heldReasonEntries } from '../../domain/runbook/held-reasons.ts';
 import { leaderReasonEntries } from '../../domain/runbook/leader-reasons.ts';
 import { managedReasonEntries } from '../../domain/runbook/managed-reasons.ts';
@@ -48,7 +51,7 @@ const entries: ReadonlyMap<string, Entry> = new Map(
   sections.flatMap((section) =>
     Object.entries(section.entries).map(([code, entry]) => [
       code,
-      entry.toDo === undefined ? entry : { over: section.over, ...entry },
+      actionOf(entry) === null ? entry : { over: section.over, ...entry },
     ]),
   ),
 );
@@ -81,6 +84,9 @@ export function runbookDocument(): string {
     '`slotkeeper doctor` reports every problem with a code, and usually with the command that fixes it. `slotkeeper slots --json`,',
     '`slotkeeper plan --json`, REST, the log and the [alerts](monitoring.md) use the same codes. `slotkeeper explain <code>` shows one entry.',
     '',
+    'An action is the hint that the agent gives, with placeholders for your values. A command that names no host runs on any member, as a user',
+    'who can read the configuration file. "As a superuser" means SQL in `psql`.',
+    '',
     '## Index by symptom',
     '',
     ...symptoms.flatMap(({ sign, check, codes }) => [
@@ -90,14 +96,14 @@ export function runbookDocument(): string {
     '',
     ...sections.flatMap(({ title, over, entries: some }) => {
       const all = Object.entries(some);
-      const passing = all.filter(([, { toDo }]) => toDo === undefined);
+      const passing = all.filter(([, entry]) => actionOf(entry) === null);
       return [
         `## ${title}`,
         '',
         `Unless its entry says otherwise, a condition is resolved when ${over}`,
         '',
-        ...all.flatMap(([code, { means, toDo, ...entry }]) =>
-          toDo === undefined ? [] : [`### ${code}`, '', means, '', ...pointsOf({ ...entry, toDo }), ''],
+        ...all.flatMap(([code, entry]) =>
+          actionOf(entry) === null ? [] : [`### ${code}`, '', entry.means, '', ...pointsOf(entry), ''],
         ),
         ...(passing.length === 0 ? [] : ['### No action required', '']),
         ...passing.map(([code, { means, byItself }]) => `- \`${code}\`: ${[means, byItself].join(' ').trim()}`),
@@ -107,11 +113,21 @@ export function runbookDocument(): string {
   ].join('\n');
 }
 
+/** Markdown would take a placeholder such as `<member>` for a tag. */
+function outsideCommands(words: string): string {
+  return piecesOf(words)
+    .map(({ text, isTyped }) => (isTyped ? typed({ text }) : text.replaceAll(/<[\w/]+>/g, '`$&`')))
+    .join('');
+}
+
 /** The other parts of an entry, one point a line. */
-function pointsOf({ byItself, toDo, over }: Omit<Entry, 'means'>): readonly string[] {
+function pointsOf(entry: Entry): readonly string[] {
+  const { byItself, over } = entry;
+  const risk = riskSentenceOf(entry);
   return [
     ...(byItself === undefined ? [] : [`- Automatic: ${byItself}`]),
-    ...(toDo === undefined ? [] : [`- Action: ${toDo}`]),
+    ...actionsOf(entry).map((action) => `- Action: ${outsideCommands(wordsOf(action))}`),
+    ...(risk === null ? [] : [`- Risk: ${risk}`]),
     ...(over === undefined ? [] : [`- Resolved when: ${over}`]),
   ];
 }

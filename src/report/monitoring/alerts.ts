@@ -1,7 +1,9 @@
 import { stringify } from 'yaml';
 import { type ClusterHealth, healthCodes } from '../../cluster/assessment.ts';
 import { invalidationAlarmSeconds } from '../../domain/consumer.ts';
+import { textOf } from '../../domain/hints/hint.ts';
 import type { ProblemCode } from '../../domain/problem.ts';
+import { actionOf } from '../../domain/runbook/entry.ts';
 import { problemEntries } from '../../domain/runbook/problems.ts';
 import { entryOf, type RunbookCode } from '../manual/runbook.ts';
 
@@ -254,7 +256,11 @@ export const alertRules: readonly Rule[] = [
     expr,
     for: lasting,
     labels: { severity },
-    annotations: { summary, description: entryOf(entry)?.toDo ?? '', runbook_url: `${runbook}#${entry}` },
+    annotations: {
+      summary,
+      description: textOf(actionOf(entryOf(entry) ?? { means: '' })) ?? '',
+      runbook_url: `${runbook}#${entry}`,
+    },
   })),
   others,
 ];

@@ -1,4 +1,6 @@
 import { isCommand, piecesOf } from '../../base/advice.ts';
+import { textOf, wordsOf, riskOf, type Advice } from '../../domain/hints/hint.ts';
+import { actionsOf, riskSentenceOf } from '../../domain/runbook/entry.ts';
 import { entryOf } from '../manual/runbook.ts';
 import { html, idOf, prose, type Html } from './html.ts';
 
@@ -12,10 +14,11 @@ export function codeButton(code: string | null): Html | null {
 export function entryOn(code: string): Html | null {
   const entry = entryOf(code);
   if (entry === null) return null;
-  const { means, byItself, toDo, over } = entry;
+  const { means, byItself, over } = entry;
   const points = [
     ['Automatic', byItself],
-    ['Action', toDo],
+    ...actionsOf(entry).map((action) => ['Action', wordsOf(action)] as const),
+    ['Risk', riskSentenceOf(entry) ?? undefined],
     ['Resolved when', over],
   ] as const;
   return html`<p>${prose(means)}</p>
@@ -45,10 +48,12 @@ export function entriesFor(codes: ReadonlySet<string>): readonly Html[] {
 }
 
 /** The advice on a problem, with a button to copy each command in it. */
-export function remedy(fix: string | null): Html | null {
+export function remedy(fix: Advice | null): Html | null {
   if (fix === null) return null;
+  const risk = riskOf(fix);
   const copy = html`<button type="button" class="copy">copy</button>`;
   return html`<p class="remedy">
-    ${piecesOf(fix).map((piece) => (piece.isTyped ? html`<code>${piece.text}</code>${isCommand(piece) ? copy : null}` : piece.text))}
-  </p>`;
+      ${piecesOf(risk === null ? textOf(fix) : wordsOf(fix)).map((piece) => (piece.isTyped ? html`<code>${piece.text}</code>${isCommand(piece) ? copy : null}` : piece.text))}
+    </p>
+    ${risk === null ? null : html`<p class="remedy"><strong>Risk:</strong> ${risk}</p>`}`;
 }

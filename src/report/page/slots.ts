@@ -4,6 +4,7 @@ import { outlookOf, type SlotOutlook } from '../../cluster/outlook.ts';
 import { membersInTable, type SlotCell, slotTableOf } from '../../cluster/slot-table.ts';
 import { verdictWords } from '../../domain/check.ts';
 import { leaderName } from '../../domain/cluster.ts';
+import type { Advice } from '../../domain/hints/hint.ts';
 import type { LastDrill } from '../../domain/last-drill.ts';
 import { codeOf, sentenceOf, type Reason } from '../../domain/reason.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
@@ -21,7 +22,7 @@ interface Cell {
   /** `primary`: the slot that the others follow. `unknown`: the member does not report it. `away`: the member cannot report it. */
   readonly kind: VerdictKind | 'primary' | 'unknown' | 'away';
   readonly reason: Reason | null;
-  readonly fix: string | null;
+  readonly fix: Advice | null;
   readonly lagBytes: number | null;
   readonly drill?: LastDrill;
 }

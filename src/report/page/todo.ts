@@ -3,6 +3,8 @@ import { grouped } from '../../base/grouped.ts';
 import { listed } from '../../base/listed.ts';
 import type { Assessment } from '../../cluster/assessment.ts';
 import type { Concern } from '../../cluster/concern.ts';
+import { textOf, type Advice } from '../../domain/hints/hint.ts';
+import { actionOf } from '../../domain/runbook/entry.ts';
 import { entryOf } from '../manual/runbook.ts';
 import { html, prose, type Html } from './html.ts';
 import { codeButton, remedy } from './runbook.ts';
@@ -15,7 +17,7 @@ export interface Task {
   readonly subject: string;
   readonly what: string;
   /** The command that solves it, or an explanation. */
-  readonly fix: string | null;
+  readonly fix: Advice | null;
   /** Its entry in the runbook. */
   readonly code: string | null;
 }
@@ -48,7 +50,13 @@ function reportedTasks(reported: readonly Concern[]): readonly Task[] {
   return [...grouped(reported, ({ subject }) => subject)].map(([code, group]) => {
     const entry = entryOf(code);
     const subject = listed(group.flatMap(({ member }) => member ?? []));
-    return { isUrgent: false, subject, what: entry?.means ?? `reports ${code}`, fix: entry?.toDo ?? null, code };
+    return {
+      isUrgent: false,
+      subject,
+      what: entry?.means ?? `reports ${code}`,
+      fix: entry === null ? null : actionOf(entry),
+      code,
+    };
   });
 }
 
@@ -62,7 +70,10 @@ function repeatsSlots({ subject, state, names = [] }: Concern, concerns: readonl
 /** Whether another task already has this problem's code or its fix. */
 function hasSameCause(code: string | null, concerns: readonly Concern[]): boolean {
   const fix = entryOf(code ?? '')?.inShort;
-  return concerns.some((other) => other.isReported !== true && (other.code === code || other.fix === fix));
+  return concerns.some(
+    (other) =>
+      other.isReported !== true && (other.code === code || (fix !== undefined && textOf(other.fix) === textOf(fix))),
+  );
 }
 
 function consulTask({ consul: { contact }, self }: Seen): Task {
@@ -72,9 +83,9 @@ function consulTask({ consul: { contact }, self }: Seen): Task {
 }
 
 /** The runbook's advice if there is no command for it: usually that it passes by itself. */
-function adviceOn(code: string | null): string | null {
+function adviceOn(code: string | null): Advice | null {
   const entry = code === null ? null : entryOf(code);
-  return entry?.byItself ?? entry?.toDo ?? null;
+  return entry === null ? null : (entry.byItself ?? actionOf(entry));
 }
 
 export function todoSection(tasks: readonly Task[]): Html {

@@ -1,6 +1,7 @@
 import { concat, filter, map, type Observable, of, pairwise, scan, startWith, switchMap, timer } from 'rxjs';
 import type { Clock } from '../../base/clock.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { AgentEvent } from '../event/event.ts';
 
 /** So many failures in a row are a problem. The row ends when a thread has run for `calmMs`. */
@@ -30,6 +31,6 @@ function problemOf(why: string): Problem {
     code: 'rest_failing',
     severity: 'error',
     what: `the REST interface keeps failing, so health checks of this member get no answer: ${why}`,
-    fix: 'reinstall slotkeeper if files are missing, and restart the agent',
+    fix: hints.rest_failing,
   };
 }

@@ -1,3 +1,4 @@
+import { withFixAsText } from '../../domain/hints/hint.ts';
 import { saidHold } from '../../plan/intent.ts';
 import { priorityForPatroni } from '../../plan/lead/patroni-priority.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
@@ -55,7 +56,7 @@ export function memberStatus(moment: AnswerContext): Readonly<Record<string, unk
       slots: checkStateOf(view.verdicts),
       ...(plan.member.extras?.progress === undefined ? {} : { progress: progressToJson(plan.member.extras.progress) }),
       ...(view.self.ha === 'manage' ? { reinitialized: view.memory.requests.isReinitialized } : {}),
-      problems: plan.problems.map(({ what, ...problem }) => ({ ...problem, what: redact(what) })),
+      problems: plan.problems.map(({ what, ...problem }) => ({ ...withFixAsText(problem), what: redact(what) })),
       holds: plan.holds.map(saidHold).map((held) => ({ ...held, why: redact(held.why) })),
     },
   };

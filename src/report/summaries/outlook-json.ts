@@ -1,4 +1,5 @@
 import type { Outlook, SlotOutlook } from '../../cluster/outlook.ts';
+import { textOf } from '../../domain/hints/hint.ts';
 import { codeOf, sentenceOf, type Reason } from '../../domain/reason.ts';
 import { sayOutlook } from '../../plan/outlook-words.ts';
 import { redact } from '../../base/redact.ts';
@@ -10,7 +11,7 @@ export function outlookToJson(outlook: Outlook): Readonly<Record<string, unknown
   return {
     sentence: redact(sayOutlook(outlook)),
     leader,
-    ...(split === null ? {} : { primaries: split.primaries, fix: split.fix }),
+    ...(split === null ? {} : { primaries: split.primaries, fix: textOf(split.fix) }),
     ...(writing === null ? {} : { writing }),
     ...(outlook.failsafeLeader === undefined ? {} : { failsafe_leader: outlook.failsafeLeader }),
     ...(outlook.replay === undefined ? {} : { replay: outlook.replay }),
@@ -37,7 +38,7 @@ export function outlookToJson(outlook: Outlook): Readonly<Record<string, unknown
 }
 
 function slotToJson({ slot, outcome, on, reason, fix }: SlotOutlook): Readonly<Record<string, unknown>> {
-  return { slot, outcome, on, ...reasonToJson(reason), ...(fix === null ? {} : { fix }) };
+  return { slot, outcome, on, ...reasonToJson(reason), ...(fix === null ? {} : { fix: textOf(fix) }) };
 }
 
 function reasonToJson(reason: Reason | null): Readonly<Record<string, unknown>> {

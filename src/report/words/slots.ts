@@ -1,5 +1,6 @@
-import { shell, typed } from '../../base/command.ts';
 import type { SaidVerdict } from '../../domain/check.ts';
+import { wordsOf } from '../../domain/hints/hint.ts';
+import { step } from '../../domain/hints/steps.ts';
 import type { ReasonCode } from '../../domain/reason.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { FormerSite } from '../../domain/remote-slots.ts';
@@ -59,8 +60,7 @@ export function lossText({ slot, from, to, why, isGuess }: Gap): string {
   const range = `from ${formatLsn(from)} ${to === null ? 'on' : `to ${formatLsn(to)}`}`;
   if (isGuess === true)
     return `A consumer of the slot ${slot} may have missed changes ${range}: ${why}. Hint: nothing is missing if it started afresh, or read that range from another slot; otherwise backfill the range`;
-  const first =
-    to === null ? `if the slot is lost, run ${typed(shell`slotkeeper recreate-slot ${slot}`)} first; then ` : '';
+  const first = to === null ? `if the slot is lost, first ${wordsOf(step.recreateSlot(slot))}; then ` : '';
   return `The consumer of the slot ${slot} has lost changes ${range}: ${why}. Hint: ${first}take a new snapshot of its tables, or backfill that range`;
 }
 

@@ -1,3 +1,4 @@
+import { textOf, withFixAsText } from '../../domain/hints/hint.ts';
 import type { Leaving, ServerLeft } from '../../domain/lead.ts';
 import type { ServerTrouble } from '../../domain/server.ts';
 import type { AgentEvent, EventKind, EventOf } from '../event/event.ts';
@@ -161,7 +162,7 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
 
   problem_appeared: ({ problem: { code, severity, what, fix }, ageMs, isEcho }) => {
     const more = `slotkeeper explain ${code}`;
-    const text = `Problem: ${what}. Hint: ${fix === null ? `run ${more}` : `${fix} (${more})`}`;
+    const text = `Problem: ${what}. Hint: ${fix === null ? `run ${more}` : `${textOf(fix)} (${more})`}`;
     const isOver = ageMs < settledMs;
     return unless(isEcho || isOver, severity === 'error' ? error(text) : warn(text));
   },
@@ -250,7 +251,7 @@ export function wordsOf<K extends EventKind>(event: EventOf<K>, member: string):
 
 /** An event as the fields of a log line: positions as PostgreSQL prints them, whole numbers, and no unknown values. */
 export function fieldsOf(event: AgentEvent): Readonly<Record<string, unknown>> {
-  const { kind, ...fields } = event;
+  const { kind, ...fields } = 'problem' in event ? { ...event, problem: withFixAsText(event.problem) } : event;
   const rounded = Object.entries(fields).map(([name, value]: readonly [string, unknown]) => {
     return [name, typeof value === 'number' ? Math.round(value) : value] as const;
   });

@@ -4,8 +4,8 @@ import type { ServerLook } from '../../../domain/server.ts';
 import { majorOf } from '../../../domain/version.ts';
 import { modeOf } from '../../../plan/advice.ts';
 import { ownerOf } from '../../../postgres/files/server-user.ts';
-import { configOf, freshLook } from '../../../view/select.ts';
-import { templatesSince } from '../../../view/slots/method.ts';
+import { freshLook } from '../../../view/select.ts';
+import { templatesSince, mayRestartFor } from '../../../view/slots/method.ts';
 import type { View } from '../../../view/view.ts';
 import type { Finding } from '../checkup.ts';
 import { accountFinding, hostFindings } from './host.ts';
@@ -53,7 +53,7 @@ export async function failoverFindings(
       user: credentials.user,
       database: address.database,
       isPasswordSet: (credentials.password ?? credentials.passfile) !== null,
-      copiesFiles: majorOf(look.versionNum) < templatesSince || configOf(view)?.failoverSlots.restart === 'allow',
+      copiesFiles: majorOf(look.versionNum) < templatesSince || mayRestartFor(view, look),
     }),
     ...(noAccess === null ? ofHost.flat() : [noAccess]),
   ];

@@ -1,5 +1,7 @@
-import { inProse, shell, typed } from '../../../base/command.ts';
+import { inProse } from '../../../base/command.ts';
 import { describeError } from '../../../base/errors.ts';
+import { hint, type Advice } from '../../../domain/hints/hint.ts';
+import { step } from '../../../domain/hints/steps.ts';
 import { isSameHost } from '../../../domain/url.ts';
 import { NoPasswordError } from '../../../postgres/connection/client.ts';
 import { hbaLine } from '../../../postgres/connection/hba-line.ts';
@@ -30,18 +32,19 @@ export function loginFix(
   { from, to, user, database, passwordFix }: Attempt,
   failure: ServerError,
   isPasswordSet = true,
-): string {
+): Advice {
   const there = `on ${inProse(to.name)}`;
   if (failure.sqlstate === invalidPassword || lacksPassword(failure)) return passwordFix;
   const { hba_file: file, password_encryption: encryption } = to.facts?.settings ?? {};
   const line = hbaLine(database, user, to.facts?.clientAddress ?? from.address.host, encryption);
   const password = isPasswordSet ? '' : `; that line asks for a password: ${passwordFix}`;
   if (failure.sqlstate === invalidAuthorization) {
-    const add = file === undefined ? `add "${inProse(line)}" to pg_hba.conf` : typed(shell`echo ${line} >> ${file}`);
-    return `${there}: ${add} (the line must precede any that rejects this login), then \`SELECT pg_reload_conf();\`${password}`;
+    const add =
+      file === undefined ? `${there}, add "${inProse(line)}" to pg_hba.conf` : step.admitLogin(to.name, line, file);
+    return hint`${add} (the line must precede any that rejects this login), then ${step.reloadServer(to.name)}${password}`;
   }
   if (failure.trouble === 'not_running' || failure.trouble === 'timeout')
-    return `${there}, add ${inProse(to.address.host)} to listen_addresses and restart the server; or correct the firewall, or postgresql.connect_address in its agent's file and restart that agent. The server must also admit this login, for example by "${inProse(line)}"${password}`;
+    return hint`${there}, add ${inProse(to.address.host)} to listen_addresses and ${step.restartServer(to.name)}; or correct the firewall, or postgresql.connect_address in its agent's file and restart that agent. The server must also admit this login, for example by "${inProse(line)}"${password}`;
   return `fix that error; the PostgreSQL log ${there} may have details`;
 }
 

@@ -1,6 +1,7 @@
 import { isTaggedOut } from '../../../cluster/candidates.ts';
 import { addressOf } from '../../../cluster/members.ts';
 import type { AgentConfig } from '../../../config/agent.ts';
+import type { Advice } from '../../../domain/hints/hint.ts';
 import type { ServerLook } from '../../../domain/server.ts';
 import type { UrlAddress } from '../../../domain/url.ts';
 import { connect, type ConnectOptions } from '../../../postgres/connection/client.ts';
@@ -35,16 +36,14 @@ export interface ExaminedMember extends RunningMember {
 }
 
 /** These findings are never errors, because the cluster works until it has to fail over. */
-export function warning(member: string | null, found: string, fix: string | null): Finding {
+export function warning(member: string | null, found: string, fix: Advice | null): Finding {
   return { member, subject: 'manual failover', state: 'warning', found, fix };
 }
 
 /** Only the manual's steps for a former primary need this. Slots are protected without it, so it is no warning. */
 export function forRejoin(finding: Finding): Finding {
-  return { ...finding, subject: rejoinSubject, state: 'ok' };
+  return { ...finding, needed_for: 'rejoin', state: 'ok' };
 }
-
-export const rejoinSubject = 'rejoin';
 
 /** This member first. */
 export function runningMembers(view: View, look: ServerLook, address: UrlAddress): readonly RunningMember[] {

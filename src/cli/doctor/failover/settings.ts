@@ -1,5 +1,5 @@
-import { inProse } from '../../../base/command.ts';
-import { setParameter } from '../../../plan/advice.ts';
+import { setParameter } from '../../../domain/hints/site.ts';
+import { siteOf } from '../../../plan/advice.ts';
 import { backupSenders, neededSenders, raiseSenders } from '../../../plan/wal-senders.ts';
 import { type FailoverSetting, sharedLimits } from '../../../postgres/sql/failover-facts.ts';
 import { configOf, followedSlots, freshLook } from '../../../view/select.ts';
@@ -29,7 +29,7 @@ export function senderFindings(view: View): readonly Finding[] {
 export function settingFindings(view: View, members: readonly ExaminedMember[]): readonly Finding[] {
   return members.flatMap((member) => {
     const findingOf = ({ name, value, needs, found }: Change): Finding =>
-      warning(member.name, found, `on ${inProse(member.name)}: ${setParameter(view, name, value, needs)}`);
+      warning(member.name, found, setParameter({ ...siteOf(view), member: member.name }, name, value, needs));
     return [
       ...rewindChanges(member).map(findingOf).map(forRejoin),
       ...[...standbyChanges(member), ...limitChanges(view, member, members)].map(findingOf),

@@ -1,6 +1,7 @@
-import { shell, typed } from '../../../base/command.ts';
 import { listed } from '../../../base/listed.ts';
 import { memberSlotIn } from '../../../cluster/names.ts';
+import { hint } from '../../../domain/hints/hint.ts';
+import { step } from '../../../domain/hints/steps.ts';
 import { configOf, freshLook, isIgnored } from '../../../view/select.ts';
 import type { View } from '../../../view/view.ts';
 import type { Finding } from '../checkup.ts';
@@ -39,7 +40,7 @@ export function slotFindings(view: View, members: readonly ExaminedMember[]): re
   const describe = (slots: typeof missing): string => `${consequence}: ${slots.map(({ words }) => words).join('; ')}`;
   const undeclared = missing.filter(({ isDeclared }) => !isDeclared);
   const declared = missing.filter(({ isDeclared }) => isDeclared);
-  const declare = declaration(undeclared.map(({ slot }) => slot));
+  const declare = step.declarePhysicalSlots(undeclared.map(({ slot }) => slot));
   const wait = "they are declared; if the agents do not create them within seconds, check those agents' logs";
   return [
     ...(undeclared.length === 0 ? [] : [warning(null, describe(undeclared), declare)]),
@@ -60,10 +61,11 @@ export function otherClientFindings(view: View): readonly Finding[] {
     .filter((name) => membersUsing(keys, name).length === 0);
   if (slots.length === 0) return [];
   const found = `clients without an agent could not stream from the next primary, which would lack their physical slots: ${listed(slots)}`;
-  return [warning(null, found, `${declaration(slots)}; or add a slot that need not survive to ignore_slots`)];
-}
-
-function declaration(slots: readonly string[]): string {
-  const options = slots.map((slot) => shell`--set slots.${slot}.type=physical`.text);
-  return typed({ text: ['slotkeeper edit-config', ...options].join(' ') });
+  return [
+    warning(
+      null,
+      found,
+      hint`${step.declarePhysicalSlots(slots)}; or add a slot that need not survive to ignore_slots`,
+    ),
+  ];
 }

@@ -1,5 +1,5 @@
-import { shell, typed } from '../../../base/command.ts';
 import { listed } from '../../../base/listed.ts';
+import { step } from '../../../domain/hints/steps.ts';
 import { hasDefault } from '../../../plan/lead/server-plan.ts';
 import type { ConfPreview } from '../../../postgres/data/conf-preview.ts';
 import type { Finding } from '../checkup.ts';
@@ -17,14 +17,13 @@ export function defaultFindings(
       : [{ name, from, to }],
   );
   if (lost.length === 0) return [];
-  const options = lost.map(({ name, from }) => shell`--set ${`postgresql.parameters.${name}=${from}`}`.text);
   return [
     {
       member,
       subject: 'takeover',
       state: 'warning',
       found: `defaults would replace ${listed(lost.map(({ name, from, to }) => `${name} (${from} -> ${to})`))}`,
-      fix: typed({ text: `slotkeeper edit-config ${options.join(' ')}` }),
+      fix: step.configureManaged(lost.map(({ name, from }) => [`postgresql.parameters.${name}`, from])),
     },
   ];
 }

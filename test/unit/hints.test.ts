@@ -1,0 +1,100 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { matchesGlob } from 'node:path';
+import ts from 'typescript';
+import { expect, test } from 'vitest';
+import { hint, joined, onlyCommandOf, textOf, withFixAsText } from '../../src/domain/hints/hint.ts';
+import { example, step } from '../../src/domain/hints/steps.ts';
+import { suites } from '../suites.ts';
+
+const root = new URL('../../', import.meta.url);
+
+/** What `found` says of each node in the files below a folder that contain `word`. */
+function scan(folder: string, word: string, found: (node: ts.Node) => readonly string[]): [string, string][] {
+  const names = readdirSync(new URL(folder, root), { recursive: true, encoding: 'utf8' });
+  return names.flatMap((name) => {
+    const text = name.endsWith('.ts') ? readFileSync(new URL(folder + name, root), 'utf8') : '';
+    const all: [string, string][] = [];
+    const visit = (node: ts.Node): void => {
+      all.push(...found(node).map((one): [string, string] => [folder + name, one]));
+      ts.forEachChild(node, visit);
+    };
+    if (text.includes(word)) visit(ts.createSourceFile(name, text, ts.ScriptTarget.Latest, true));
+    return all;
+  });
+}
+
+const followed = scan('test/', 'steps:', (node) => {
+  if (!ts.isPropertyAssignment(node) || node.name.getText() !== 'steps') return [];
+  const call = node.parent.parent;
+  const isFollowing = ts.isCallExpression(call) && call.expression.getText().startsWith('followHint');
+  return isFollowing && ts.isArrayLiteralExpression(node.initializer)
+    ? node.initializer.elements.filter(ts.isStringLiteral).map(({ text }) => text)
+    : [];
+});
+
+function runsInCi(file: string): boolean {
+  return Object.values(suites).some(
+    ({ folder, ci }) =>
+      !file.includes('/long/') && ci.some((pattern) => matchesGlob(file, `test/${folder}/${pattern}.test.ts`)),
+  );
+}
+
+test('a test follows every step', () => {
+  expect(Object.keys(example).filter((name) => !followed.some(([, one]) => one === name))).toEqual([]);
+});
+
+test('CI follows every step that has a risk', () => {
+  const risky = Object.values(example).flatMap((define) => define().steps.filter(({ risk }) => risk !== null));
+  const inCi = followed.filter(([file]) => runsInCi(file)).map(([, name]) => name);
+  expect(risky.map(({ name }) => name).filter((name) => !inCi.includes(name))).toEqual([]);
+});
+
+/** These show something, open an editor or reread a file. The rest are names of programs, which do nothing as they stand. */
+const harmless = [
+  /^slotkeeper (doctor|drill|explain|history|list|metrics|plan|policy|settings|show-config|slots|status)\b/,
+  /^(slotkeeper (connect|edit-config|init|reload)|patronictl edit-config|consul kv (delete|get|put))$/,
+  /^(consul operator raft list-peers|systemctl status slotkeeper)$/,
+  /^SELECT (pg_reload_conf\(\)|[\w*, ]+ FROM \w+( WHERE error IS NOT NULL)?);$/,
+  /^(ALTER SYSTEM|COMMIT PREPARED)$/,
+];
+
+test('advice has a command that changes something only as a step', () => {
+  const texts = scan('src/', '`', (node) => {
+    if (ts.isStringLiteral(node) || ts.isTemplateLiteralToken(node)) return [node.text];
+    const isTyped = ts.isCallExpression(node) && node.expression.getText() === 'typed';
+    return isTyped ? [node.arguments[0]!.getText().replaceAll('${', '')] : [];
+  });
+  const command = /`((?:slotkeeper|patronictl|consul|systemctl|ALTER|COMMIT|CREATE|DROP|GRANT|SELECT) [^`]*)`/g;
+  const changing = texts
+    .filter(([file]) =>
+      /^src\/(cli\/doctor|cluster|config\/dynamic|credentials|domain\/runbook|plan|report\/page|watch)/.test(file),
+    )
+    .filter(([file]) => !file.includes('/downgrade/'))
+    .flatMap(([file, text]) => [...text.matchAll(command)].map(([, found = '']) => [file, found] as const))
+    .filter(([, found]) => !harmless.some((pattern) => pattern.test(found)));
+  expect(changing).toEqual([]);
+});
+
+test('a hint names the host, the database, the user and each risk once', () => {
+  const drops = joined([step.dropOnStandby('beta', 'a'), step.dropOnPrimary('a')], ' and ');
+  expect(textOf(hint`Wait. ${step.writeHeartbeat('shop')}, or ${drops}.`)).toBe(
+    "Wait. Run `SELECT pg_logical_emit_message(true, 'heartbeat', '');` on the primary in database shop as a superuser, or " +
+      "run `SELECT pg_drop_replication_slot('a') WHERE pg_is_in_recovery();` on beta as a superuser and " +
+      "run `SELECT pg_drop_replication_slot('a');` on the primary as a superuser. Risk: whatever still needs a dropped slot cannot continue",
+  );
+});
+
+test('a script gets the bare command only if it has no condition, and needs no other host', () => {
+  expect(onlyCommandOf(step.reinit('shop', 'beta'))).toBe('slotkeeper reinit shop beta');
+  expect(onlyCommandOf('`slotkeeper resume`')).toBe('slotkeeper resume');
+  expect(onlyCommandOf(hint`if it is lost, ${step.reinit('shop', 'beta')}`)).toBeNull();
+  expect(onlyCommandOf(step.grantMonitor('agent'))).toBeNull();
+});
+
+test('in JSON, fix stays text', () => {
+  expect(withFixAsText({ fix: 'wait' })).toEqual({ fix: 'wait' });
+  expect(withFixAsText({ fix: step.resume(null) })).toMatchObject({
+    fix: '`slotkeeper resume`',
+    hint: { steps: [{ name: 'resume', command: 'slotkeeper resume', on: 'any', risk: null }] },
+  });
+});
