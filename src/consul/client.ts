@@ -33,6 +33,7 @@ export interface ConsulClient extends ConsulPort {
   localServices(signal: AbortSignal): Promise<readonly LocalService[]>;
   /** The names of the catalog's nodes, as far as the token may read them. */
   nodeNames(signal: AbortSignal): Promise<readonly string[]>;
+  hasSessions(node: string, signal: AbortSignal): Promise<boolean>;
   /** Also ends the node's sessions. */
   deregisterNode(name: string, signal: AbortSignal): Promise<void>;
   /** The token, the TLS files, and the services registered with the token. */
@@ -183,6 +184,14 @@ export function createConsulClient(
       );
       const [, nodes] = answer as wire.Answer;
       return ((nodes ?? []) as readonly { readonly Node: string }[]).map(({ Node }) => Node);
+    },
+
+    async hasSessions(node, signal) {
+      const answer: unknown = await send("list a node's sessions", timeoutMs, signal, (common) =>
+        client.session.node({ ...common, node }),
+      );
+      const [, sessions] = answer as wire.Answer;
+      return Array.isArray(sessions) && sessions.length > 0;
     },
 
     async deregisterNode(name, signal) {

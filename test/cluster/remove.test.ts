@@ -1,7 +1,9 @@
 import { spawnSync } from 'node:child_process';
-import { readdir, readFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import process from 'node:process';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { cleanUpScript, handBackScript } from '../../src/cli/maintenance/leaving-steps.ts';
 import { runAsServer } from '../sandbox/server-user.ts';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
@@ -14,7 +16,7 @@ const waiting = { timeout: timeoutMs, interval: 200 };
 
 function runOn({ dataDir, binDir, port, home }: PostgresServer, script: string): Promise<unknown> {
   const variables = [`PGDATA=${dataDir}`, `PATH=${binDir}:/usr/bin:/bin`, `PGPORT=${port}`, 'PGHOST=127.0.0.1'];
-  return runAsServer('/usr/bin/env', [...variables, 'PGUSER=postgres', 'sh', '-ec', script], home);
+  return runAsServer('/usr/bin/env', [...variables, 'PGUSER=postgres', 'sh', '-c', script], home);
 }
 
 async function stateOf(cluster: ClusterUnderTest) {
@@ -33,8 +35,9 @@ async function stateOf(cluster: ClusterUnderTest) {
 }
 
 /** Stops the agents, runs `slotkeeper remove`, and runs the script that it prints on each host. */
-async function removeAsPrinted(cluster: ClusterUnderTest): Promise<void> {
+async function removeAsPrinted(cluster: ClusterUnderTest, meanwhile?: () => Promise<void>): Promise<void> {
   for (const { agent } of cluster.members.values()) await agent.stop();
+  await meanwhile?.();
   const args = [slotkeeperScript(), 'remove', '--config', cluster.member('alpha').agent.configFile];
   const removed = spawnSync(process.execPath, args, { input: 'test\nYes I am aware\n', encoding: 'utf8' });
   expect(removed).toMatchObject({ status: 0, stderr: '' });
@@ -54,7 +57,18 @@ async function expectWorkingAfterRestarts(cluster: ClusterUnderTest): Promise<vo
 
 test('the manual has the scripts that the command prints', async () => {
   const page = (await readFile(new URL('../../docs/remove.md', import.meta.url), 'utf8')).replaceAll(/^ +/gm, '');
-  for (const script of [handBackScript, cleanUpScript]) expect(page).toContain(script.replaceAll(/^ +/gm, ''));
+  for (const script of [handBackScript, cleanUpScript()]) expect(page).toContain(script.replaceAll(/^ +/gm, ''));
+});
+
+test.each(['sh', 'bash'])('in %s, a script changes nothing if psql fails', async (shell) => {
+  const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-leaving-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const files = ['patroni.dynamic.json', 'slotkeeper.state.json', 'slotkeeper.upstream.conf', 'standby.signal'];
+  for (const name of files) await writeFile(join(folder, name), '');
+  const scripts = `psql() { return 2; }\n${handBackScript}\n${cleanUpScript(files)}\necho still here`;
+  const env = { PATH: process.env['PATH'], PGDATA: folder };
+  expect(spawnSync(shell, ['-c', scripts], { cwd: folder, env, encoding: 'utf8' }).stdout).toBe('still here\n');
+  expect((await readdir(folder)).sort()).toEqual(files);
 });
 
 describe('leaving ha: observe', { timeout: 3 * timeoutMs }, () => {
@@ -79,6 +93,36 @@ describe('leaving ha: observe', { timeout: 3 * timeoutMs }, () => {
     await removeAsPrinted(cluster());
     await expect.poll(() => stateOf(cluster()), { ...waiting, timeout: 10_000 }).toEqual(before);
     await expectWorkingAfterRestarts(cluster());
+  });
+
+  test("a later slot of a copy's name stays, and so does another scope's node", async () => {
+    const [alpha, beta] = [cluster().member('alpha').server, cluster().member('beta').server];
+    await cluster().configure({ slots: { alpha: { type: 'physical' }, beta: { type: 'physical' } } });
+    await cluster().startAgents();
+    const hasCopy = async () => {
+      await alpha.query(
+        `select pg_log_standby_snapshot(), pg_replication_slot_advance('orders', pg_current_wal_lsn())`,
+      );
+      return (await slotsOn(beta)).has('orders');
+    };
+    await expect.poll(hasCopy, waiting).toBe(true);
+    await untilReady(cluster(), ['orders'], ['beta'], 'alpha');
+    const { consul, client } = cluster();
+    const nodes = ['slotkeeper-test-alpha', 'slotkeeper-test-beta'];
+    for (const Node of nodes)
+      await consul.request('PUT', '/v1/catalog/register', JSON.stringify({ Node, Address: '127.0.0.1' }));
+    await consul.request('PUT', '/v1/session/create', JSON.stringify({ Node: nodes[1], Checks: [], NodeChecks: [] }));
+
+    await removeAsPrinted(cluster(), async () => {
+      await beta.query(
+        `select pg_copy_logical_replication_slot('orders', 'aside'), pg_drop_replication_slot('orders')`,
+      );
+      await beta.query(`select pg_copy_logical_replication_slot('aside', 'orders'), pg_drop_replication_slot('aside')`);
+    });
+    expect([...(await slotsOn(beta)).keys()]).toEqual(['orders']);
+    expect((await client.nodeNames(AbortSignal.timeout(5_000))).filter((name) => nodes.includes(name))).toEqual([
+      nodes[1],
+    ]);
   });
 });
 
@@ -108,7 +152,7 @@ describe('leaving ha: manage', { timeout: 3 * timeoutMs }, () => {
     for (const member of cluster().members.values()) {
       await member.agent.stop();
       if (member !== alpha)
-        await expect(runOn(member.server, `${cleanUpScript} || exit`)).rejects.toThrow('hand-back script first');
+        await expect(runOn(member.server, cleanUpScript())).rejects.toThrow('hand-back script first');
       await runOn(member.server, handBackScript);
       await editFile(member, (file) => {
         delete file.ha;

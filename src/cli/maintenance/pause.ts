@@ -60,6 +60,8 @@ async function lostInPause(
   const remembered = await rememberedConfig(keys, access.rest, stop);
   if (remembered !== null)
     err(printable(`Consul has no configuration, so the one that ${remembered.member} remembers is restored`));
+  if (remembered?.differing[0] !== undefined)
+    err(printable(`Warning: that of ${remembered.differing.join(', ')} differs; check it with slotkeeper show-config`));
   return remembered?.document ?? null;
 }
 

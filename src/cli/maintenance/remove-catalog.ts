@@ -16,8 +16,12 @@ export async function removeFromCatalog(
   const checks = new Map(members.map((name) => [`${scope}-slots/${name}`, name]));
   const former = members.map((name) => sessionNodeNames(scope, name).formerName);
   try {
-    for (const node of await consul.nodeNames(stop))
-      if (node.startsWith(sessionNodePrefix(scope)) || former.includes(node)) await consul.deregisterNode(node, stop);
+    for (const node of await consul.nodeNames(stop)) {
+      // A former name can also be that of another scope's member, whose agent would lose its session.
+      const isOurs =
+        node.startsWith(sessionNodePrefix(scope)) || (former.includes(node) && !(await consul.hasSessions(node, stop)));
+      if (isOurs) await consul.deregisterNode(node, stop);
+    }
     for (const { id } of await consul.localServices(stop)) {
       if (!checks.has(id)) continue;
       await consul.deregisterService(id, stop);
