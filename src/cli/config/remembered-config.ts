@@ -1,3 +1,5 @@
+import { equal } from '../../base/equal.ts';
+import { primariesIn } from '../../cluster/members.ts';
 import { isMap } from '../../config/field.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
@@ -9,9 +11,11 @@ const answerTimeoutMs = 3_000;
 export interface RememberedConfig {
   readonly member: string;
   readonly document: ConfigDocument;
+  /** The members that remember another one. An agent that was cut off may have missed a change. */
+  readonly differing: readonly string[];
 }
 
-/** The last good value of a deleted key `config`, preferably the leader's. Null = no agent that answers knows it. Never rejects. */
+/** The last good value of a deleted key `config`, preferably the leader's or a primary's. Null = no agent that answers knows it. Never rejects. */
 export async function rememberedConfig(
   keys: ClusterKeys,
   rest: RestAccess,
@@ -22,7 +26,14 @@ export async function rememberedConfig(
     return document === null ? [] : [{ member, document }];
   });
   const known = (await Promise.all(answers)).flat();
-  return known.find(({ member }) => member === leaderName(keys)) ?? known[0] ?? null;
+  const [best] = [leaderName(keys), ...primariesIn(keys), known[0]?.member].flatMap((name) =>
+    known.filter(({ member }) => member === name),
+  );
+  if (best === undefined) return null;
+  return {
+    ...best,
+    differing: known.filter(({ document }) => !equal(document, best.document)).map(({ member }) => member),
+  };
 }
 
 async function lastGoodAt(apiUrl: string, rest: RestAccess, signal: AbortSignal): Promise<ConfigDocument | null> {
