@@ -1,12 +1,12 @@
 import type { ConfigIssue, KeyVerdict } from './config-status.ts';
+import type { Ha } from './ha.ts';
 import type { Problem } from './problem.ts';
 import type { SettingsByRole } from './role-settings.ts';
 import type { GivenCommands } from './server-commands.ts';
 import type { DeclaredSlot } from './slot.ts';
 import type { UrlAddress } from './url.ts';
 
-/** What promotes and demotes: slotkeeper, something else, or a Patroni that owns the scope's keys. */
-export type Ha = 'manage' | 'observe' | 'beside';
+export type { Ha };
 
 /** One entry of `ignore_slots`: a slot matches when every field that is given is equal. */
 export interface SlotMatcher {

@@ -1,3 +1,4 @@
+import { upgradeAdvice } from './hints/plain.ts';
 import type { Problem } from './problem.ts';
 
 /**
@@ -85,8 +86,6 @@ export function describeNewer({ format, place, version }: NewerFormat): string {
   const found = version === null ? 'an unknown format version' : `format version ${version}`;
   return `${place} has ${found}, but this slotkeeper supports only up to version ${formatVersions[format]}`;
 }
-
-export const upgradeAdvice = 'install the slotkeeper release that wrote it, or a later one';
 
 export class NewerFormatError extends Error {
   override readonly name = 'NewerFormatError';

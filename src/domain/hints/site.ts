@@ -1,7 +1,7 @@
 // Advice that depends on who manages the server.
 
 import { inProse } from '../../base/command.ts';
-import type { Ha } from '../config.ts';
+import type { Ha } from '../ha.ts';
 import { listOfNames } from '../list-setting.ts';
 import { type Advice, hint, type Hint } from './hint.ts';
 import type { ParameterValue } from './sql-steps.ts';

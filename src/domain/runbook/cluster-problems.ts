@@ -2,7 +2,7 @@ import { inProse } from '../../base/command.ts';
 import { hint } from '../hints/hint.ts';
 import { rebuild } from '../hints/site.ts';
 import { step, example } from '../hints/steps.ts';
-import { upgradeAdvice } from '../stored-format.ts';
+import { upgradeAdvice } from '../hints/plain.ts';
 import type { Entry } from './entry.ts';
 
 const startLastLeader = hint`Start the last leader. If it is lost, ${example.failover()}.`;

@@ -1,4 +1,4 @@
-import type { Ha } from '../config.ts';
+import type { Ha } from '../ha.ts';
 import { type Advice, capitalized, joined, riskOf, wordsOf } from '../hints/hint.ts';
 import { anySite, type Site } from '../hints/site.ts';
 
