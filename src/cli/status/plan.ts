@@ -3,6 +3,7 @@ import { hidden, redactSettings } from '../../base/redact.ts';
 import { parseConfigDocument } from '../../domain/config-document.ts';
 import { describeVerdict, saidSlot } from '../../domain/check.ts';
 import type { Action } from '../../domain/action.ts';
+import { withFixAsText } from '../../domain/hints/hint.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import { saidHold } from '../../plan/intent.ts';
 import type { Plan } from '../../plan/plan.ts';
@@ -24,7 +25,7 @@ export async function plan(
   const findings = await diagnoseFrom(turn, config, terminal.stop);
   const wrong = findings.filter(({ state }) => state !== 'ok');
   const lines = options.json
-    ? [toJson({ ...forMachines(turn.plan), findings: wrong })]
+    ? [toJson({ ...forMachines(turn.plan), findings: wrong.map(withFixAsText) })]
     : [
         ...planLines(turn.plan),
         ...(wrong.length === 0 ? [] : ['Problems:', ...findingLines(wrong, config.scope, config.name, terminal)]),
@@ -37,6 +38,7 @@ function forMachines({ holds, member, ...rest }: Plan): object {
   return {
     ...rest,
     actions: rest.actions.map(withoutSecrets),
+    problems: rest.problems.map(withFixAsText),
     lookAgainMs: rest.lookAgain.afterMs,
     holds: holds.map(saidHold),
     member: { ...member, slots: new Map([...member.slots].map(([name, found]) => [name, saidSlot(found)])) },

@@ -36,7 +36,9 @@ export function fixBelow(headline: string, advice: Advice | null): string | null
   if (fix === null || headline.includes(fix)) return null;
   const pieces = piecesOf(fix).map(({ text, isTyped }) => {
     if (!isTyped) return text;
-    return text.includes(' ') && headline.includes(`run \`${text}\``) ? 'the command above' : `\`${text}\``;
+    const typedText = `\`${text}\``;
+    const isAbove = text.includes(' ') && ['Hint:', 'run'].some((lead) => headline.includes(`${lead} ${typedText}`));
+    return isAbove ? 'the command above' : typedText;
   });
   return pieces.join('');
 }

@@ -80,5 +80,8 @@ describe('status', () => {
     const headline = 'Slot own would be lost. Hint: `slotkeeper resume`.';
     expect(fixBelow(headline, '`slotkeeper resume`')).toBeNull();
     expect(fixBelow(headline, '`slotkeeper resume` (once), or `x`')).toBe('the command above (once), or `x`');
+    expect(fixBelow('Hint: wait, or run `slotkeeper resume`.', 'first run `slotkeeper resume`')).toBe(
+      'first run the command above',
+    );
   });
 });
