@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.scope }} has no primary'
-          description: 'Start the last leader. If it is lost, promote a standby, which loses the commits that it lacks. With `ha: manage`, run the `slotkeeper failover` command that `slotkeeper status` prints. With `ha: observe`, run `slotkeeper promote` on the standby that `slotkeeper status` names. Beside Patroni, run `patronictl failover`. If the cluster is paused, run `slotkeeper resume`.'
+          description: "With `ha: observe`: start the last leader; if it is lost, make sure that it is stopped, then run `slotkeeper promote` on the standby that status names as the server's user. Beside Patroni: start the last leader; if it is lost, run `patronictl failover --candidate '<member>'`. With `ha: manage`: start the last leader; if it is lost, run `slotkeeper failover --candidate '<member>'` with the member and the options that `slotkeeper status` prints. If the cluster is paused, run `slotkeeper resume`. Risk: any commit that the new primary lacks is lost, and if the former one is still running, two accept writes; any commit that the new primary lacks is lost"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#no_leader'
       - alert: SlotkeeperTwoPrimaries
         expr: max by (scope) (slotkeeper_problems{code="two_primaries"}) > 0
@@ -19,7 +19,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.scope }} has two primaries'
-          description: Immediately stop all but one of them; the message says which. Keep a copy of each stopped server's data directory, because clients may have written there. Then rebuild those servers as standbys.
+          description: 'Immediately stop PostgreSQL on all but one of them; the message says which. Keep a copy of each stopped server''s data directory, because clients may have written there. Then rejoin each of them as a standby, as "Rejoin the former primary" in the manual describes. Risk: the commits that only the stopped server has are then on no running one; data that only the rebuilt member has is lost'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#two_primaries'
       - alert: SlotkeeperConsulSilent
         expr: slotkeeper_consul_contact_age_seconds > 120
@@ -46,7 +46,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The primary {{ $labels.name }} ({{ $labels.scope }}) is about to stop: Consul is unreachable, and not all members confirm failsafe mode'
-          description: Immediately restore Consul, or the members named in the message.
+          description: Immediately restore Consul, or the members that have not agreed.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#failsafe_refused'
       - alert: SlotkeeperClusterCritical
         expr: max by (scope) (slotkeeper_cluster_health < 3) == 2
@@ -64,7 +64,7 @@ groups:
           severity: critical
         annotations:
           summary: Consumers of {{ $labels.scope }} receive no new changes while they wait for a standby
-          description: Start the standby, or run the command in the message to let consumers continue without it.
+          description: 'Start those standbys, or run `slotkeeper edit-config --set failover_slots.standby_slots_grace=10`. The hint has the command that fits the configuration. Risk: consumers can then get ahead of the next primary'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#gate_waits'
       - alert: SlotkeeperWalRetention
         expr: slotkeeper_problems{code="wal_retention"} > 0
@@ -73,7 +73,7 @@ groups:
           severity: critical
         annotations:
           summary: A slot on {{ $labels.name }} ({{ $labels.scope }}) is about to lose the WAL that its consumer needs
-          description: If the disk has room, immediately raise `max_slot_wal_keep_size` (a reload is enough). Then start the consumer, or find out why it is slow.
+          description: If the disk has room, raise max_slot_wal_keep_size at once (a reload is enough), and find out why its consumer does not advance.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#wal_retention'
       - alert: SlotkeeperSlotInvalidationNear
         expr: slotkeeper_slot_invalidation_seconds < 3600
@@ -82,7 +82,7 @@ groups:
           severity: critical
         annotations:
           summary: Slot {{ $labels.slot }} on {{ $labels.name }} ({{ $labels.scope }}) will exceed max_slot_wal_keep_size in about {{ $value | humanizeDuration }}
-          description: "Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or drop it: `SELECT pg_drop_replication_slot('<slot>')`."
+          description: "Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: whatever still needs a dropped slot cannot continue"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumer_behind'
       - alert: SlotkeeperConsumersAhead
         expr: slotkeeper_problems{code="consumers_ahead"} > 0
@@ -91,7 +91,7 @@ groups:
           severity: critical
         annotations:
           summary: Consumers of {{ $labels.scope }} have been skipping changes since the last failover
-          description: Grant the agent's role the privileges in the message, so that it can advance the WAL past that position. Consumers that have read since the failover need a new snapshot.
+          description: 'If the skip exceeds the limit: raise max_slot_wal_keep_size. If it exceeds the disk: free disk space for pg_wal. If the agent''s role may not switch WAL files: run `GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO "<role>";` on the primary in database <database> as a superuser, and give the consumers that have read since the failover new slots and a new snapshot. Otherwise: give the consumers that have read since the failover new slots and a new snapshot.'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumers_ahead'
       - alert: SlotkeeperChangesLost
         expr: slotkeeper_slot_verdict{type="logical", verdict="lost"} == 1 unless on (scope, name) patroni_replica == 1
@@ -100,7 +100,7 @@ groups:
           severity: critical
         annotations:
           summary: The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has lost changes
-          description: "Stop the consumer and run `slotkeeper recreate-slot <slot>`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, run `slotkeeper recreate-slot <slot> --database postgres --plugin pgoutput`, then run `SELECT pg_drop_replication_slot('<slot>')` on the primary."
+          description: "Stop the consumer and run `slotkeeper recreate-slot '<slot>'`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, run `slotkeeper recreate-slot '<slot>' --database postgres --plugin pgoutput`, then run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: the report of the loss ends, although the consumer still lacks those changes; whatever still needs a dropped slot cannot continue"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#changes_lost'
       - alert: SlotkeeperSlotWithoutStandby
         expr: max by (scope, slot) (slotkeeper_slot_verdict{type="logical", verdict="ready"} and on (scope, name) patroni_replica == 1) == 0
@@ -118,7 +118,7 @@ groups:
           severity: warning
         annotations:
           summary: The slot {{ $labels.slot }} failed its last drill on {{ $labels.name }} ({{ $labels.scope }})
-          description: "Run `slotkeeper drill --slot <slot>` on that host, fix the cause that it names, and run it again. To replace a damaged copy, run `SELECT pg_drop_replication_slot('<slot>')` on that standby. PostgreSQL refuses that for the method `native`: run `slotkeeper pause --wait`, stop that server, delete `pg_replslot/<slot>` in its data directory, start it, and run `slotkeeper resume`. Beside Patroni, pause and resume with `patronictl`."
+          description: "Run `slotkeeper drill --slot <slot>` on that host, fix the cause that it names, and run it again. To replace a damaged copy, run `SELECT pg_drop_replication_slot('<slot>') WHERE pg_is_in_recovery();` on <member> as a superuser. PostgreSQL refuses that for the method `native`: run `slotkeeper pause --wait`, stop PostgreSQL on <member>, delete pg_replslot/<slot> in its data directory, and start it, and run `slotkeeper resume`. Beside Patroni, pause and resume with `patronictl`. Risk: whatever still needs a dropped slot cannot continue; that standby has no copy of the slot until a new one is ready"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#drill_failed'
       - alert: SlotkeeperSlotUnprotected
         expr: slotkeeper_problems{code="slot_unprotected"} > 0
@@ -127,7 +127,7 @@ groups:
           severity: warning
         annotations:
           summary: A failover of {{ $labels.scope }} would lose an undeclared slot
-          description: Run the command that the agent logs for it. On PostgreSQL 15 and older, each standby restarts once to copy the slot. If the slot need not survive a failover, add its name to `ignore_slots`; beside Patroni, set a `failover_slots.synchronize_slot_names` that does not match it.
+          description: 'Run `slotkeeper edit-config --set ''slots.<slot>={"type":"logical","database":"<database>","plugin":"<plugin>"}''`. The hint has the exact command. If the slot need not survive a failover, add its name to `ignore_slots`; beside Patroni, set a `failover_slots.synchronize_slot_names` that does not match it. Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#slot_unprotected'
       - alert: SlotkeeperConsumerBehind
         expr: slotkeeper_slot_consumer_lag_bytes > 10 * 1024 ^ 3 unless on (scope, name) patroni_replica == 1
@@ -136,7 +136,7 @@ groups:
           severity: warning
         annotations:
           summary: The slot {{ $labels.slot }} holds {{ $value | humanize1024 }}B of WAL on {{ $labels.name }} ({{ $labels.scope }})
-          description: "Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or drop it: `SELECT pg_drop_replication_slot('<slot>')`."
+          description: "Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: whatever still needs a dropped slot cannot continue"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumer_behind'
       - alert: SlotkeeperServerSilent
         expr: patroni_postgres_running{job="slotkeeper"} == 0 unless on (scope, name) patroni_is_paused == 1
@@ -163,7 +163,7 @@ groups:
           severity: warning
         annotations:
           summary: An expected member of {{ $labels.scope }} is missing from Consul
-          description: '`slotkeeper list` shows which member is missing and when it was last seen. Start its agent. If the member was removed on purpose, run `slotkeeper forget-member <member>`.'
+          description: "`slotkeeper list` shows which member is missing and when it was last seen. Start its agent. If the member was removed on purpose, run `slotkeeper forget-member '<member>'`. Risk: no report mentions that member any longer"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#member_missing'
       - alert: SlotkeeperClusterDegraded
         expr: max by (scope) (slotkeeper_cluster_health < 3) == 1 unless on (scope) (slotkeeper_members_missing > 0 or patroni_is_paused{job="slotkeeper"} == 1)
@@ -190,7 +190,7 @@ groups:
           severity: critical
         annotations:
           summary: A certificate on {{ $labels.name }} ({{ $labels.scope }}) has expired
-          description: Replace the file with a renewed certificate now. The log of the agent names the file.
+          description: Replace the file with a renewed certificate. The log of the agent names the file.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#certificate_expired'
       - alert: SlotkeeperCredentialUnusable
         expr: slotkeeper_problems{code="credential_unusable"} > 0
@@ -199,7 +199,7 @@ groups:
           severity: warning
         annotations:
           summary: A certificate, token or password on {{ $labels.name }} ({{ $labels.scope }}) cannot be used
-          description: Correct the file, or correct the setting and run `slotkeeper reload`. Do not revoke the previous credential yet.
+          description: Correct the file, or the setting and run `slotkeeper reload`, before the previous credential is revoked or the agent restarts.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#credential_unusable'
       - alert: SlotkeeperPauseForgotten
         expr: max by (scope) (patroni_is_paused{job="slotkeeper"}) == 1

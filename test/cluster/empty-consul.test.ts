@@ -37,7 +37,11 @@ describe('ha: manage, when Consul is replaced by an empty one', { timeout: 4 * t
     expect(sentence).toMatch(new RegExp(`${roles.standby} \\(timeline \\d+, \\w+/\\w+\\) has the most data`));
     expect(await standby.server.query('select pg_is_in_recovery() as is')).toEqual([{ is: true }]);
 
-    await slotkeeper(standby, ...(/`slotkeeper ([^`]*)`\.$/.exec(sentence)?.[1] ?? '').split(' '), '--force');
+    await slotkeeper(
+      standby,
+      ...(/`slotkeeper ([^`]*)`\. Risk: [^`]*$/.exec(sentence)?.[1] ?? '').split(' '),
+      '--force',
+    );
     expect(await untilWhole(cluster(), [roles.standby])).toBe(roles.standby);
     expect(await standby.server.query('select id from kept order by id')).toEqual([{ id: 1 }, { id: 2 }]);
   });

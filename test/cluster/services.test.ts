@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { assess } from '../../src/cluster/assessment.ts';
+import { textOf } from '../../src/domain/hints/hint.ts';
 import { slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { passingInstances, serviceChecks } from '../support/services.ts';
@@ -71,7 +72,7 @@ describe('a lost slot that is no longer needed', () => {
     await expect.poll(isLostAfterMoreWal, { ...waiting, interval: 500 }).toBe(true);
 
     const concerns = async () => assess(await cluster().read()).concerns.filter(({ names }) => names?.includes(slot));
-    const hint = (await concerns()).find(({ subject }) => subject === 'lost slot')?.fix ?? '';
+    const hint = textOf((await concerns()).find(({ subject }) => subject === 'lost slot')?.fix ?? '');
     const [, command = '', statement = ''] = /no longer needed.*`slotkeeper (.+?)`.*`(SELECT .+?)`/.exec(hint) ?? [];
     expect(command, hint).toContain(slot);
     if (isDeclared) await slotkeeper(alpha, 'edit-config', '--force', '--set', `slots.${slot}=null`);

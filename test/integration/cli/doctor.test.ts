@@ -105,7 +105,7 @@ describe('doctor on real servers', () => {
     expect(code).toBe(exitCodes.failure);
     expect(findings.find(({ member, subject }) => member === 'beta' && subject === 'server')).toMatchObject({
       state: 'error',
-      fix: 'start the server',
+      fix: expect.stringMatching(/^start PostgreSQL on beta\. Risk: /) as string,
     });
   });
 });

@@ -267,7 +267,12 @@ describe.each(await eachPostgres())('slots on PostgreSQL $version', (postgres) =
       const hurried = localServer(primary, { timeouts: { ...defaultTimeouts, lookMs: 1_000, advanceMs: 1_000 } });
       const making = hurried.createLogicalSlot(wanted, never);
       const seen = await lookUntil(server, ({ oldestTransaction }) => oldestTransaction ?? undefined);
-      expect(seen).toEqual({ pid, database: 'postgres', ageMs: expect.any(Number) as number });
+      expect(seen).toEqual({
+        pid,
+        xid: expect.stringMatching(/^\d+$/) as string,
+        database: 'postgres',
+        ageMs: expect.any(Number) as number,
+      });
       await client.query('rollback');
       await making;
       await hurried.close();

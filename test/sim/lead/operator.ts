@@ -43,7 +43,7 @@ export function callOperator(world: LeadWorld, patienceMs: number): Operator {
     const keys = keysIn(world);
     const outlook = outlookOf(keys);
     const said = sayOutlook(outlook);
-    const command = /Hint: .*run `(slotkeeper [^`]*)`\.$/.exec(said)?.[1] ?? null;
+    const command = outlook.rescue === undefined ? null : commandOfLastHint(said);
     if (command !== shown.command) shown = { command, sinceMs: time.nowMs() };
     imminentSinceMs = isImminent(world, outlook, said) ? Math.min(imminentSinceMs, time.nowMs()) : Infinity;
     const isDue = time.nowMs() - shown.sinceMs >= patienceMs;
@@ -61,6 +61,12 @@ export function callOperator(world: LeadWorld, patienceMs: number): Operator {
   };
   look();
   return { commands, complaint: () => complaint, isDone: () => isDone };
+}
+
+/** The command that ends the last hint, or that only its risk follows. */
+function commandOfLastHint(said: string): string | null {
+  const last = said.split('Hint: ').at(-1) ?? '';
+  return /(?:^|run )`(slotkeeper [^`]*)`\.(?: Risk: [^`]*)?$/.exec(last)?.[1] ?? null;
 }
 
 /** The bid of a dead agent stays until its session ends. */

@@ -1,3 +1,4 @@
+import { textOf } from '../../../src/domain/hints/hint.ts';
 import type { Random } from '../random.ts';
 import type { LeadScopeConfig } from './lead-config.ts';
 import type { LeadScene, SceneEnd } from './lead-scenes.ts';
@@ -44,7 +45,7 @@ function waitsForOperator(world: LeadWorld): SceneEnd {
   return () => {
     const problems = world.members.flatMap(({ agent }) => agent?.turn?.plan.problems ?? []);
     const isTold = problems.some(({ what, fix }) =>
-      /key sync.*slotkeeper failover \w+ --candidate/.test(`${what} ${fix}`),
+      /key sync.*slotkeeper failover \w+ --candidate/.test(`${what} ${textOf(fix ?? '')}`),
     );
     return leaderOf(world) === null && isTold ? null : 'no problem says that replaced data prevents the election';
   };

@@ -66,7 +66,7 @@ async function untilWrites(lab: Lab, operatorOn: Member | null): Promise<void> {
       if ((lab.writer.writes.at(-1)?.requestedAtMs ?? 0) > fromMs) return true;
       if (operatorOn === null || isOrdered || performance.now() - fromMs < patienceMs) return false;
       const { sentence } = (await lab.ask(operatorOn, '/failover-outlook')) as { sentence: string };
-      const words = /run `slotkeeper ([^`]*)`\.$/.exec(sentence)?.[1];
+      const words = /`slotkeeper (failover [^`]*|resume)`\.(?: Risk: [^`]*)?$/.exec(sentence)?.[1];
       if (words === undefined) throw new Error(sentence);
       lab.note(sentence);
       isOrdered = true;

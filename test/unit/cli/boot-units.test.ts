@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { bootUnitFinding, bootUnits } from '../../../src/cli/doctor/boot-units.ts';
+import { textOf } from '../../../src/domain/hints/hint.ts';
 
 let root: string;
 beforeEach(async () => {
@@ -28,14 +29,18 @@ test('Debian’s are those of the cluster on the data directory', async () => {
   // Starts nothing by itself.
   await put('etc/systemd/system/multi-user.target.wants/postgresql.service');
   expect(await bootUnits(dataDir, root)).toEqual(['postgresql@15-main.service']);
-  expect(bootUnitFinding('alpha', 'postgresql@15-main.service').fix).toContain('/etc/postgresql/15/main/start.conf');
+  expect(textOf(bootUnitFinding('alpha', 'postgresql@15-main.service').fix)).toContain(
+    '/etc/postgresql/15/main/start.conf',
+  );
 });
 
 test('those of Red Hat’s packages do not say where their data is', async () => {
   await put('etc/systemd/system/multi-user.target.wants/postgresql-15.service');
   await put('etc/systemd/system/multi-user.target.wants/slotkeeper.service');
   expect(await bootUnits('/data/pg', root)).toEqual(['postgresql-15.service']);
-  expect(bootUnitFinding('alpha', 'postgresql-15.service').fix).toBe('`systemctl disable postgresql-15.service`');
+  expect(textOf(bootUnitFinding('alpha', 'postgresql-15.service').fix)).toBe(
+    'run `systemctl disable postgresql-15.service` on alpha as root',
+  );
 });
 
 test('start.conf decides about a generated unit before the generator has run again, but not about an enabled one', async () => {
@@ -44,7 +49,7 @@ test('start.conf decides about a generated unit before the generator has run aga
   expect(await bootUnits(dataDir, root)).toEqual([]);
   await put('etc/systemd/system/multi-user.target.wants/postgresql@15-main.service');
   expect(await bootUnits(dataDir, root)).toEqual(['postgresql@15-main.service']);
-  expect(bootUnitFinding('alpha', 'postgresql@15-main.service').fix).toContain('systemctl disable');
+  expect(textOf(bootUnitFinding('alpha', 'postgresql@15-main.service').fix)).toContain('systemctl disable');
 });
 
 test.each([

@@ -45,7 +45,7 @@ test.each([
   ['systemctl stop postgresql@16-crm', '', 0],
   ['pg_autoctl stop', '0::/system.slice/pgautofailover.service', 0],
 ])('`%s` for a server in "%s" has %i warnings', (stop, groups, count) => {
-  expect(strayFindings('alpha', stop.split(' '), groups)).toHaveLength(count);
+  expect(strayFindings('alpha', stop.split(' '), groups, { dataDir: '/data/pg', binDir: null })).toHaveLength(count);
 });
 
 test('warns when no slot is free, and the agent reports a physical slot without room', () => {

@@ -3,6 +3,8 @@ import type { Finding } from '../../../src/cli/doctor/checkup.ts';
 import { examine, findingLines } from '../../../src/cli/doctor/doctor.ts';
 import { findingsOf } from '../../../src/cli/doctor/upkeep-checkup.ts';
 import type { Member } from '../../../src/domain/cluster.ts';
+import { textOf } from '../../../src/domain/hints/hint.ts';
+import { step } from '../../../src/domain/hints/steps.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import type { Turn } from '../../../src/plan/plan.ts';
 import { startRest } from '../../support/rest.ts';
@@ -119,7 +121,7 @@ describe('this server', () => {
     const contact = { kind: 'broken', sinceMs: nowMs, why: 'connect ECONNREFUSED' } as const;
     const turn = aTurn('beta', { view: { local: { ...local, contact } } });
     const findings = await examine(turn, never, undefined, null, true);
-    expect(about(await examine(turn, never), 'server')?.fix).toMatch(
+    expect(textOf(about(await examine(turn, never), 'server')?.fix ?? null)).toMatch(
       /^do not start it as it is: the last primary is alpha/,
     );
     expect(about(findings, 'server')).toEqual({
@@ -127,7 +129,7 @@ describe('this server', () => {
       subject: 'server',
       state: 'error',
       found: 'cannot query PostgreSQL: connect ECONNREFUSED',
-      fix: 'start the server',
+      fix: step.startStandby('beta'),
     });
     expect(about(findings, 'wal_level')).toBeUndefined();
   });
@@ -305,7 +307,7 @@ describe('another member', () => {
     expect(findings).toHaveLength(1);
     expect(findings[0]).toMatchObject({ subject: 'wal_level', state: 'error' });
     expect(findings[0]?.found).toMatch(/^its agent reports wal_level, but did not answer a request for details: ./);
-    expect(findings[0]?.fix).toContain('wal_level');
+    expect(textOf(findings[0]?.fix ?? null)).toContain('wal_level');
     expect(JSON.stringify(findings)).not.toContain('hush');
   });
 

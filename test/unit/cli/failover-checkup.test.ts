@@ -4,6 +4,7 @@ import type { ExaminedMember } from '../../../src/cli/doctor/failover/members.ts
 import { senderFindings, settingFindings } from '../../../src/cli/doctor/failover/settings.ts';
 import { slotFindings, otherClientFindings } from '../../../src/cli/doctor/failover/slots.ts';
 import { streamLoginOf } from '../../../src/cli/doctor/failover/stream-login.ts';
+import { textOf, withFixAsText } from '../../../src/domain/hints/hint.ts';
 import { ServerError } from '../../../src/postgres/port.ts';
 import type { FailoverFacts } from '../../../src/postgres/sql/failover-facts.ts';
 import { managed } from '../../support/lead.ts';
@@ -48,16 +49,32 @@ const view = aView('alpha');
 
 describe('settings', () => {
   const fixes = (ofAlpha: Settings, ofBeta: Settings = {}): readonly string[] =>
-    settingFindings(view, [aMember('alpha', ofAlpha), aMember('beta', ofBeta)]).map(({ fix }) => fix ?? '');
+    settingFindings(view, [aMember('alpha', ofAlpha), aMember('beta', ofBeta)]).map(({ fix }) => textOf(fix ?? ''));
 
   test.each<[Settings, Settings, string]>([
-    [{ wal_log_hints: 'off' }, {}, "on alpha: `ALTER SYSTEM SET wal_log_hints = 'on';` then restart"],
-    [{}, { full_page_writes: 'off' }, "on beta: `ALTER SYSTEM SET full_page_writes = 'on'; SELECT pg_reload_conf();`"],
-    [{ wal_keep_size: '0', max_wal_size: '4096' }, {}, "on alpha: `ALTER SYSTEM SET wal_keep_size = '4096MB';"],
-    [{}, { recovery_target_timeline: 'current' }, "on beta: `ALTER SYSTEM SET recovery_target_timeline = 'latest';"],
-    [{ hot_standby: 'off' }, {}, "on alpha: `ALTER SYSTEM SET hot_standby = 'on';"],
-    [{}, { max_connections: '200' }, 'on alpha: `ALTER SYSTEM SET max_connections = 200;'],
-    [{}, { max_replication_slots: '1' }, 'on beta: `ALTER SYSTEM SET max_replication_slots = 2;'],
+    [
+      { wal_log_hints: 'off' },
+      {},
+      "run `ALTER SYSTEM SET wal_log_hints = 'on';` on alpha as a superuser, then restart PostgreSQL on alpha",
+    ],
+    [
+      {},
+      { full_page_writes: 'off' },
+      "run `ALTER SYSTEM SET full_page_writes = 'on'; SELECT pg_reload_conf();` on beta as a superuser",
+    ],
+    [
+      { wal_keep_size: '0', max_wal_size: '4096' },
+      {},
+      "run `ALTER SYSTEM SET wal_keep_size = '4096MB'; SELECT pg_reload_conf();` on alpha as a superuser",
+    ],
+    [
+      {},
+      { recovery_target_timeline: 'current' },
+      "run `ALTER SYSTEM SET recovery_target_timeline = 'latest';` on beta as a superuser",
+    ],
+    [{ hot_standby: 'off' }, {}, "run `ALTER SYSTEM SET hot_standby = 'on';` on alpha as a superuser"],
+    [{}, { max_connections: '200' }, 'run `ALTER SYSTEM SET max_connections = 200;` on alpha as a superuser'],
+    [{}, { max_replication_slots: '1' }, 'run `ALTER SYSTEM SET max_replication_slots = 2;` on beta as a superuser'],
   ])('primary %j, standby %j', (ofAlpha, ofBeta, fix) => {
     expect(fixes(ofAlpha, ofBeta)).toEqual([expect.stringContaining(fix)]);
   });
@@ -82,8 +99,11 @@ describe('settings', () => {
     const findings = (maxWalSenders: number) =>
       senderFindings(managed('alpha', { keys, look: { settings: { ...aPrimaryLook().settings, maxWalSenders } } }));
     expect(findings(4)).toEqual([]);
-    expect(findings(3)).toMatchObject([
-      { state: 'warning', fix: expect.stringMatching(/senders=4`, then .* --rolling --pending`$/) as string },
+    expect(findings(3).map(withFixAsText)).toMatchObject([
+      {
+        state: 'warning',
+        fix: expect.stringMatching(/senders=4`, then .* --rolling --pending`\. Risk: a restart/) as string,
+      },
     ]);
   });
 
@@ -102,9 +122,10 @@ describe('settings', () => {
 });
 
 describe('physical slots', () => {
-  const fixes = (...members: readonly ExaminedMember[]): unknown => slotFindings(view, members).map(({ fix }) => fix);
+  const fixes = (...members: readonly ExaminedMember[]): unknown =>
+    slotFindings(view, members).map(({ fix }) => textOf(fix));
   const declaring = (...slots: readonly string[]): unknown => [
-    `\`slotkeeper edit-config ${slots.map((slot) => `--set slots.${slot}.type=physical`).join(' ')}\``,
+    `\`slotkeeper edit-config ${slots.map((slot) => `--set 'slots.${slot}.type=physical'`).join(' ')}\``,
   ];
 
   test('standbys keep their own names, and the primary gets its member name', () => {
@@ -135,11 +156,11 @@ describe('a physical slot on the primary', () => {
   const fixesFor = (name: string, active: boolean, config = aConfig()): unknown => {
     const physical = new Map([[name, { restartLsn: 1n, xmin: null, catalogXmin: null, active }]]);
     const keys = someKeys({ status: statusKey({ physical }) });
-    return otherClientFindings({ ...view, config, consul: { ...view.consul, keys } }).map(({ fix }) => fix);
+    return otherClientFindings({ ...view, config, consul: { ...view.consul, keys } }).map(({ fix }) => textOf(fix));
   };
 
   test('is reported if a client without an agent uses it', () => {
-    expect(fixesFor('barman', true)).toEqual([expect.stringContaining('--set slots.barman.type=physical`')]);
+    expect(fixesFor('barman', true)).toEqual([expect.stringContaining("--set 'slots.barman.type=physical'`")]);
   });
 
   test("is not reported if it is unused, a member's, declared or ignored", () => {
@@ -155,14 +176,18 @@ describe('logins', () => {
   const login = { user: 'repl', database: 'replication' };
 
   test.each([
-    ['refused', '28000', /^on beta: `echo 'host replication repl 10.0.0.1\/32 scram-sha-256' >> \/etc\/pg_hba.conf`/],
+    [
+      'refused',
+      '28000',
+      /^run `echo 'host replication repl 10.0.0.1\/32 scram-sha-256' >> \/etc\/pg_hba.conf` on beta as the server's user/,
+    ],
     ['refused', '28P01', /^the password$/],
     ['timeout', null, /^(?!.*pg_hba).*listen_addresses/],
     ['not_running', null, /^(?!.*pg_hba).*listen_addresses/],
     ['refused', '53300', /^fix that error/],
   ] as const)('%s, SQLSTATE %s', (trouble, sqlstate, fix) => {
     const attempt = { ...login, from, to, passwordFix: 'the password' };
-    expect(loginFix(attempt, new ServerError('failed', trouble, sqlstate))).toMatch(fix);
+    expect(textOf(loginFix(attempt, new ServerError('failed', trouble, sqlstate)))).toMatch(fix);
   });
 
   test('a member that cannot be queried, or that has the address of this one, is reported', () => {

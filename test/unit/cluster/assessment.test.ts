@@ -19,6 +19,7 @@ import { decodeRoster, encodeRoster } from '../../../src/consul/codec/records.ts
 import { namesakeKey, scopeKeys } from '../../../src/consul/keys.ts';
 import { type ClusterKeys, type Member, noKeys } from '../../../src/domain/cluster.ts';
 import { noTags } from '../../../src/domain/config.ts';
+import { withFixAsText } from '../../../src/domain/hints/hint.ts';
 import type { Roster } from '../../../src/domain/records.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
 import { plan } from '../../../src/plan/plan.ts';
@@ -185,7 +186,11 @@ test.for<[string, ClusterKeys]>([
 });
 
 test.for<[string | null, string, string]>([
-  ['streaming', 'it has stopped confirming WAL', 'check its host, its storage and its network'],
+  [
+    'streaming',
+    'it has stopped confirming WAL',
+    'check the host of beta, its storage, and the network between it and the primary',
+  ],
   [null, 'it has stopped confirming WAL; it does not stream from alpha', 'the PostgreSQL log on beta has the reason'],
 ])('the hint for a silent standby depends on the state that it reports: %s', ([replicationState, found, fix]) => {
   const extras = { ...alphaWithUnusedSlot.extras!, silentStandbys: new Map([['beta', 96n]]) };
@@ -321,7 +326,8 @@ describe('ha: observe with the primary dead', () => {
   test('names the standby, its ready slots and the command', () => {
     expect(say({ beta: withoutSlot, gamma: published('beta') })).toBe(
       'There is no leader: gamma is the best standby to promote; slot orders is ready there. On beta, slot orders would be lost. ' +
-        'Hint: unless another tool manages failover, make sure that the primary is stopped, then run `slotkeeper promote` on gamma.',
+        'Hint: unless another tool manages failover, make sure that the primary is stopped, then run `slotkeeper promote` on gamma ' +
+        "as the server's user. Risk: any commit that the new primary lacks is lost, and if the former one is still running, two accept writes.",
     );
   });
 
@@ -339,9 +345,10 @@ describe('ha: observe with the primary dead', () => {
     const members = { alpha: aMember('alpha', { state: 'stopping' }), beta: published('beta') };
     const { outlook, concerns } = assess({ ...keysOf(members), patroniCandidates: keys.patroniCandidates! });
     const hint =
-      'Patroni promotes once the primary has stopped; if it does not, run `patronictl failover --candidate beta`';
+      'Patroni promotes once the primary has stopped; if it does not, run `patronictl failover --candidate beta`' +
+      '. Risk: any commit that the new primary lacks is lost';
     expect(sayOutlook(outlook)).toContain(`Hint: ${hint}.`);
-    expect(concerns[0]).toMatchObject({ code: 'no_leader', fix: hint });
+    expect(concerns.map(withFixAsText)[0]).toMatchObject({ code: 'no_leader', fix: hint });
   });
 
   test('names a standby whose host is gone, but not the primary', () => {

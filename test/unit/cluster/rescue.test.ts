@@ -3,6 +3,7 @@ import { assess } from '../../../src/cluster/assessment.ts';
 import { rescueIn } from '../../../src/cluster/rescue.ts';
 import { rescueHint, resumeWarning } from '../../../src/cluster/rescue-words.ts';
 import type { ClusterKeys, Key, Member } from '../../../src/domain/cluster.ts';
+import { wordsOf } from '../../../src/domain/hints/hint.ts';
 import type { Bid } from '../../../src/domain/lead.ts';
 import { sayOutlook } from '../../../src/plan/outlook-words.ts';
 import { bidding, leadConfig, managedKeys, memberKeyOf, vacantKeys } from '../../support/lead.ts';
@@ -22,7 +23,8 @@ describe('where no member takes over, status', () => {
       'if possible, first start alpha, which may have newer commits; ' +
         'gamma (timeline 1, 0/7000) has the most data, before beta (timeline 1, 0/5000); ' +
         "at least 8 kB of the last leader's WAL would be lost; " +
-        'make sure that no primary is running, also on alpha, then run `slotkeeper failover --candidate gamma`.',
+        'make sure that no primary is running, also on alpha, then run `slotkeeper failover --candidate gamma`. ' +
+        'Risk: any commit that the new primary lacks is lost.',
     );
   });
 
@@ -32,7 +34,7 @@ describe('where no member takes over, status', () => {
     ['no room for its promotion', unfit('no_room', { timeline: 3 })],
     ['an obstacle that this release does not know', unfit('of_a_later_release', { timeline: 3 })],
   ])('passes over a member with %s', (_what, beta) => {
-    expect(said(pair(beta, unfit('lags', { timeline: 2 })))).toMatch(/--candidate gamma`\.$/);
+    expect(said(pair(beta, unfit('lags', { timeline: 2 })))).toMatch(/--candidate gamma`\. Risk: [^`]+$/);
   });
 
   test('prefers the synchronous standby at equal positions', () => {
@@ -72,7 +74,7 @@ describe('where no member takes over, status', () => {
       { alpha: bidding('alpha', unfit('paused'), { role: 'replica' }), beta: bidding('beta', unfit('paused')) },
       paused,
     );
-    expect(said(withAlpha)).toContain('Hint: run `slotkeeper resume`');
+    expect(said(withAlpha)).toContain('Hint: `slotkeeper resume`');
     expect(said(pair(unfit('paused'), unfit('paused'), paused))).toContain('--candidate beta --primary-stopped`');
   });
 });
@@ -86,8 +88,8 @@ test('a takeover is not called imminent once the candidate says that it waits', 
 
 test('names in the command stay text', () => {
   const rescue = rescueIn(keysOf({ '-b $x': bidding('-b $x', unfit('lags')) }))!;
-  expect(rescueHint(rescue, 'my shop')).toMatch(/`slotkeeper failover 'my shop' --candidate='-b \$x'`$/);
-  expect(rescueHint(rescue, '-s')).toMatch(/`slotkeeper failover --candidate='-b \$x' -- -s`$/);
+  expect(wordsOf(rescueHint(rescue, 'my shop'))).toMatch(/`slotkeeper failover 'my shop' --candidate='-b \$x'`$/);
+  expect(wordsOf(rescueHint(rescue, '-s'))).toMatch(/`slotkeeper failover --candidate='-b \$x' -- -s`$/);
 });
 
 test('resume warns only if it may leave the cluster without a primary', () => {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import fc from 'fast-check';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
+import { textOf, withFixAsText } from '../../../src/domain/hints/hint.ts';
 import { assertProperty } from '../../support/property.ts';
 
 const decode = (config: unknown) => decodeDynamicConfig(JSON.stringify(config));
@@ -173,7 +174,7 @@ describe('the cluster configuration', () => {
       'failover_slots.methd',
     ]);
     expect(
-      errors.every(({ code, fix }) => code.startsWith('config_') && fix?.startsWith('`slotkeeper edit-config')),
+      errors.every(({ code, fix }) => code.startsWith('config_') && textOf(fix)?.startsWith('`slotkeeper edit-config')),
     ).toBe(true);
   });
 
@@ -193,7 +194,7 @@ describe('the cluster configuration', () => {
   it('reads the string "off" as false, and warns where Patroni would not', () => {
     const { config, problems } = decode({ postgresql: { use_pg_rewind: 'off', use_slots: 'off' } });
     expect(config?.lead.postgresql).toMatchObject({ usePgRewind: false, useSlots: false });
-    expect(problems).toMatchObject([
+    expect(problems.map(withFixAsText)).toMatchObject([
       { severity: 'warning', fix: '`slotkeeper edit-config --set postgresql.use_pg_rewind=false`' },
     ]);
   });

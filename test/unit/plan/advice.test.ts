@@ -6,13 +6,17 @@ import { setInConfig } from '../../../src/config/patch.ts';
 import { readYaml } from '../../../src/config/yaml-document.ts';
 import type { Ha } from '../../../src/domain/config.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
+import { textOf, wordsOf, withFixAsText } from '../../../src/domain/hints/hint.ts';
+import { setParameter } from '../../../src/domain/hints/site.ts';
 import type { Problem } from '../../../src/domain/problem.ts';
+import { actionOf } from '../../../src/domain/runbook/entry.ts';
 import { heldReasonEntries } from '../../../src/domain/runbook/held-reasons.ts';
+import { hints } from '../../../src/domain/runbook/problems.ts';
 import { situationEntries } from '../../../src/domain/runbook/situations.ts';
 import { slotProblems } from '../../../src/domain/runbook/slot-problems.ts';
 import { slotReasonEntries, standbyReasonEntries } from '../../../src/domain/runbook/slot-reasons.ts';
 import type { ServerLook, ServerSettings, ServerTrouble } from '../../../src/domain/server.ts';
-import { restartCommand, setParameter } from '../../../src/plan/advice.ts';
+import { siteOf } from '../../../src/plan/advice.ts';
 import { problemsOf } from '../../../src/plan/problems.ts';
 import { entryOf, runbookCodes } from '../../../src/report/manual/runbook.ts';
 import { type Reason, sentenceOf } from '../../../src/domain/reason.ts';
@@ -32,7 +36,9 @@ const altersSystem = /ALTER SYSTEM SET/;
 
 const beside = (view: View): View => ({ ...view, config: slotsBesidePatroni(view.config ?? defaultConfig, new Set()) });
 const fixOf = (view: View, code: string): string | null | undefined =>
-  problemsOf(view).find((problem) => problem.code === code)?.fix;
+  problemsOf(view)
+    .map(withFixAsText)
+    .find((problem) => problem.code === code)?.fix;
 
 /** The generators describe well-configured servers, so this adds what provokes advice. */
 function misconfigured(views: fc.Arbitrary<View>): fc.Arbitrary<View> {
@@ -83,6 +89,8 @@ const unqualified = (advice: string): string =>
     .filter((sentence) => !sentence.includes('`ha: manage`'))
     .join(' ');
 
+const actionIn = (code: string, mode?: Ha): string => wordsOf(actionOf(entryOf(code) ?? { means: '' }, mode) ?? '');
+
 describe.each(['observe', 'beside', 'manage'] as const)('with ha: %s', (mode) => {
   test('every hint works in that mode, changes something, and keeps lists', () => {
     const problems: Problem[] = fc.sample(viewsIn[mode], { numRuns: 1_000, seed: 32 }).flatMap(problemsOf);
@@ -97,19 +105,22 @@ describe.each(['observe', 'beside', 'manage'] as const)('with ha: %s', (mode) =>
       ...(mode === 'beside' ? [/type=physical/] : [/patronictl/]),
       ...(mode === 'manage' ? [] : [needsManage]),
     ];
-    const hints = new Set(problems.map(({ code, fix }) => `${code}: ${fix ?? ''}`));
-    expect([...hints].filter((hint) => forbidden.some((pattern) => pattern.test(hint)))).toEqual([]);
+    const printed = new Set(problems.map(({ code, fix }) => `${code}: ${textOf(fix ?? '')}`));
+    expect([...printed].filter((text) => forbidden.some((pattern) => pattern.test(text)))).toEqual([]);
     if (mode !== 'manage')
-      expect([...codes].filter((code) => needsManage.test(unqualified(entryOf(code)?.toDo ?? '')))).toEqual([]);
+      expect([...codes].filter((code) => needsManage.test(unqualified(actionIn(code))))).toEqual([]);
   });
 });
 
 describe('the runbook', () => {
-  const adviceOf = (code: string): string => `${entryOf(code)?.toDo ?? ''} ${entryOf(code)?.inShort ?? ''}`;
+  const adviceOf = (code: string): string => `${actionIn(code)} ${wordsOf(entryOf(code)?.inShort ?? '')}`;
   const matching = (pattern: RegExp): readonly string[] => runbookCodes.filter((code) => pattern.test(adviceOf(code)));
 
-  test('never replaces a list, and never advises ALTER SYSTEM, which suits only one mode', () => {
-    expect([...matching(replacesList), ...matching(altersSystem)]).toEqual([]);
+  test('never replaces a list, and advises ALTER SYSTEM only for the one mode that it suits', () => {
+    const forOtherModes = (code: string): string =>
+      [actionIn(code, 'beside'), actionIn(code, 'manage'), wordsOf(entryOf(code)?.inShort ?? '')].join(' ');
+    expect(matching(replacesList)).toEqual([]);
+    expect(runbookCodes.filter((code) => altersSystem.test(forOtherModes(code)))).toEqual([]);
   });
 
   test('names a command that only reports where it looks up another fact', () => {
@@ -118,7 +129,7 @@ describe('the runbook', () => {
       ...Object.keys(situationEntries),
       ...['no_leader', 'not_created_by_leader', 'primary_status_unknown', 'upstream_unknown', 'does_not_lead'],
       ...['nobody_at_site', 'candidate_not_synchronous', 'reinitialize_without_leader'],
-      ...['failsafe_unlisted', 'no_leader_record'],
+      ...['failsafe_unlisted', 'no_leader_record', 'promotion_failed'],
     ];
     expect(matching(onlyShows).filter((code) => !lookUps.includes(code))).toEqual([]);
   });
@@ -135,29 +146,35 @@ describe('the runbook', () => {
 
 describe('setting a parameter', () => {
   test.each([
-    ['observe', aView('beta'), "`ALTER SYSTEM SET wal_log_hints = 'on';` then restart the server"],
+    [
+      'observe',
+      aView('beta'),
+      "run `ALTER SYSTEM SET wal_log_hints = 'on';` on beta as a superuser, then restart PostgreSQL on beta",
+    ],
     [
       'beside',
       beside(aView('beta')),
-      '`patronictl edit-config demo --pg wal_log_hints=on`, then `patronictl restart demo`',
+      'run `patronictl edit-config demo --pg wal_log_hints=on`, then run `patronictl restart demo`',
     ],
     [
       'manage',
       managed('beta'),
-      '`slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`, then `slotkeeper restart --rolling`',
+      'run `slotkeeper edit-config --set postgresql.parameters.wal_log_hints=on`, then run `slotkeeper restart --rolling`',
     ],
     [
       'allow_alter_system = off',
       withSettings('beta', { forbidsAlterSystem: true }),
-      "set wal_log_hints to 'on' in the server's configuration, then restart the server",
+      "set wal_log_hints to 'on' in the server's configuration, then restart PostgreSQL on beta",
     ],
     [
       "a value in the agent's file",
       managed('beta', { self: { managed: aManagedSelf({ parameters: { wal_log_hints: 'off' } }) } }),
-      "set wal_log_hints to 'on' under postgresql.parameters in the agent's file and run `slotkeeper reload`, then `slotkeeper restart --rolling`",
+      "set wal_log_hints to 'on' under postgresql.parameters in the agent's file and run `slotkeeper reload`, then run `slotkeeper restart --rolling`",
     ],
   ])('%s', (_case, view, advice) => {
-    expect(setParameter(view, 'wal_log_hints', 'on', 'restart')).toBe(advice);
+    expect(textOf(setParameter(siteOf(view), 'wal_log_hints', 'on', 'restart'))).toBe(
+      `${advice}. Risk: a restart disconnects clients, and that of a primary interrupts writes`,
+    );
   });
 
   test('keeps the present output plugins beside Patroni', () => {
@@ -167,10 +184,11 @@ describe('setting a parameter', () => {
 });
 
 test('--rolling is advised only where a switchover is possible', () => {
-  expect(restartCommand(managed('alpha'), 'pending')).toBe('`slotkeeper restart --rolling --pending`');
+  const restartIn = (view: View): string => wordsOf(hints.pending_restart(siteOf(view)));
+  expect(restartIn(managed('alpha'))).toBe('run `slotkeeper restart --rolling --pending`');
   const paused = managed('alpha', { config: leadConfig({}, { pause: true }) });
   const alone = managed('alpha', { keys: managedKeys({ members: membersKey('alpha') }) });
-  for (const view of [paused, alone]) expect(restartCommand(view, 'pending')).toBe('`slotkeeper restart --pending`');
+  for (const view of [paused, alone]) expect(restartIn(view)).toBe('run `slotkeeper restart --pending`');
 });
 
 test.each<[ServerTrouble, boolean]>([
@@ -213,8 +231,12 @@ describe('a standby without a stream, where others manage the server', () => {
 
   test("is reported with its mode's remedy, once its manager has had time to repoint it", () => {
     expect(fixOf(starved(24_000), 'no_stream')).toBeUndefined();
-    expect(fixOf(starved(25_000), 'no_stream')).toMatch(/removed the required WAL, rebuild this standby/);
-    expect(fixOf(beside(starved(25_000)), 'no_stream')).toMatch(/required WAL, run `patronictl reinit demo beta`$/);
+    expect(fixOf(starved(25_000), 'no_stream')).toMatch(
+      /removed the required WAL, rebuild beta from a new base backup/,
+    );
+    expect(fixOf(beside(starved(25_000)), 'no_stream')).toMatch(
+      /required WAL, run `patronictl reinit demo beta`\. Risk: [^`]+$/,
+    );
   });
 
   test('is told to create its physical slot if the primary lacks it', () => {

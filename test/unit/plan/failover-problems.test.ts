@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { assess } from '../../../src/cluster/assessment.ts';
 import { decodeStatus, encodeStatus } from '../../../src/consul/codec/status.ts';
 import type { ConsumerLogin } from '../../../src/domain/consumer-login.ts';
+import { withFixAsText } from '../../../src/domain/hints/hint.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import { unfitBecause } from '../../../src/plan/lead/fitness.ts';
 import { plan } from '../../../src/plan/plan.ts';
@@ -31,7 +32,7 @@ describe('a standby that cannot be promoted', () => {
   });
 
   test('has a problem, and is not offered for a promotion', () => {
-    expect(plan(view).problems).toMatchObject([
+    expect(plan(view).problems.map(withFixAsText)).toMatchObject([
       { code: 'not_promotable', fix: expect.stringContaining('SET max_connections = 60') as string },
     ]);
     expect(assessed(view)).toMatchObject({ health: 'critical', outlook: { successor: null } });

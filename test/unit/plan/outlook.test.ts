@@ -63,7 +63,8 @@ describe('slotkeeper leads', () => {
     expect(say(cluster({ beta: standby('beta', { slots, problems: ['restart_never'] }) }))).toBe(
       'If the primary (alpha) died now: beta takes over in about 3 s (30 s if the host is gone); 2 of 3 slots survive. ' +
         'Slot billing would be lost, because it is not on beta yet. Hint: let its consumer read a new change, ' +
-        'or allow one restart of each standby: `slotkeeper edit-config --set failover_slots.restart=allow`.',
+        'or run `slotkeeper edit-config --set failover_slots.restart=allow`. ' +
+        'Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16.',
     );
   });
 
@@ -235,7 +236,7 @@ describe('what becomes of a slot', () => {
     const extras = { ...status.extras!, unprotected: new Map([['own', 0x3000n]]) };
     const members = new Map([...keys.members, ['alpha', alpha] as const]);
     expect(say({ ...keys, members, status: aKey({ ...status, extras }) })).toContain(
-      `1 of 2 slots survives. Slot own would be lost, because no standby has it. Hint: \`${command}\`.`,
+      `1 of 2 slots survives. Slot own would be lost, because no standby has it. Hint: run \`${command}\`. Risk: each standby restarts once`,
     );
   });
 });

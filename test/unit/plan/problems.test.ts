@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
+import { textOf } from '../../../src/domain/hints/hint.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import { problemsOf } from '../../../src/plan/problems.ts';
 import { plan } from '../../../src/plan/plan.ts';
@@ -47,7 +48,7 @@ test.each(cases)('%s is told, with what mends it', (code, over) => {
   const { problems } = plan({ ...view, local: { ...view.local, look: { ...standby, ...over } } });
   const problem = problems.find((one) => one.code === code);
   expect(problem?.what).toMatch(/\w/);
-  expect(problem?.fix).toMatch(/\w/);
+  expect(textOf(problem?.fix ?? null)).toMatch(/\w/);
 });
 
 test('a slot to stream through is set by the agent itself where it configures the server', () => {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { splitIn } from '../../../src/cluster/split.ts';
 import type { Member } from '../../../src/domain/cluster.ts';
+import { textOf } from '../../../src/domain/hints/hint.ts';
 import { aKey, aMember, sessionOf, someKeys } from '../../support/turns.ts';
 
 const primary = (name: string) =>
@@ -8,7 +9,9 @@ const primary = (name: string) =>
 const keys = someKeys({ members: new Map([primary('alpha'), primary('beta')]) });
 
 test('where another program leads, the server stays to which clients write', () => {
-  expect(splitIn(keys)?.fix).toMatch(/^stop PostgreSQL on beta.*; if clients write there, stop it on alpha/);
+  expect(textOf(splitIn(keys)?.fix ?? null)).toMatch(
+    /^stop PostgreSQL on beta.*; if clients write there, stop PostgreSQL on alpha.* instead/,
+  );
 });
 
 test('after a promotion, the former primary is to be stopped, even if it still holds the leader key', () => {
@@ -18,12 +21,14 @@ test('after a promotion, the former primary is to be stopped, even if it still h
     ['alpha', { ...alpha, value: { ...alpha.value!, extras } }],
     ['beta', { ...beta, value: { ...beta.value!, timeline: 2 } }],
   ]);
-  expect(splitIn(someKeys({ members }))?.fix).toMatch(/^beta was promoted \(timeline 2\).*; stop PostgreSQL on alpha/);
+  expect(textOf(splitIn(someKeys({ members }))?.fix ?? null)).toMatch(
+    /^beta was promoted \(timeline 2\).*; stop PostgreSQL on alpha/,
+  );
 });
 
 test('where slotkeeper leads, the holder of the leader key stays, and what was written elsewhere is kept', () => {
   const led = { ...keys, terms: aKey([{ term: 5, leader: 'alpha', timeline: 1, from: null }]) };
-  expect(splitIn(led)?.fix).toMatch(/^stop PostgreSQL on beta.* copy its data directory/);
+  expect(textOf(splitIn(led)?.fix ?? null)).toMatch(/^stop PostgreSQL on beta.* copy its data directory/);
 });
 
 test('a former primary whose agent has not seen the new one may have died: what it said last proves nothing', () => {

@@ -9,7 +9,7 @@ import { publicationGaps, publicationProblems } from '../../../src/plan/slots/pu
 import { watchPublications } from '../../../src/postgres/look/publication-watch.ts';
 import type { Publication } from '../../../src/postgres/sql/publications.ts';
 import { aConfig, actionsOf, declared, holdOf, withLook } from '../../support/situations.ts';
-import { aLogicalSlot, aPrimaryLook } from '../../support/turns.ts';
+import { aLogicalSlot, aPrimaryLook, aView } from '../../support/turns.ts';
 
 const slot = aLogicalSlot({ active: false, catalogXmin: 700 });
 const older = (name: string): Publication => ({ name, xmin: 600 });
@@ -120,7 +120,7 @@ describe('a missing publication on PostgreSQL 18', () => {
         look = watch.annotate(aPrimaryLook({ versionNum: 180_006, slots: [polled], currentLsn }), slots);
         await new Promise(setImmediate);
       }
-      severities.push(publicationProblems(aConfig({ slots }), look)[0]?.severity ?? 'ok');
+      severities.push(publicationProblems(aView('alpha'), aConfig({ slots }), look)[0]?.severity ?? 'ok');
       gaps = publicationGaps(look);
     }
     return [

@@ -23,8 +23,9 @@ const answers: Readonly<Partial<Record<StateName, readonly [sentence: string, re
   ],
   'at risk': [
     'If the primary (node1) died now: node2 takes over in about 3 s (30 s if the host is gone); 2 of 4 slots survive. Slots billing and search ' +
-      'would be lost, because they are not on node2 yet. Hint: let its consumer read a new change, or allow one ' +
-      'restart of each standby: `slotkeeper edit-config --set failover_slots.restart=allow`.',
+      'would be lost, because they are not on node2 yet. Hint: let its consumer read a new change, or run ' +
+      '`slotkeeper edit-config --set failover_slots.restart=allow`. ' +
+      'Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16.',
     'possible, but no standby can take over meanwhile: node3 cannot lead: it is 858 MB behind, and maximum_lag_on_failover allows 1 MB',
   ],
   'a lone standby far behind': [
@@ -42,7 +43,8 @@ const answers: Readonly<Partial<Record<StateName, readonly [sentence: string, re
   split: [
     'node1 and node3 are primaries at the same time. Writes to one do not reach the others. ' +
       'Hint: node3 was promoted (timeline 5), and only it has the writes that it has accepted since; ' +
-      'stop PostgreSQL on node1 (host node1.test), and copy its data directory, because clients may have written there too.',
+      'stop PostgreSQL on node1 (host node1.test), and copy its data directory, because clients may have written there too. ' +
+      'Risk: the commits that only the stopped server has are then on no running one.',
     'not now: there are several primaries',
   ],
   'Consul gone': [

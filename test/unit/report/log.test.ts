@@ -18,7 +18,7 @@ const lost: AgentEvent = {
   isEcho: false,
 };
 const sentence =
-  'The consumer of the slot orders has lost changes from 0/16B3748 on: dropped. Hint: if the slot is lost, run `slotkeeper recreate-slot orders` first; then take a new snapshot of its tables, or backfill that range';
+  'The consumer of the slot orders has lost changes from 0/16B3748 on: dropped. Hint: if the slot is lost, first run `slotkeeper recreate-slot orders`; then take a new snapshot of its tables, or backfill that range';
 const done: AgentEvent = { kind: 'action_done', action: 'publish_status', slot: null, tookMs: 2 };
 
 describe('a line', () => {

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { sizeText } from '../../../src/base/size.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
+import { textOf, withFixAsText } from '../../../src/domain/hints/hint.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { actionsIn, actionsSection } from '../../../src/report/page/actions.ts';
 import { settingsOf, waitingIn } from '../../../src/report/page/configuration.ts';
@@ -137,7 +138,7 @@ describe('what to do first', () => {
     const members = what === 'alone' ? new Map([...keys.members].slice(0, 1)) : keys.members;
     const consul = { ...seen.consul, keys: { ...keys, members, config: aKey({ ...defaultConfig, ...over }) } };
     const found = tasksIn({ ...seen, consul }, assessmentFrom({ consul, writing: null }));
-    expect(found).toMatchObject([{ isUrgent: what === 'alone', fix }]);
+    expect(found.map(withFixAsText)).toMatchObject([{ isUrgent: what === 'alone', fix }]);
   });
 
   test('is a member whose key Consul has dropped, which the picture shows, too', () => {
@@ -170,7 +171,7 @@ describe('what to do first', () => {
   test('is what keeps slots from a standby, with the command that mends it', () => {
     const found = tasks('at risk').find(({ what }) => what.startsWith('billing and search'));
     expect(found).toMatchObject({ isUrgent: false, code: 'not_here' });
-    expect(found?.fix).toContain('slotkeeper edit-config --set failover_slots.restart=allow');
+    expect(textOf(found?.fix ?? null)).toContain('slotkeeper edit-config --set failover_slots.restart=allow');
   });
 
   test('is one thing for one slot, whoever else reports the same cause', () => {

@@ -4,6 +4,8 @@ import { expect, test } from 'vitest';
 import { explain } from '../../../src/cli/reference/explain.ts';
 import { processTerminal } from '../../../src/cli/terminal/terminal.ts';
 import { subjectEntries } from '../../../src/cluster/concern.ts';
+import { wordsOf } from '../../../src/domain/hints/hint.ts';
+import { type Entry, actionsOf, riskSentenceOf } from '../../../src/domain/runbook/entry.ts';
 import { problemEntries } from '../../../src/domain/runbook/problems.ts';
 import { symptoms } from '../../../src/domain/runbook/symptoms.ts';
 import { runbookPage } from '../../../src/report/page/runbook-page.ts';
@@ -37,8 +39,12 @@ test.each([
 });
 
 test('every entry is short: sentences of at most 35 words', () => {
+  const textsOf = (entry: Entry): readonly string[] =>
+    [entry.means, entry.byItself, ...actionsOf(entry), riskSentenceOf(entry), entry.inShort, entry.over].map((text) =>
+      wordsOf(text ?? ''),
+    );
   const long = runbookCodes.flatMap((code) =>
-    Object.values(entryOf(code)!).flatMap((text: string) =>
+    textsOf(entryOf(code)!).flatMap((text) =>
       text
         .replaceAll(/`[^`]*`/g, 'x')
         .split(/[.:] /)
@@ -62,11 +68,11 @@ test('no entry is for a problem that nobody reports', () => {
 
 test('explain says what a code means and what to do, in words and for programs', () => {
   expect(said('gate_waits').text).toMatch(
-    /^gate_waits: Consumers receive no new changes.*\n {2}Action: {8}Start the standby/,
+    /^gate_waits: Consumers receive no new changes.*\n {2}Action: {8}Start those standbys/,
   );
   expect(JSON.parse(said('lease_short', { json: true }).text)).toEqual({
     ...{ code: 'lease_short', means: 'The lease must be renewed first.' },
-    ...{ by_itself: null, to_do: null, over: null },
+    ...{ by_itself: null, to_do: null, risk: null, over: null },
   });
 });
 

@@ -117,7 +117,7 @@ const examples: { readonly [K in EventKind]: Example<K> } = {
   slot_lost: [
     { gap: { slot: 'orders', from: 0x16b3748n, to: null, why: 'it was dropped' }, isEcho: false },
     'error',
-    'The consumer of the slot orders has lost changes from 0/16B3748 on: it was dropped. Hint: if the slot is lost, run `slotkeeper recreate-slot orders` first; then take a new snapshot of its tables, or backfill that range',
+    'The consumer of the slot orders has lost changes from 0/16B3748 on: it was dropped. Hint: if the slot is lost, first run `slotkeeper recreate-slot orders`; then take a new snapshot of its tables, or backfill that range',
   ],
   site_taken_over: [
     { site: { reached: 0x4000n, end: 0x5000n, heardAt: '2026-01-02T03:04:05.000Z' }, isEcho: false },

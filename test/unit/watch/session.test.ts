@@ -1,6 +1,7 @@
 import { BehaviorSubject, Subject } from 'rxjs';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { ConsulError, TtlRefusedError, type ConsulPort, type SessionSpec } from '../../../src/consul/port.ts';
+import { textOf } from '../../../src/domain/hints/hint.ts';
 import { endSession, keepSession } from '../../../src/watch/session.ts';
 import { untilAborted, VirtualRun } from './virtual.ts';
 
@@ -219,7 +220,7 @@ describe('a TTL that Consul does not take', () => {
     expect(sessions()[0]).toEqual([0, held('s2', 0, 20, 15)]);
     expect(problems()).toEqual([[0, 'session_ttl', true]]);
     expect(run.all('problem')[0]?.problem.what).toMatch(/15 s .* the session has 20 s/);
-    expect(run.all('problem')[0]?.problem.fix).toMatch(/--set ttl=40/);
+    expect(textOf(run.all('problem')[0]?.problem.fix ?? null)).toMatch(/--set ttl=40/);
   });
 
   test('of a session that guards writes, which has a lock delay, needs three times as much', async () => {
@@ -227,7 +228,7 @@ describe('a TTL that Consul does not take', () => {
     spec$.next({ ...spec, lockDelaySeconds: spec.ttlSeconds });
     keep();
     await run.until(1_000);
-    expect(run.all('problem')[0]?.problem.fix).toMatch(/--set ttl=60/);
+    expect(textOf(run.all('problem')[0]?.problem.fix ?? null)).toMatch(/--set ttl=60/);
   });
 
   test('is not asked for again when the session has to be made again, and not warned about again', async () => {

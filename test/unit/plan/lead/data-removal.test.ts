@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { defaultConfig } from '../../../../src/domain/default-config.ts';
 import type { DiskState } from '../../../../src/domain/disk.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { RemoteLine } from '../../../../src/domain/lead.ts';
 import { sentenceOf } from '../../../../src/domain/reason.ts';
 import type { ServerTrouble } from '../../../../src/domain/server.ts';
@@ -56,7 +57,7 @@ describe('data is removed only on evidence', () => {
 
   test('a fresh copy is advised only if the rewind has failed because of the data', () => {
     expect(rewindProblems(diverged, 'refused')).toMatchObject([{ fix: 'fix the reported cause' }]);
-    expect(rewindProblems(diverged, 'other')[0]?.fix).toContain('slotkeeper reinit');
+    expect(textOf(rewindProblems(diverged, 'other')[0]?.fix ?? null)).toContain('slotkeeper reinit');
   });
 
   test('a failed rewind is no longer reported once the server runs', () => {

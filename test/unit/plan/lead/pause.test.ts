@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { outlookOf } from '../../../../src/cluster/outlook.ts';
 import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { LeaseRecord } from '../../../../src/domain/lease.ts';
 import { ownBid } from '../../../../src/plan/lead/race.ts';
 import { plan } from '../../../../src/plan/plan.ts';
@@ -52,7 +53,8 @@ function alpha(keys: Partial<ClusterKeys> = {}, { lead, ...rest }: Pieces = {}):
 }
 
 const acquires = (view: View): boolean => kindsOf(view).includes('acquire_leader');
-const fixOf = (view: View): unknown => plan(view).problems.find(({ code }) => code === 'no_leader')?.fix;
+const fixOf = (view: View): unknown =>
+  textOf(plan(view).problems.find(({ code }) => code === 'no_leader')?.fix ?? null);
 
 describe('L10: a paused leader', () => {
   const leader = (keys: Partial<ClusterKeys>, lead: Pieces['lead'] = {}): View =>
@@ -93,7 +95,7 @@ describe('L10: a leader that has stopped fencing', () => {
   test('is awaited without a time limit, and the problem names the command', () => {
     expect(holdOf(waiting(), 'leader key')).toMatch(/alpha may still accept writes: it stopped fencing/);
     expect(fixOf(withBidRead(waiting()))).toMatch(
-      /no primary is running, also on alpha, then run `slotkeeper failover \w+ --candidate beta --primary-stopped`$/,
+      /no primary is running, also on alpha, then run `slotkeeper failover \w+ --candidate beta --primary-stopped`\. Risk: [^`]+$/,
     );
   });
 

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
 import { noTags } from '../../../../src/domain/config.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import { sentenceOf } from '../../../../src/domain/reason.ts';
 import { unfitBecause } from '../../../../src/plan/lead/fitness.ts';
 import { ownBid } from '../../../../src/plan/lead/race.ts';
@@ -266,7 +267,9 @@ describe('L2: who can not lead', () => {
       });
     expect(noLeader(stuck(14_000))).toBeUndefined();
     expect(noLeader(stuck(15_000))?.what).toMatch(/not synchronous$/);
-    expect(noLeader(withBidRead(stuck(15_000)))?.fix).toMatch(/run `slotkeeper failover demo --candidate beta`$/);
+    expect(textOf(noLeader(withBidRead(stuck(15_000)))?.fix ?? null)).toMatch(
+      /run `slotkeeper failover demo --candidate beta`\. Risk: [^`]+$/,
+    );
     // Somebody else is about to lead, and has thirty seconds.
     expect(noLeader(stuck(15_000, withGamma({})))).toBeUndefined();
     expect(noLeader(stuck(30_000, withGamma({})))).toBeDefined();

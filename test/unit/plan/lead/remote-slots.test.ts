@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { type ClusterKeys, lackedOfSite, type Status, type StatusExtras } from '../../../../src/domain/cluster.ts';
 import type { DynamicConfig } from '../../../../src/domain/config.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { RemoteSlot, RemoteSlots, RemoteSlotsMemory } from '../../../../src/domain/remote-slots.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import { plan } from '../../../../src/plan/plan.ts';
@@ -143,7 +144,8 @@ describe('the leader of a standby cluster with follow_slots', () => {
   test('says what to do when the slots can not be read, and speaks of a promotion only where nobody answers', () => {
     const fixAfter = (ms: number, sqlstate: string | null) => {
       const last = aFailure({ sinceMs: nowMs - ms, sqlstate });
-      return remoteSlotsProblem({ ...leading(null), failures: new Map([['read_remote_slots', last]]) })?.fix;
+      const problem = remoteSlotsProblem({ ...leading(null), failures: new Map([['read_remote_slots', last]]) });
+      return textOf(problem?.fix ?? null) ?? undefined;
     };
     expect(fixAfter(10_000, null)).toBeUndefined();
     expect(fixAfter(20_000, null)).toMatch(

@@ -3,6 +3,7 @@ import { whyNot } from '../../../../src/cluster/candidates.ts';
 import { outlookOf } from '../../../../src/cluster/outlook.ts';
 import { isSyncStandby } from '../../../../src/cluster/sync.ts';
 import type { ClusterKeys, Key, Member, MemberExtras } from '../../../../src/domain/cluster.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { SyncState } from '../../../../src/domain/lead.ts';
 import type { ReplicationClient, ServerLook } from '../../../../src/domain/server.ts';
 import { cannotLeadOn } from '../../../../src/plan/lead/acquire.ts';
@@ -76,7 +77,7 @@ describe('in an election', () => {
     const { problems } = plan(withBidRead(beta({ dataId: 'a copy' }, {}, nowMs - 60_000)));
     const { what, fix } = problems.find(({ code }) => code === 'no_leader')!;
     expect(what).toMatch(/was replaced/);
-    expect(fix).toContain('failover demo --candidate beta');
+    expect(textOf(fix)).toContain('failover demo --candidate beta');
     expect(unfitBecause(beta({ dataId: 'a copy' }, { failover: aRequest({ leader: null }) }))).toBeNull();
   });
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { withFixAsText } from '../../../../src/domain/hints/hint.ts';
 import { plainMethod } from '../../../../src/domain/server-commands.ts';
 import type { ClusterKeys, Member } from '../../../../src/domain/cluster.ts';
 import type { ControlData, DiskState } from '../../../../src/domain/disk.ts';
@@ -91,11 +92,14 @@ describe('where there is no data', () => {
   test('a copy that the source refuses three times is reported at once, with the remedy', () => {
     const fixAfter = (count: number, message: string): string | null | undefined => {
       const failures = new Map([['clone', aFailure({ sinceMs: nowMs - 4_000, count, message })]]);
-      return problemsOf(empty(managedKeys(), { view: { failures } })).find(({ code }) => code === 'clone_failed')?.fix;
+      return problemsOf(empty(managedKeys(), { view: { failures } }))
+        .map(withFixAsText)
+        .find(({ code }) => code === 'clone_failed')?.fix;
     };
     const full = 'FATAL:  number of requested standby connections exceeds "max_wal_senders" (currently 4)';
     expect(fixAfter(3, full)).toBe(
-      '`slotkeeper edit-config --set postgresql.parameters.max_wal_senders=6`, then `slotkeeper restart --rolling --pending`',
+      'run `slotkeeper edit-config --set postgresql.parameters.max_wal_senders=6`, then run `slotkeeper restart --rolling --pending`' +
+        '. Risk: a restart disconnects clients, and that of a primary interrupts writes',
     );
     expect(fixAfter(3, 'FATAL:  password authentication failed')).toContain('see the logs');
     expect(fixAfter(2, full)).toBeUndefined();

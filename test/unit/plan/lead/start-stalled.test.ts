@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import { leadProblems } from '../../../../src/plan/lead/problems.ts';
 import { down, managed, managedKeys, memberKeyOf, membersKey } from '../../../support/lead.ts';
 import { aMember, nowMs } from '../../../support/turns.ts';
@@ -15,7 +16,7 @@ function problemOf(startedAgoMs: number, isSlotActive: boolean) {
 }
 
 test('a standby that has been starting for a minute without a stream is reported, with the remedy', () => {
-  expect(problemOf(60_000, false)?.fix).toContain('`slotkeeper reinit demo beta`');
+  expect(textOf(problemOf(60_000, false)?.fix ?? null)).toContain('`slotkeeper reinit demo beta`');
   expect(problemOf(59_000, false)).toBeUndefined();
   expect(problemOf(60_000, true)).toBeUndefined();
 });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
 import type { Led } from '../../../../src/domain/disk.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { Bid } from '../../../../src/domain/lead.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
 import { noLeadMemory } from '../../../../src/view/lead/lead-memory.ts';
@@ -41,7 +42,7 @@ describe('a standby that is taken over before its primary', () => {
     expect(holdOf(view, 'leader key')).toContain('it streams from alpha.test:5432, which no agent');
     expect(bidOf(view)?.unfit).toContain('it streams from alpha.test:5432');
     const problem = problemsOf(withBidRead(view)).find(({ code }) => code === 'not_taken_over');
-    expect(problem?.fix).toContain('slotkeeper failover demo --candidate beta');
+    expect(textOf(problem?.fix ?? null)).toContain('slotkeeper failover demo --candidate beta');
   });
 
   test('waits also while that primary is started again', () => {
@@ -52,7 +53,9 @@ describe('a standby that is taken over before its primary', () => {
     const settings = { ...aStandbyLook().settings, upstreamHost: null };
     const view = beta({}, { look: { ...cut, settings } });
     expect(holdOf(view, 'leader key')).toContain('its data is not known to have last run as the primary');
-    expect(problemsOf(withBidRead(view)).find(({ code }) => code === 'no_leader')?.fix).toContain('--candidate beta');
+    expect(textOf(problemsOf(withBidRead(view)).find(({ code }) => code === 'no_leader')?.fix ?? null)).toContain(
+      '--candidate beta',
+    );
   });
 
   test('leads when an operator says so', () => {

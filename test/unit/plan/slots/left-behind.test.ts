@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import type { DynamicConfig } from '../../../../src/domain/config.ts';
+import { textOf, withFixAsText } from '../../../../src/domain/hints/hint.ts';
 import type { PhysicalSlot, Slot } from '../../../../src/domain/slot.ts';
 import { writeTimestamp } from '../../../../src/domain/timestamp.ts';
 import { plan } from '../../../../src/plan/plan.ts';
@@ -92,7 +93,7 @@ describe('what the agent may not touch', () => {
     const view = viewWith(slot, scene);
     const ledger = { ...view.ledger!, clusterSlots: ['left', 'orders'] };
     const fixes = plan({ ...view, ledger }).problems.flatMap(({ code, fix }) =>
-      code === 'slot_left_behind' ? fix : [],
+      code === 'slot_left_behind' ? textOf(fix) : [],
     );
     expect(fixes).toEqual(isReported ? [expect.stringContaining(`pg_drop_replication_slot('${slot.name}')`)] : []);
   });
@@ -102,11 +103,17 @@ test("a forgotten member's slot that blocks VACUUM on the primary is reported, u
   const reported = (name: string) => {
     const slot = unused(name, { restartLsn: 0x4800n, xmin: 700 });
     const view = viewWith(slot, { on: 'alpha', config: declaring(name), gamma: { state: 'stopped' } });
-    return plan(view).problems.filter(({ code }) => code === 'slot_left_behind');
+    return plan(view)
+      .problems.filter(({ code }) => code === 'slot_left_behind')
+      .map(withFixAsText);
   };
   expect(reported('standby_c')).toEqual([]);
   expect(reported('standby_d')).toMatchObject([
-    { fix: expect.stringContaining('remove its declaration and run on alpha') as string },
+    {
+      fix: expect.stringContaining(
+        "remove its declaration and run `SELECT pg_drop_replication_slot('standby_d');` on the primary",
+      ) as string,
+    },
   ]);
 });
 

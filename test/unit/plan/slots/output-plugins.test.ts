@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import { wantedServerPlan } from '../../../../src/plan/lead/server-plan.ts';
 import { plan } from '../../../../src/plan/plan.ts';
@@ -14,18 +15,21 @@ const listing = (outputPlugins: readonly string[] | null, over: Partial<ServerLo
 });
 const declaring = (wanted: string) =>
   aConfig({ slots: new Map([['orders', { type: 'logical', database: 'shop', plugin: wanted }]]) });
-const problemsOf = (view: View) => plan(view).problems.map(({ code, fix }) => [code, fix]);
+const problemsOf = (view: View) => plan(view).problems.map(({ code, fix }) => [code, textOf(fix)]);
 
 describe('an output plugin that the server refuses', () => {
   const refused = withLook('beta', listing(['pgoutput', '$libdir/other']), { config: declaring('wal2json') });
 
   test('is told with the command that allows it, and keeps what is listed', () => {
     expect(problemsOf(withLook('beta', listing([])))).toEqual([
-      ['output_plugin_refused', `\`ALTER SYSTEM SET output_plugin_libraries = ${plugin}; SELECT pg_reload_conf();\``],
+      [
+        'output_plugin_refused',
+        `run \`ALTER SYSTEM SET output_plugin_libraries = ${plugin}; SELECT pg_reload_conf();\` on beta as a superuser`,
+      ],
     ]);
     expect(problemsOf(refused)).toContainEqual([
       'output_plugin_refused',
-      '`ALTER SYSTEM SET output_plugin_libraries = pgoutput, "$libdir/other", wal2json; SELECT pg_reload_conf();`',
+      'run `ALTER SYSTEM SET output_plugin_libraries = pgoutput, "$libdir/other", wal2json; SELECT pg_reload_conf();` on beta as a superuser',
     ]);
   });
 
@@ -54,7 +58,7 @@ test('an output plugin that is not installed keeps a slot from being ready, and 
   const view = withLook('beta', { missingPlugins: [plugin] });
   expect(view.verdicts[0]?.verdict.kind).toBe('not_ready');
   expect(problemsOf(view)).toEqual([
-    ['output_plugin_missing', `install the package that provides ${plugin} on this host`],
+    ['output_plugin_missing', `install the package that provides ${plugin} for this PostgreSQL version on this host`],
   ]);
 });
 

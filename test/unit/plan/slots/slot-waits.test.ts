@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { withFixAsText } from '../../../../src/domain/hints/hint.ts';
 import type { OpenTransaction } from '../../../../src/domain/server.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import { aConfig, declared, kindsOf, withLook } from '../../../support/situations.ts';
@@ -11,16 +12,18 @@ const running = (sinceMs: number) => {
   return new Map([['slot:orders', { action: action as never, sinceMs }]]);
 };
 const problemWith = (oldestTransaction: OpenTransaction | null, sinceMs = nowMs - 60_000) =>
-  plan(withLook('alpha', { ...wanted, oldestTransaction }, { config, running: running(sinceMs) })).problems.find(
-    ({ code }) => code === 'slot_waits_for_transaction',
-  );
-const ofProcess = { pid: 4711, database: 'shop', ageMs: 95_000 };
+  plan(withLook('alpha', { ...wanted, oldestTransaction }, { config, running: running(sinceMs) }))
+    .problems.map(withFixAsText)
+    .find(({ code }) => code === 'slot_waits_for_transaction');
+const ofProcess = { pid: 4711, xid: '815', database: 'shop', ageMs: 95_000 };
 
 test('a slot that waits for a transaction names it, with its age and what ends it', () => {
   expect(problemWith(ofProcess)).toMatchObject({
     severity: 'warning',
     what: expect.stringMatching(/slot orders .* pid 4711 in database shop, has been open for 95 s/) as string,
-    fix: expect.stringContaining('pg_terminate_backend(4711)') as string,
+    fix: expect.stringContaining(
+      "pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid = 4711 AND backend_xid::text = '815';",
+    ) as string,
   });
   expect(problemWith({ gid: "it's", database: 'shop', ageMs: 95_000 })).toMatchObject({
     what: expect.stringContaining("prepared as 'it''s'") as string,

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { LogicalSlot } from '../../../../src/domain/slot.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
@@ -107,15 +108,18 @@ test('a synchronized copy that has passed the published position is not stuck wh
 
 test('a missing copy before PostgreSQL 16 needs the permission to restart, unless Patroni makes it', () => {
   const view = started({ look: { slots: [], versionNum: 150_013 }, restart: 'never' });
-  expect(problemsOf(view).find(({ code }) => code === 'restart_never')?.fix).toBe(
-    'run `slotkeeper edit-config --set failover_slots.restart=allow`',
+  expect(textOf(problemsOf(view).find(({ code }) => code === 'restart_never')?.fix ?? null)).toBe(
+    'run `slotkeeper edit-config --set failover_slots.restart=allow`. ' +
+      'Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16',
   );
   const beside = (copies: string[]): View => ({
     ...view,
     config: { ...view.config!, patroni: { dropsCopies: true, copies } },
   });
   expect([beside([]), beside(['orders'])].map(asksForRestart)).toEqual([true, false]);
-  expect(problemsOf(beside([])).find(({ code }) => code === 'restart_never')?.fix).toContain('ignore_slots+=');
+  expect(textOf(problemsOf(beside([])).find(({ code }) => code === 'restart_never')?.fix ?? null)).toContain(
+    'ignore_slots+=',
+  );
 });
 
 describe('an unusable copy whose consumer is idle', () => {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { keyOf, laneOf } from '../../../../src/domain/action.ts';
+import { textOf, withFixAsText } from '../../../../src/domain/hints/hint.ts';
 import type { ServerSettings } from '../../../../src/domain/server.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import { gateReport, gateToEmpty } from '../../../../src/plan/slots/standby-gate.ts';
@@ -174,8 +175,8 @@ describe('a change that does not work', () => {
       { code: 'gate_setting', severity: 'error', what: expect.stringContaining('permission denied') as unknown },
     ]);
     const [{ fix } = { fix: null }] = gateProblemsOf({ view: refused });
-    expect(fix).toMatch(
-      /^`GRANT ALTER SYSTEM ON PARAMETER synchronized_standby_slots TO \w+; GRANT .* pg_reload_conf\(\)/,
+    expect(textOf(fix)).toMatch(
+      /^run `GRANT ALTER SYSTEM ON PARAMETER synchronized_standby_slots TO \w+; GRANT .* pg_reload_conf\(\)/,
     );
     expect(keyOf({ ...action!, changes: [{ name: 'sync_replication_slots', value: 'on' }] })).not.toBe(keyOf(action!));
   });
@@ -184,7 +185,7 @@ describe('a change that does not work', () => {
     const now = rekeyed(gateRun(), { leader: null });
     const waiting = steps(now, graceSeconds + 3, withGamma(dead));
     expect(listed(waiting)).toEqual(['beta', 'gamma']);
-    expect(gateProblemsOf(waiting)).toMatchObject([
+    expect(gateProblemsOf(waiting).map(withFixAsText)).toMatchObject([
       {
         code: 'gate_waits',
         fix: expect.stringContaining("ALTER SYSTEM SET synchronized_standby_slots = ''") as unknown,

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { FailoverSlotsConfig } from '../../../../src/domain/config.ts';
 import { noTags } from '../../../../src/domain/config.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
   aGateLook,
@@ -280,7 +281,7 @@ describe('N of M', () => {
     const [problem] = gateProblemsOf(now);
     expect(problem).toMatchObject({ code: 'gate_waits', severity: 'error' });
     expect(problem?.what).toContain('gamma (no standby streams through it)');
-    expect(problem?.fix).toContain('failover_slots.standby_slots_min_confirmed=1');
+    expect(textOf(problem?.fix ?? null)).toContain('failover_slots.standby_slots_min_confirmed=1');
     expect(gateCodesOf(steps(two, graceSeconds, slots({}, dead)))).toEqual([]);
     expect(gateCodesOf(step(now, 1_000, slots({}, {})))).toEqual([]);
   });

@@ -4,6 +4,7 @@ import { whyNot } from '../../../../src/cluster/candidates.ts';
 import { readWith } from '../../../../src/consul/codec/reading.ts';
 import { decodeStatus, encodeStatus } from '../../../../src/consul/codec/status.ts';
 import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
+import { withFixAsText } from '../../../../src/domain/hints/hint.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { LogicalSlot } from '../../../../src/domain/slot.ts';
 import type { TableSync, TableSyncStage } from '../../../../src/domain/table-sync.ts';
@@ -89,7 +90,7 @@ describe('the primary', () => {
     const view = situation('alpha', aSync('overdue'), [aSlot()]);
     // A worker with an application_name of its own may still be copying the table.
     const fix = expect.stringContaining("srsubstate NOT IN ('s', 'r')") as string;
-    expect(problemsIn(view)).toMatchObject([{ code: 'slot_left_behind', fix }]);
+    expect(problemsIn(view).map(withFixAsText)).toMatchObject([{ code: 'slot_left_behind', fix }]);
     expect(dropsIn(view)).toEqual([]);
     expect(problemsIn(situation('alpha', aSync('catching_up'), [aSlot()]))).toEqual([]);
   });

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { Ledger } from '../../../../src/domain/local.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
@@ -45,7 +46,7 @@ describe('what is dropped on a standby that nobody follows (S4)', () => {
     expect(dropped(view)).toEqual([]);
     expect(view.verdicts.find(({ slot }) => slot === 'warehouse')?.verdict).toMatchObject({ kind: 'orphan' });
     const told = problemsOf(view).find(({ code }) => code === 'standby_slot_unused');
-    expect(told?.fix).toContain("pg_drop_replication_slot('warehouse')");
+    expect(textOf(told?.fix ?? null)).toContain("pg_drop_replication_slot('warehouse')");
     const used = after(view, [look([orders, { ...own, active: true }])]);
     expect(problemsOf(used).map(({ code }) => code)).not.toContain('standby_slot_unused');
   });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { assess } from '../../../../src/cluster/assessment.ts';
 import { saidVerdict } from '../../../../src/domain/check.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { ServerLook, ServerSettings } from '../../../../src/domain/server.ts';
 import { missingSlots, unreadySlots } from '../../../../src/plan/lead/fitness.ts';
 import { sayOutlook } from '../../../../src/plan/outlook-words.ts';
@@ -105,7 +106,7 @@ describe('a standby list that slotkeeper does not keep', () => {
       expect(gateProblemsOf(brief)).toEqual([]);
       const stalled = steps(brief, 7);
       expect(gateProblemsOf(stalled)).toMatchObject([{ code: 'gate_waits', severity: 'error' }]);
-      expect(gateProblemsOf(stalled)[0]?.fix).toContain("SET synchronized_standby_slots = 'beta'");
+      expect(textOf(gateProblemsOf(stalled)[0]?.fix ?? null)).toContain("SET synchronized_standby_slots = 'beta'");
       expect(gateProblemsOf(steps(stalled, 1, { slots: look.slots }))).toEqual([]);
       expect(gateProblemsOf(steps(stalled, 1, { slots: [aLogicalSlot()] }))).toEqual([]);
     }

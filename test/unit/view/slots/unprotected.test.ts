@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { slotsBesidePatroni } from '../../../../src/config/beside-patroni.ts';
 import type { DynamicConfig } from '../../../../src/domain/config.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
 import { commandOf } from '../../../../src/domain/reason.ts';
 import { isExcluded, type LogicalSlot } from '../../../../src/domain/slot.ts';
 import { unprotectedProblems } from '../../../../src/plan/slots/unprotected-problems.ts';
@@ -25,7 +26,7 @@ describe('a slot that a consumer made for itself, below PostgreSQL 16', () => {
     const view = told({ config });
     expect(unprotectedIn(view)).toEqual(['debezium']);
     const problem = plan(view).problems.find(({ code }) => code === 'slot_unprotected');
-    expect(problem?.fix).toContain(
+    expect(textOf(problem?.fix ?? null)).toContain(
       String.raw`slotkeeper edit-config --set 'slots.debezium={"type":"logical","database":"it'\''s","plugin":"pgoutput"}'`,
     );
   });
