@@ -1,8 +1,13 @@
+import process from 'node:process';
+import pg from 'pg';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Consumer } from '../demo/consumer.ts';
 import { Writer } from '../demo/writer.ts';
-import { timeoutMs, untilLeads, untilReady } from '../support/cluster-state.ts';
+import { slotkeeperScript } from '../sandbox/cluster.ts';
+import { freePort } from '../sandbox/ports.ts';
+import { slotsOn, timeoutMs, untilLeads, untilReady } from '../support/cluster-state.ts';
 import { type ClusterUnderTest, memberSlots, oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
+import { eventually } from '../support/eventually.ts';
 
 const waiting = { timeout: timeoutMs, interval: 100 };
 const orders = { type: 'logical', database: 'postgres', plugin: 'pgoutput' };
@@ -46,6 +51,44 @@ describe('a planned switchover with ha: observe', { timeout: 3 * timeoutMs }, ()
     expect(repeated).toEqual([]);
     await alpha.server.rejoin(beta.server, 'plain');
     await untilReady(cluster(), ['orders'], ['alpha'], 'beta');
+  });
+
+  // Debezium closes its stream only after a new connection has failed, and the shutdown waits for that stream.
+  test('connect refuses a new connection while the shutdown waits for a consumer', async () => {
+    const { server, agent } = cluster().member('beta');
+    const port = await freePort();
+    await cluster().sandbox.spawn({
+      name: 'connect',
+      command: process.execPath,
+      args: [slotkeeperScript(), 'connect', '--config', agent.configFile, '--listen', `127.0.0.1:${port}`],
+      logFile: `${agent.configFile}.connect.log`,
+    });
+    const connected = async (options = {}): Promise<pg.Client> => {
+      const client = new pg.Client({
+        host: '127.0.0.1',
+        port,
+        user: 'postgres',
+        connectionTimeoutMillis: 15_000,
+        ...options,
+      });
+      await client.on('error', () => undefined).connect();
+      return client;
+    };
+    const stream = await eventually(() => connected({ replication: 'database' }), { what: 'the proxy', timeoutMs });
+    stream
+      .query(`START_REPLICATION SLOT orders LOGICAL 0/0 (proto_version '1', publication_names 'orders')`)
+      .catch(() => undefined);
+    await expect.poll(async () => (await slotsOn(server)).get('orders')?.active, waiting).toBe(true);
+    await server.query('insert into orders values (-1)');
+
+    const stopped = server.stop();
+    await expect.poll(() => cluster().primaryUrl(), waiting).toBeNull();
+    await expect(connected()).rejects.toThrow(/terminated unexpectedly|ECONNRESET|shutting down/);
+    expect(await server.postmasterPid()).toBeDefined();
+    await stream.end();
+    await stopped;
+    await server.start();
+    await untilLeads(cluster(), 'beta');
   });
 });
 

@@ -74,3 +74,18 @@ test.runIf(mountIsAllowed).each([
   expect(printed).toContain('the running agent was not replaced');
   expect(printed).not.toContain('SIGUSR2');
 });
+
+test.runIf(mountIsAllowed)("a removal warns about a standby's slots", async () => {
+  const hook = join(import.meta.dirname, '../../scripts/package/service-hook');
+  const data = '/var/lib/pgsql/18/data';
+  const removedWith = async (files: string): Promise<string> => {
+    const empty = 'for folder in /run /etc /var/lib; do mount -t tmpfs empty $folder || exit; done';
+    const script = `${empty}; mkdir -p ${data}/pg_replslot && cd ${data} && touch ${files} && sh "$0" removing 2>&1`;
+    return (await execute('unshare', ['--mount', 'sh', '-c', script, hook])).stdout;
+  };
+  expect(await removedWith('slotkeeper.state.json standby.signal pg_replslot/orders')).toContain(
+    `if ${data} is a standby`,
+  );
+  expect(await removedWith('slotkeeper.state.json standby.signal')).toBe('');
+  expect(await removedWith('slotkeeper.state.json pg_replslot/orders')).toBe('');
+});

@@ -3,6 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import { configIn } from '../../cluster/config.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { textOf } from '../../domain/hints/hint.ts';
 import { managedServerSettings } from '../../ports.ts';
 import { postmasterPid } from '../../postgres/files/data-directory.ts';
 import { freeBytesAt } from '../../postgres/files/free-space.ts';
@@ -279,7 +280,7 @@ async function check(
   for (const { severity, what, fix } of findings) terminal.out(`${severity.toUpperCase()}: ${what} [${fix}]`);
   for (const unit of await bootUnits(old.place.directory.root)) {
     const { fix } = bootUnitFinding(old.settings.member, unit);
-    terminal.out(`WARNING: ${unit} starts the old server at boot, even in place of the new one [${fix}]`);
+    terminal.out(`WARNING: ${unit} starts the old server at boot, even in place of the new one [${textOf(fix)}]`);
   }
   return findings.some(({ severity }) => severity === 'error') ? null : original;
 }
