@@ -29,7 +29,10 @@ export function resumeWarning(keys: ClusterKeys): string | null {
 /** `scope`: for a command that names it. */
 export function rescueHint(rescue: Rescue, scope: string | null = null): Advice {
   const { step: needed, candidate, holders, unheard } = rescue;
-  if (needed === 'resume') return step.resume(scope);
+  if (needed === 'resume')
+    return rescue.isFormerAwaited === true
+      ? hint`the last leader is absent, and only running servers can be compared, so this takes two steps: the second is the command that status prints after you ${step.resume(scope)}`
+      : step.resume(scope);
   const names = listed(unheard.map(inProse));
   // An empty Consul does not know the absent members.
   const absent = holders.some(({ code }) => code === 'no_leader_record') ? 'any member that is absent' : names;

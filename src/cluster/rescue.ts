@@ -3,6 +3,7 @@
 import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts';
 import { lagBehind } from '../domain/lag.ts';
 import type { WalEnd } from '../domain/lead.ts';
+import { maxLsn } from '../domain/lsn.ts';
 import type { ReasonCode } from '../domain/reason.ts';
 import { isTaggedOut } from './candidates.ts';
 import { configIn, isPausedIn } from './config.ts';
@@ -31,6 +32,8 @@ export interface Rescue {
   readonly step: 'failover' | 'forced_failover' | 'resume' | 'repair';
   /** The member to name; null = no command names one. */
   readonly candidate: Holder | null;
+  /** With `resume`: the last leader may still accept writes, so a failover must follow. */
+  readonly isFormerAwaited?: boolean;
   /** The one with the most data first. */
   readonly holders: readonly Holder[];
   /** The members that have not shown their data, and may have more; sorted. */
@@ -81,7 +84,11 @@ export function rescueIn(keys: ClusterKeys): Rescue | null {
   const candidate = holders.find(({ obstacle }) => obstacle === null) ?? null;
   const canReturn = ({ member, code }: Holder): boolean =>
     (candidate === null || member === last) && (code === 'paused' || code === 'server_down');
-  if (isPaused && holders.some(canReturn)) return { step: 'resume', candidate: null, holders, unheard, lacks: null };
+  if (isPaused && holders.some(canReturn)) {
+    const former = unfencedIn(keys)?.leader;
+    const isFormerAwaited = former !== undefined && keys.members.get(former)?.session == null;
+    return { step: 'resume', candidate: null, isFormerAwaited, holders, unheard, lacks: null };
+  }
   if (candidate === null) return { step: 'repair', candidate, holders, unheard, lacks: null };
   const isListed = keys.failsafe?.value == null || candidate.code === null || keys.failsafe.value.has(candidate.member);
   const isForced = isPaused || unfencedIn(keys) !== null || !isListed || candidate.code === 'failsafe_unlisted';
@@ -90,7 +97,7 @@ export function rescueIn(keys: ClusterKeys): Rescue | null {
     candidate,
     holders,
     unheard,
-    lacks: lackedBy(keys, candidate),
+    lacks: lackedBy(keys, candidate, holders),
   };
 }
 
@@ -105,7 +112,11 @@ function holderOf(
   // Such a server stays stopped until an operator names it.
   const isKeptStopped = state === 'stopped' && !isPaused && extras?.problems.includes('unproven_data') === true;
   const isOverruled = report.unfit === null || overruledCodes.has(code) || strayCodes.has(code) || isKeptStopped;
-  const obstacle = isTaggedOut(tags) ? 'it is tagged nofailover' : isOverruled ? null : report.unfit;
+  const obstacle = isTaggedOut(tags)
+    ? 'it is tagged nofailover, until you remove the tag and reload its agent'
+    : isOverruled
+      ? null
+      : report.unfit;
   const end = bid === null || bid.position === 0n ? null : bid;
   const isFed = replicationState === 'streaming' && code === 'not_taken_over';
   return [{ member, end, unreadySlots: bid?.unreadySlots ?? 0, isFed, code, obstacle }];
@@ -136,10 +147,14 @@ function unheardIn(keys: ClusterKeys, holders: readonly Holder[], last: string |
   return [...new Set(known)].filter((name) => !isHeard(name)).sort();
 }
 
-function lackedBy(keys: ClusterKeys, { member, end, code }: Holder): Rescue['lacks'] {
+function lackedBy(keys: ClusterKeys, { member, end, code }: Holder, holders: readonly Holder[]): Rescue['lacks'] {
   const [status, config] = [keys.status?.value, configIn(keys)];
   if (end === null || strayCodes.has(code) || status == null) return null;
   const lacks = mayLackCommits(keys, config, member) ?? knownReplaced(keys, member);
   if (synchronyIn(keys, config).kind === 'listed' && lacks === null) return 'none';
-  return lagBehind(status, end.position);
+  // A member that cannot lead may have more than the leader has reported.
+  const ends = holders.flatMap((other) =>
+    other.end?.timeline === end.timeline && !strayCodes.has(other.code) ? other.end.position : [],
+  );
+  return lagBehind(status, end.position, ends.reduce(maxLsn, status.optime));
 }

@@ -53,8 +53,9 @@ function newestTaken(view: View): number {
   const terms = (view.consul.keys?.terms?.value ?? []).filter(
     ({ timeline, term }) => timeline !== null || term !== leadingTerm(view),
   );
-  const isAfterLoss = view.memory.lead.data.ledUnder !== null && succeedsUnknownLeader(view);
-  const newest = isAfterLoss ? (freshLook(view.local)?.timeline ?? 1) + unknownTimelines : newestTimeline(view.consul);
+  const newest = succeedsUnknownLeader(view)
+    ? (freshLook(view.local)?.timeline ?? 1) + unknownTimelines
+    : newestTimeline(view.consul);
   const listed = (some: readonly Term[]): readonly number[] => some.flatMap(({ timeline }) => timeline ?? []);
   const last = terms.findLastIndex(({ timeline }) => timeline === null);
   if (last < 0) return newest;

@@ -1,5 +1,4 @@
 import { equal } from '../../base/equal.ts';
-import { isTaggedOut } from '../../cluster/candidates.ts';
 import { standbysUnder } from '../../cluster/sync.ts';
 import type { Term } from '../../domain/lead.ts';
 import { answeringServer } from '../../view/health.ts';
@@ -55,15 +54,11 @@ export function planTermRecord(view: View): readonly Intent[] {
   return recordedTerm === term && equal(recordedLed, led) ? [] : [act({ kind: 'record_term', term, led })];
 }
 
-/** A member that is absent now can be elected whenever it returns. Only the roster tells which ones have left for good. */
+/** An absent member can return, and a tag can be removed. Only the roster tells which ones have left for good. */
 function heirsOf({ consul: { keys }, self, memory }: View): readonly string[] {
   const known = keys?.roster?.value?.keys() ?? memory.lead.data.recordedLed?.heirs ?? [];
-  const mayLead = (name: string): boolean => {
-    const member = keys?.members.get(name)?.value ?? null;
-    return name !== self.name && (member === null || !isTaggedOut(member.tags));
-  };
-  const heirs = [...(keys?.members.keys() ?? []), ...known].filter(mayLead);
-  return [...new Set([...heirs, ...standbysUnder(keys, self.name)])].sort();
+  const heirs = [...(keys?.members.keys() ?? []), ...known, ...standbysUnder(keys, self.name)];
+  return [...new Set(heirs)].filter((name) => name !== self.name).sort();
 }
 
 /** The list as it should be; null = no change is needed. */

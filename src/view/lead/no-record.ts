@@ -4,12 +4,14 @@ import { walEndInRace } from '../../cluster/quorum.ts';
 import { replacedBecause, synchronyIn } from '../../cluster/sync.ts';
 import { compareData } from '../../cluster/election.ts';
 import { leaderName } from '../../domain/cluster.ts';
+import type { Led } from '../../domain/disk.ts';
 import type { WalEnd } from '../../domain/lead.ts';
 import type { ReasonOf } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import { answeringServer } from '../health.ts';
-import { configOf, freshLook, holdsLeader, isPaused, ownUpstream } from '../select.ts';
+import { configOf, freshLook, holdsLeader, isPaused, ownUpstream, sessionId } from '../select.ts';
 import type { View } from '../view.ts';
+import type { DataMemory } from './data-memory.ts';
 import { isManualFailover } from './handover.ts';
 
 /** A Patroni or an observing agent lists no term. Its keys count only for an agent that has seen it lead. */
@@ -33,17 +35,23 @@ export function unrecordedBecause(view: View): ReasonOf<'no_leader_record' | 'no
 }
 
 /**
- * Why a primary that this agent has found running does not take the key yet; null = it does. Heirs that are not in this Consul may
- * be in the one that granted its lease, and elect a successor when that ends. In a pause they do not.
+ * Why a running primary does not take the key yet; null = it does. Heirs that are not in this Consul may be in the one that granted
+ * its lease, and elect a successor when that ends. In a pause they do not. Only the session of that lease shows that this is the
+ * same Consul: another one would refuse it.
  */
 export function heirsAwaitedBecause(view: View): ReasonOf<'heirs_absent'> | null {
-  const { lastRecord, data } = view.memory.lead;
-  const led = data.writtenUnder?.isCopied === true ? undefined : data.writtenUnder?.led;
-  if (led === undefined || lastRecord !== null || hasLeaderRecord(view) || isPaused(view) || isManualFailover(view))
+  const { guard, data } = view.memory.lead;
+  const led = lastLed(data);
+  const isSameConsul = guard?.session === sessionId(view.session);
+  if (led === undefined || isSameConsul || hasLeaderRecord(view) || isPaused(view) || isManualFailover(view))
     return null;
   const members = led.heirs.filter((name) => view.consul.keys?.members.get(name)?.session == null);
   const isSince = (answeringServer(view.local)?.timeline ?? 0) > led.timeline;
   return members.length === 0 || isSince ? null : { code: 'heirs_absent', members };
+}
+
+function lastLed({ recordedLed, writtenUnder }: DataMemory): Led | undefined {
+  return recordedLed ?? (writtenUnder?.isCopied === true ? undefined : writtenUnder?.led);
 }
 
 /** Whether an operator has made this member the first leader in a Consul that knows nothing of earlier ones. */
@@ -55,9 +63,9 @@ export function succeedsUnknownLeader(view: View): boolean {
 
 /** The members that may have led after this data; null = it did not last run as the primary, as far as is known. */
 function heirsOfData({ memory }: View, { timeline }: ServerLook): readonly string[] | null {
-  const { writtenUnder, recordedLed, isUnled, wasStoppedPrimary, ledUnder } = memory.lead.data;
+  const { writtenUnder, isUnled, wasStoppedPrimary, ledUnder } = memory.lead.data;
   // Data that has followed a successor is on a later timeline.
-  const led = recordedLed ?? (writtenUnder?.isCopied === true ? undefined : writtenUnder?.led);
+  const led = lastLed(memory.lead.data);
   if (led !== undefined) return led.timeline === timeline ? led.heirs : null;
   const isNew = writtenUnder === null && ledUnder === null;
   return isUnled || (isNew && wasStoppedPrimary === true) ? [] : null;
@@ -81,10 +89,15 @@ function strictRivals(view: View, look: ServerLook): readonly string[] | null {
   const known = new Set([...keys.members.keys(), ...(keys.roster?.value?.keys() ?? []), ...synchrony.standbys]);
   const { leader } = synchrony;
   if ([...known].some((member) => member !== leader && hasLostData(member))) return null;
-  return [...known.add(leader)].filter((member) => member !== name);
+  // Its standbys have every commit that it has lost.
+  const isLeaderEmpty = view.consul.keys?.members.get(leader)?.value?.extras?.bid?.unfitCode === 'no_data';
+  return [...known.add(leader)].filter((member) => member !== name && !(member === leader && isLeaderEmpty));
 }
 
-/** The rivals that have not shown where their WAL ends, and any member that has shown more; sorted. */
+/**
+ * The rivals that have not shown where their WAL ends, and any member that has shown more; sorted. One that has lost its data has
+ * shown nothing: it may have led, with standbys that this data has never heard of.
+ */
 function mayHaveNewerData(view: View, look: ServerLook, rivals: readonly string[]): readonly string[] {
   const own: WalEnd = { timeline: look.timeline, position: furthestOf(look) ?? 0n };
   const unheard = new Set(rivals);
@@ -92,9 +105,8 @@ function mayHaveNewerData(view: View, look: ServerLook, rivals: readonly string[
     if (name === view.self.name || session === null || value?.extras == null) continue;
     const { bid, systemIdentifier } = value.extras;
     const end = walEndInRace(value);
-    if (bid?.unfitCode === 'no_data' || (systemIdentifier ?? look.systemIdentifier) !== look.systemIdentifier)
-      unheard.delete(name);
-    else if (end !== null && end.position > 0n && compareData(end, own) <= 0) unheard.delete(name);
+    if ((systemIdentifier ?? look.systemIdentifier) !== look.systemIdentifier) continue;
+    if (end !== null && end.position > 0n && compareData(end, own) <= 0) unheard.delete(name);
     else if (bid !== null && compareData(bid, own) > 0) unheard.add(name);
   }
   return [...unheard].sort();

@@ -45,6 +45,19 @@ describe('where no member takes over, status', () => {
     expect(rescueIn(pair(unfit('lags'), unfit('lags'), synchronous))?.candidate?.member).toBe('gamma');
   });
 
+  test('counts as lost what a member that cannot lead has beyond the last report', () => {
+    expect(rescueIn(pair(unfit('no_room', { position: 0xb000n }), unfit('lags', { position: 0x9000n })))?.lacks).toBe(
+      0x2000n,
+    );
+  });
+
+  test('says so if a failover must follow the resume', () => {
+    const lease = aKey({ state: 'basic', unfenced: { leader: 'alpha' } }) as ClusterKeys['lease'];
+    expect(said(pair(unfit('server_down'), unfit('server_down'), { ...paused, lease }))).toMatch(
+      /two steps.*run `slotkeeper resume`/,
+    );
+  });
+
   test('prints no command that would fail', () => {
     const hint = said(keysOf({ beta: bidding('beta', unfit('no_room')) }));
     expect(hint).toContain('Hint: start alpha; beta (timeline 1, 0/5000) cannot lead: no_room');

@@ -5,6 +5,8 @@ import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { Bid } from '../../../../src/domain/lead.ts';
 import { problemsOf } from '../../../../src/plan/problems.ts';
 import { noLeadMemory } from '../../../../src/view/lead/lead-memory.ts';
+import { heirsAwaitedBecause } from '../../../../src/view/lead/no-record.ts';
+import { sessionId } from '../../../../src/view/select.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
   aRequest,
@@ -91,7 +93,7 @@ describe('in a Consul that has lost everything', () => {
     expect(leads(lead, unfit)).toBe(true);
     expect(leads(lead, { ...unfit, isProvisional: true })).toBe(false);
     expect(leads(lead, { ...unfit, position: 0n })).toBe(false);
-    expect(leads(lead, { ...unfit, position: 0n, unfitCode: 'no_data' })).toBe(true);
+    expect(leads(lead, { ...unfit, position: 0n, unfitCode: 'no_data' })).toBe(false);
     expect(leads(wrote({ timeline: 1, heirs: [] }), { ...unfit, timeline: 2 })).toBe(false);
   });
 
@@ -115,12 +117,32 @@ describe('in a Consul that has lost everything', () => {
     expect(kindsOf(started(['alpha'], leadConfig({}, { pause: true })))).toContain('acquire_leader');
   });
 
-  test('the heirs of a leader include the members that are absent', () => {
+  test('so does an agent that has kept running, unless it still has the session of its lease', () => {
+    const view = managed('alpha', { keys: unledKeys({ members: membersKey('alpha') }) });
+    const withSession = (session: string): View => {
+      const { lead } = view.memory;
+      const guard = { term: 5_000, deadlineMs: view.nowMs + 20_000, session };
+      const data = { ...lead.data, recordedLed: { timeline: 1, heirs: ['beta'] } };
+      const lastRecord = { keys: managed('alpha').consul.keys!, untilMs: view.nowMs };
+      return { ...view, memory: { ...view.memory, lead: { ...lead, guard, data, lastRecord, lastLeader: null } } };
+    };
+    expect(heirsAwaitedBecause(withSession('of the other Consul'))).toEqual({
+      code: 'heirs_absent',
+      members: ['beta'],
+    });
+    expect(heirsAwaitedBecause(withSession(sessionId(view.session)!))).toBeNull();
+  });
+
+  test('the heirs of a leader include the members that are absent or tagged nofailover', () => {
     const roster = aKey(new Map([['delta', { connUrl: null, lastSeenWallMs: null }]]));
     const view = managed('alpha');
-    const keys = { ...view.consul.keys!, roster };
+    const tagged = view.consul.keys!.members.get('beta')!;
+    const members = new Map([
+      ['gamma', { ...tagged, value: { ...tagged.value!, tags: { ...tagged.value!.tags, nofailover: true } } }],
+    ]);
+    const keys = { ...view.consul.keys!, roster, members: new Map([...view.consul.keys!.members, ...members]) };
     const [record] = actionsOf({ ...view, consul: { ...view.consul, keys } }, 'record_term');
-    expect(record?.led.heirs).toEqual(['beta', 'delta']);
+    expect(record?.led.heirs).toEqual(['beta', 'delta', 'gamma']);
   });
 
   test('a stopped primary that no agent has managed yet leads', () => {
