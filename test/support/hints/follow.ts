@@ -1,17 +1,19 @@
 // Follows a hint as it is printed. test/unit/hints.test.ts finds the calls by their `steps`, so write those as literals.
 
+import { execFile } from 'node:child_process';
+import process from 'node:process';
 import { expect } from 'vitest';
 import { doctor } from '../../../src/cli/doctor/doctor.ts';
 import { assess, type ClusterHealth } from '../../../src/cluster/assessment.ts';
 import { type Hint, type Step, stepsOf, wordsOfStep } from '../../../src/domain/hints/hint.ts';
-import type { StepName } from '../../../src/domain/hints/steps.ts';
+import { example, type StepName } from '../../../src/domain/hints/steps.ts';
 import { actionOf } from '../../../src/domain/runbook/entry.ts';
 import { entryOf } from '../../../src/report/manual/runbook.ts';
-import type { SandboxCluster, SandboxMember } from '../../sandbox/cluster.ts';
+import { type SandboxCluster, type SandboxMember, slotkeeperScript } from '../../sandbox/cluster.ts';
 import type { Sandbox } from '../../sandbox/processes.ts';
 import { timeoutMs } from '../cluster-state.ts';
 import { eventually } from '../eventually.ts';
-import { typeOn } from '../typed-fix.ts';
+import { commandsIn, typeOn } from '../typed-fix.ts';
 import { agentKeys } from '../verdict/reports.ts';
 import { expectRowsKept, markRow, onlyPrimary, runningPrimaries } from './rows.ts';
 
@@ -101,14 +103,57 @@ export async function followHint(cluster: Cluster, following: Following): Promis
   expect(hasSteps(chosen)).toBe(true);
   for (const one of runbook === undefined ? chosen : []) expectPrinted(advice ?? '', one);
 
+  await withoutHarm(cluster, async () => {
+    await following.first?.(advice ?? '');
+    for (const one of chosen) await (following.take?.[one.name as StepName]?.(one) ?? takeStep(cluster, member, one));
+    await following.afterwards?.();
+    await untilFindings(member, `${subject} to end`, (all) => !all.some(isIt));
+  });
+}
+
+export interface FollowingOutput extends Pick<Following, 'steps' | 'at'> {
+  /** The arguments of the `slotkeeper` command that prints the hint. */
+  readonly printedBy: readonly string[];
+  /** Resolves when the problem has ended. */
+  readonly untilOver: () => Promise<unknown>;
+}
+
+/** The same for a hint in the output of another command than `doctor`. Its steps must need no particular host. */
+export async function followHintInOutput(cluster: Cluster, following: FollowingOutput): Promise<void> {
+  const member = cluster.member(following.at);
+  const { stdout, stderr } = await outputOf(member, following.printedBy);
+  const printed = stdout + stderr;
+  const chosen = following.steps.flatMap((name) =>
+    example[name]().steps.map((one): Step => {
+      const [start = ''] = one.command?.split(/'?</) ?? [];
+      const command = commandsIn(printed).find((text) => text.startsWith(start));
+      if (command === undefined || one.on !== 'any') throw new Error(`${name} is not in this output:\n${printed}`);
+      return { ...one, command };
+    }),
+  );
+  for (const one of chosen) expectPrinted(printed, one);
+  await withoutHarm(cluster, async () => {
+    for (const one of chosen) await takeStep(cluster, member, one);
+    await following.untilOver();
+  });
+}
+
+/** What a `slotkeeper` command prints, whatever its exit status. */
+export function outputOf(
+  { agent }: SandboxMember,
+  args: readonly string[],
+): Promise<{ readonly stdout: string; readonly stderr: string }> {
+  const words = [slotkeeperScript(), ...args, '--config', agent.configFile];
+  return new Promise((resolve) => {
+    execFile(process.execPath, words, { timeout: timeoutMs }, (_, stdout, stderr) => resolve({ stdout, stderr }));
+  });
+}
+
+async function withoutHarm(cluster: Cluster, follow: () => Promise<void>): Promise<void> {
   const health = async (): Promise<ClusterHealth> => assess(await agentKeys(cluster)).health;
   const before = await health();
   if ((await runningPrimaries(cluster)).length === 1 && (await acceptsCommits(cluster))) await markRow(cluster);
-  await following.first?.(advice ?? '');
-  for (const one of chosen) await (following.take?.[one.name as StepName]?.(one) ?? takeStep(cluster, member, one));
-  await following.afterwards?.();
-
-  await untilFindings(member, `${subject} to end`, (all) => !all.some(isIt));
+  await follow();
   await eventually(async () => ranks[await health()] <= ranks[before], { what: `the health ${before}`, timeoutMs });
   await expectRowsKept(cluster);
 }
