@@ -32,8 +32,11 @@ export const slotProblems = {
     means:
       'The configuration declares a slot, but the primary has a slot of that name with a different type, plugin or database.',
     byItself: 'The existing slot and its copies are kept. The declared slot is not created.',
-    toDo: (_, slot: string = '<slot>', correct: string = 'correct its declaration') =>
-      hint`${correct}; or, if the existing slot is not needed, ${step.dropOnPrimary(slot)}`,
+    toDo: (_, slot: string = '<slot>', correct: string = 'correct its declaration', areLogical: boolean = true) => {
+      const drop = hint`${correct}; or, if the existing slot is not needed, ${step.dropOnPrimary(slot)}`;
+      // The agent takes the drop of a declared logical slot for a loss, and never hides one.
+      return areLogical ? hint`${drop}, and when it is then reported as lost, ${step.recreateSlot(slot)}` : drop;
+    },
   },
   slot_creation_failed: {
     means: "A declared slot could not be created on the primary. The message quotes PostgreSQL's error.",

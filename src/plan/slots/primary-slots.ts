@@ -232,12 +232,13 @@ function conflict(config: DynamicConfig, declared: string, slot: Slot): Problem 
     slot.type === 'logical'
       ? 'the existing slot stays protected and keeps its copies on the standbys, and the declared one is not created'
       : 'the declared slot is not created, so its consumer is not protected';
+  const areLogical = slot.type === 'logical' && config.slots.get(name)?.type === 'logical';
   return {
     code: 'slot_conflict',
     subject: name,
     severity: 'error',
     what: `slots.${name} is declared as ${declared}, but the server has ${found} under that name: ${consequence}`,
-    fix: hints.slot_conflict(anySite, name, correctDeclaration(config, name)),
+    fix: hints.slot_conflict(anySite, name, correctDeclaration(config, name), areLogical),
   };
 }
 
