@@ -9,8 +9,8 @@ import {
 } from '../support/cluster-state.ts';
 import { twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { followHint } from '../support/hints/follow.ts';
 import { newestManagedMajor } from '../support/majors.ts';
-import { commandsIn, typeOn } from '../support/typed-fix.ts';
 
 const major = await newestManagedMajor();
 
@@ -51,7 +51,7 @@ describe(`slots of a hand-made cluster, PostgreSQL ${major}`, { timeout: 3 * tim
     const { slotkeeper } = await untilProblem(alpha, 'slot_left_behind', /barman/);
     const problems = slotkeeper.problems.filter(({ code }) => code === 'slot_left_behind');
     expect(problems).toHaveLength(1);
-    for (const command of commandsIn(problems[0]!.fix!)) await typeOn(cluster().sandbox, alpha, command);
+    await followHint(cluster(), { steps: ['dropOnStandby'], at: 'alpha', subject: 'slot_left_behind' });
     await untilNoProblem(alpha, 'slot_left_behind');
   });
 

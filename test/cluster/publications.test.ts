@@ -10,8 +10,8 @@ import {
 } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { followHint } from '../support/hints/follow.ts';
 import { postgresMajorsBefore, postgresMajorsSince } from '../support/majors.ts';
-import { commandsIn, typeOn } from '../support/typed-fix.ts';
 
 const major = postgresMajorsBefore(18).at(-1)!;
 const pgoutput = { type: 'logical', database: 'postgres', plugin: 'pgoutput' };
@@ -51,7 +51,7 @@ describe(`slots and their publications, PostgreSQL ${major}`, { timeout: 2 * tim
     expect(problems).toHaveLength(1);
     expect(problems[0]!.fix).toMatch(/^if its consumer does not use the publication late/);
 
-    for (const command of commandsIn(problems[0]!.fix!)) await typeOn(cluster().sandbox, alpha, command);
+    await followHint(cluster(), { steps: ['skipChanges'], at: 'alpha', subject: 'slot_predates_publication' });
     await alpha.server.query('insert into orders default values');
     expect(await messagesOf('late', 'late')).toBeGreaterThan(0);
     await untilNoProblem(alpha, 'slot_predates_publication');

@@ -9,13 +9,17 @@ import { startedAt, timeoutMs, untilLeads, untilReady, untilSlots } from '../sup
 import { memberSlots, oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { oneInCi } from '../support/extent.ts';
+import { followHint } from '../support/hints/follow.ts';
 import { completePostgres, managedMajors } from '../support/majors.ts';
-import { commandsIn, typeOn } from '../support/typed-fix.ts';
 
 // Before 14 a table's slot is temporary.
 const majors = managedMajors().filter((major) => major >= 14);
 
-describe.each(oneInCi('last', await completePostgres(majors.length > 0 ? majors : [14])))(
+const versions = await completePostgres(majors.length > 0 ? majors : [14]);
+// Only a version without templates loses the slot, and CI must follow the hint for that loss.
+const unprotected = versions.filter(({ major }) => major < templatesSince);
+
+describe.each([...new Set([...oneInCi('last', unprotected), ...oneInCi('last', versions)])])(
   'a subscription that is synchronizing a table, PostgreSQL $version',
   { timeout: 4 * timeoutMs },
   (postgres) => {
@@ -128,12 +132,17 @@ describe.each(oneInCi('last', await completePostgres(majors.length > 0 ? majors 
         await subscriber.query(`delete from held; alter subscription orders connection '${connection(beta.server)}'`);
         await subscriber.query('alter subscription orders enable');
         if (!isProtected) {
-          const keys = await untilKeys('the loss', (now) => stageIn(now) === 'lost');
-          const concern = assess(keys).concerns.find(({ code }) => code === 'table_sync_lost');
-          const [statement, command] = commandsIn(concern!.fix!);
-          // The runbook says to repeat it if it meets the failing worker.
-          await eventually(() => subscriber.query(statement!), { what: 'the statement to succeed', timeoutMs });
-          await typeOn(cluster().sandbox, beta, command!);
+          await untilKeys('the loss', (now) => stageIn(now) === 'lost');
+          await followHint(cluster(), {
+            steps: ['copyTableAgain', 'recreateSlot'],
+            at: 'beta',
+            subject: 'lost slot',
+            take: {
+              // The runbook says to repeat it if it meets the failing worker.
+              copyTableAgain: ({ command }) =>
+                eventually(() => subscriber.query(command!), { what: 'the statement to succeed', timeoutMs }),
+            },
+          });
         }
         await untilRow(subscriber, 'all rows', 'select from only t having count(*) = 4');
         expect(await subscriber.query('select id from heir')).toEqual([{ id: 100 }]);
