@@ -28,8 +28,9 @@ export const sqlSteps = named({
   resetSystem: (member: string = '<member>', name: string = '<setting>') =>
     run(sql`ALTER SYSTEM RESET ${settingNames([name])}; SELECT pg_reload_conf();`, sqlOn(member)),
   reloadServer: (member: string = '<member>') => run(sql`SELECT pg_reload_conf();`, sqlOn(member)),
+  /** The file's last line may lack its newline. */
   admitLogin: (member: string = '<member>', line: string = '<line>', file: string = 'pg_hba.conf') =>
-    run(shell`echo ${line} >> ${file}`, onHost(member, 'server')),
+    run(shell`printf '\\n%s\\n' ${line} >> ${file}`, onHost(member, 'server')),
   resumeReplay: (member: string = '<member>') => run(sql`SELECT pg_wal_replay_resume();`, sqlOn(member)),
 
   grantReplication: (role: string = anyRole) =>

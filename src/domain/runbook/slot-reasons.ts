@@ -130,7 +130,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     means:
       'The copy begins before the slot on the primary did. It is left from an earlier slot with the same name, or this standby has not replayed the creation of the slot yet. It could deliver older changes, or need WAL and catalog rows that are gone.',
     byItself: 'The copy is advanced as far as this standby has replayed, and replaced if that is not enough.',
-    toDo: allowRestart,
+    toDo: hint`If replay is paused, ${example.resumeReplay()}. ${allowRestart}`,
   },
   two_phase_at_differs: {
     means:
