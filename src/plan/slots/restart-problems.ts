@@ -5,6 +5,7 @@ import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
 import { configOf, findSlot, type FollowedSlot } from '../../view/select.ts';
+import { consumersOwnSlots } from '../../view/slots/cluster-slots.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { mayRestartFor, methodOf, templatesSince, whyNoRestart } from '../../view/slots/method.ts';
 import { isStalled } from '../../view/slots/stalled.ts';
@@ -30,7 +31,10 @@ export function restartProblems(view: View, look: ServerLook, followed: readonly
   const native = new Set(mayHaveCopies ? stuckNativeSlots(view, look) : []);
   // Patroni copies these itself. With the permission, both programs would restart the standby.
   const byPatroni = new Set(configOf(view)?.patroni?.copies);
+  // The agent never replaces a slot that a consumer has created here.
+  const taken = new Set(consumersOwnSlots(view.ledger, look).map(({ name }) => name));
   const needsCopy = (slot: FollowedSlot): boolean => {
+    if (taken.has(slot.name)) return false;
     // That consumer would move a new copy too.
     if (view.memory.slots.get(slot.name)?.reader != null) return false;
     if (native.has(slot)) return true;

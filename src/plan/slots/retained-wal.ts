@@ -1,6 +1,6 @@
 import { sizeText } from '../../base/size.ts';
 import type { Retention } from '../../domain/consumer.ts';
-import type { Advice } from '../../domain/hints/hint.ts';
+import { type Advice, hint } from '../../domain/hints/hint.ts';
 import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { hints } from '../../domain/runbook/problems.ts';
@@ -56,9 +56,11 @@ function logicalFix(view: View, look: ServerLook, name: string): Advice {
   const database = localLogical(look, name)?.database;
   if (database !== undefined && view.memory.consumerWatch?.reports.get(name)?.isConnected === true)
     return fixes.connected(site, database);
+  const drop = step.dropOnPrimary(name);
+  // Without its declaration, the agent drops only a slot that it created.
   return fixes.disconnected(
     site,
-    view.config?.slots.has(name) === true ? 'remove its declaration' : step.dropOnPrimary(name),
+    view.config?.slots.has(name) === true ? hint`remove its declaration and ${drop}` : drop,
   );
 }
 
