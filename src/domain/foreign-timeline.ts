@@ -23,5 +23,5 @@ export function isAboutForeignTimeline(message: string): boolean {
 
 /** A promotion takes the first number that the archive lacks. A standby keeps each history file that it has fetched. */
 export const foreignTimelineFix =
-  'stop any other server that archives there, then switch over to a running standby, which takes a higher timeline; ' +
-  "if none runs, move that timeline's history file and WAL out of the archive and out of every standby's pg_wal";
+  'stop any other server that archives there, then switch over to a running standby, which takes a higher timeline. ' +
+  "If none runs, move that timeline's history file and WAL out of the archive and out of every standby's pg_wal";

@@ -3,9 +3,8 @@
 import { type Command, shell } from '../../base/command.ts';
 import { anywhere, named, run } from './define.ts';
 
-/** Each change is one word, such as `ttl=30`. */
-function editConfig(changes: readonly string[]): Command {
-  return { text: ['slotkeeper edit-config', ...changes.map((change) => shell`--set ${change}`.text)].join(' ') };
+function editConfig(changes: readonly Command[]): Command {
+  return { text: ['slotkeeper edit-config', ...changes.map((change) => `--set ${change.text}`)].join(' ') };
 }
 
 /** A scope that begins with a hyphen must come last. Null = that of the configuration file. */
@@ -23,14 +22,16 @@ const aheadRisk = 'consumers can then get ahead of the next primary';
 export const configSteps = named({
   /** `command`: as the leader has published it. */
   declareSlot: (
-    command: string = editConfig(['slots.<slot>={"type":"logical","database":"<database>","plugin":"<plugin>"}']).text,
+    command: string = editConfig([
+      shell`${'slots.<slot>={"type":"logical","database":"<database>","plugin":"<plugin>"}'}`,
+    ]).text,
     mayRestart: boolean = true,
   ) => run({ text: command }, anywhere, mayRestart ? restartRisk : null),
   declarePhysicalSlots: (slots: readonly string[] = ['<slot>']) =>
-    run(editConfig(slots.map((slot) => `slots.${slot}.type=physical`)), anywhere),
+    run(editConfig(slots.map((slot) => shell`slots.${slot}.type=physical`)), anywhere),
   removeSlot: (slot: string = '<slot>') =>
     run(
-      editConfig([`slots.${slot}=null`]),
+      editConfig([shell`slots.${slot}=null`]),
       anywhere,
       'a slot that slotkeeper created is dropped with its undelivered changes',
     ),
@@ -45,9 +46,9 @@ export const configSteps = named({
       anywhere,
       restartRisk,
     ),
-  ignoreLogicalSlots: () => run(editConfig([ignoreLogical]), anywhere),
+  ignoreLogicalSlots: () => run(editConfig([shell`${ignoreLogical}`]), anywhere),
   stopIgnoringSlots: (changes: readonly string[] = ['ignore_slots-={type: logical}']) =>
-    run(editConfig(changes), anywhere),
+    run(editConfig(changes.map((change) => shell`${change}`)), anywhere),
   useNativeMethod: () => run(shell`slotkeeper edit-config --set failover_slots.method=native`, anywhere),
   limitGateGrace: () =>
     run(shell`slotkeeper edit-config --set failover_slots.standby_slots_grace=10`, anywhere, aheadRisk),
@@ -64,14 +65,7 @@ export const configSteps = named({
     run(shell`slotkeeper edit-config --set ${path}=${value}`, anywhere),
   /** Settings that only `ha: manage` reads. */
   configureManaged: (changes: readonly (readonly [string, string])[] = [['<setting>', '<value>']]) =>
-    run(
-      {
-        text: ['slotkeeper edit-config', ...changes.map(([path, value]) => shell`--set ${path}=${value}`.text)].join(
-          ' ',
-        ),
-      },
-      anywhere,
-    ),
+    run(editConfig(changes.map(([path, value]) => shell`${path}=${value}`)), anywhere),
   replaceConfig: () =>
     run(
       shell`slotkeeper edit-config --replace FILE`,

@@ -75,7 +75,7 @@ export function capitalized(text: string): string {
 
 /** What the steps of this advice risk; null = nothing. */
 export function riskOf(advice: Advice | null): string | null {
-  const risks = new Set(stepsOf(advice).flatMap(({ risk }) => risk ?? []));
+  const risks = new Set(stepsOf(advice).flatMap(({ risk }) => risk?.split('; ') ?? []));
   return risks.size === 0 ? null : [...risks].join('; ');
 }
 

@@ -143,7 +143,7 @@ export const slotProblems = {
         ({ member }, slot: string = '<slot>') => hint`if nothing needs the slot, ${step.dropOnStandby(member, slot)}`,
       ],
     },
-    also: '`max_slot_wal_keep_size` protects the disk at the cost of the slot.',
+    also: 'Stop a consumer that is no longer needed, and the hint says how to remove its slot. `max_slot_wal_keep_size` protects the disk at the cost of the slot.',
     over: 'The warning disappears from `slotkeeper status` when the slot retains half as much.',
   },
   restart_impossible: {
@@ -197,7 +197,7 @@ export const slotProblems = {
       tableSync: [
         'For a table synchronization slot on the primary',
         (_, slot: string = '<slot>', query: string = 'the query in the hint') =>
-          hint`in the subscription's database on the subscriber, run ${query}; if that shows a table, let its copy finish, or enable or repair the subscription; otherwise ${step.dropOnPrimary(slot)}`,
+          hint`in the subscription's database on the subscriber, run ${query}. If that shows a table, let its copy finish, or enable or repair the subscription; otherwise ${step.dropOnPrimary(slot)}`,
       ],
       synchronized: ['For one that PostgreSQL has synchronized', ({ member }) => step.synchronizeSlots(member)],
     },

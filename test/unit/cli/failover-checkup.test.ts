@@ -125,7 +125,7 @@ describe('physical slots', () => {
   const fixes = (...members: readonly ExaminedMember[]): unknown =>
     slotFindings(view, members).map(({ fix }) => textOf(fix));
   const declaring = (...slots: readonly string[]): unknown => [
-    `\`slotkeeper edit-config ${slots.map((slot) => `--set 'slots.${slot}.type=physical'`).join(' ')}\``,
+    `\`slotkeeper edit-config ${slots.map((slot) => `--set slots.${slot}.type=physical`).join(' ')}\``,
   ];
 
   test('standbys keep their own names, and the primary gets its member name', () => {
@@ -160,7 +160,7 @@ describe('a physical slot on the primary', () => {
   };
 
   test('is reported if a client without an agent uses it', () => {
-    expect(fixesFor('barman', true)).toEqual([expect.stringContaining("--set 'slots.barman.type=physical'`")]);
+    expect(fixesFor('barman', true)).toEqual([expect.stringContaining('--set slots.barman.type=physical`')]);
   });
 
   test("is not reported if it is unused, a member's, declared or ignored", () => {
@@ -179,7 +179,7 @@ describe('logins', () => {
     [
       'refused',
       '28000',
-      /^run `echo 'host replication repl 10.0.0.1\/32 scram-sha-256' >> \/etc\/pg_hba.conf` on beta as the server's user/,
+      /^run `printf '\\n%s\\n' 'host replication repl 10.0.0.1\/32 scram-sha-256' >> \/etc\/pg_hba.conf` on beta as the server's user/,
     ],
     ['refused', '28P01', /^the password$/],
     ['timeout', null, /^(?!.*pg_hba).*listen_addresses/],
