@@ -376,7 +376,7 @@ const wording: Wording = {
   place: (path) => `cluster configuration: ${pathText(path)}`,
   fix: ({ kind, path, allowed, meant }) => {
     // Removing a misspelled key would put the default in the place of the setting that was meant.
-    if (meant != null) return '`slotkeeper edit-config`';
+    if (meant !== undefined) return '`slotkeeper edit-config`';
     // --set has no way to quote a part of a path.
     if (!path.every((part) => /^[A-Za-z0-9_-]+$/.test(part))) return '`slotkeeper edit-config`';
     const value = kind === 'adjusted' ? allowed : kind === 'unknown_key' || kind === 'unused' ? 'null' : null;

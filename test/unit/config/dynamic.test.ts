@@ -156,6 +156,10 @@ describe('the cluster configuration', () => {
     expect(whats(config).join('\n')).toContain(message);
   });
 
+  it('does not advise removing a misspelled key', () => {
+    expect(decode({ slot: {} }).problems).toMatchObject([{ fix: '`slotkeeper edit-config`' }]);
+  });
+
   it('lists every mistake at once', () => {
     const errors = errorsOf({
       ttl: 'x',
