@@ -53,7 +53,7 @@ export const clusterProblems = {
       'Its agent does not take the leader key, so Consul and the REST API send no client to it. It still accepts the writes of clients that connect directly.',
     toDo: ({ member }) =>
       hint`${step.stopPrimary(member, null)}, and start the newer primary and its agent; if that server is lost for good, run \`slotkeeper explain older_timeline\``,
-    also: hint`If it is lost, promote one of its standbys. Afterwards ${example.rejoin()}. Only if all those servers are lost, or you have chosen to give up their commits, ${example.forgetNewerTimeline()}: this server then leads.`,
+    also: hint`If it is lost, promote one of its standbys. Afterwards ${example.rejoin()}. Only if all those servers are lost, or you have chosen to give up their commits, ${example.forgetNewerTimeline()}: this server then leads. A standby that is on the later timeline cannot follow it, so ${example.rebuildStandby('<standby>')}.`,
   },
   unproven_data: {
     means:

@@ -1,0 +1,143 @@
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { emptyFolder } from '../../sandbox/base-backup.ts';
+import type { SandboxMember } from '../../sandbox/cluster.ts';
+import { untilLeads, untilProblem, untilReady, untilSlots } from '../../support/cluster-state.ts';
+import { memberSlots, useCluster } from '../../support/cluster.ts';
+import { drill } from '../../support/drill/command.ts';
+import { damageSegment } from '../../support/drill/damaged-segment.ts';
+import { commandsOfPage, inShellOf, nodes } from '../../support/hand-made-cluster.ts';
+import { followHint } from '../../support/hints/follow.ts';
+import { untilProtected } from '../../support/hints/protected.ts';
+import { forgetUndelivered, markRow, orders } from '../../support/hints/rows.ts';
+import { typeOn } from '../../support/typed-fix.ts';
+import { refereeOf } from '../../support/verdict/referee.ts';
+
+describe('hints that start, stop, promote or rebuild a server, with ha: observe', () => {
+  const cluster = useCluster({ major: 18, members: nodes.slice(0, 2) });
+  const node1 = (): SandboxMember => cluster().member('node1');
+  const node2 = (): SandboxMember => cluster().member('node2');
+  const stopped = { subject: 'server', found: /^cannot query/ };
+
+  test('a stopped standby is started', async () => {
+    await cluster().configure({ slots: { ...memberSlots(cluster()), orders } });
+    await cluster().startAgents();
+    await untilProtected(cluster(), 'node1', 'node2');
+    await node2().server.stop();
+    await followHint(cluster(), { steps: ['startStandby'], at: 'node2', ...stopped });
+    await untilProtected(cluster(), 'node1', 'node2');
+  });
+
+  test('a stopped primary that has no successor is started', async () => {
+    await node1().server.stop();
+    await followHint(cluster(), { steps: ['startPrimary'], at: 'node1', ...stopped });
+    await untilProtected(cluster(), 'node1', 'node2');
+  });
+
+  test('older_timeline: the later timeline is given up, and its server is rebuilt', async () => {
+    await node1().server.stop();
+    await node2().server.promote();
+    await untilLeads(cluster(), 'node2');
+    await node2().agent.stop();
+    await node2().server.stop();
+    await node1().server.start();
+    await followHint(cluster(), {
+      steps: ['forgetNewerTimeline', 'rebuildStandby'],
+      at: 'node1',
+      subject: 'older_timeline',
+      runbook: { code: 'older_timeline', values: { namespace: 'service', scope: 'test', standby: 'node2' } },
+      afterwards: () => node2().agent.start(),
+    });
+    await untilProtected(cluster(), 'node1', 'node2');
+  });
+
+  test('no leader: the standby is promoted', async () => {
+    await node1().server.kill();
+    await followHint(cluster(), { steps: ['promote'], at: 'node2', subject: 'leader' });
+    await untilLeads(cluster(), 'node2');
+  });
+
+  test('the stopped former primary is rejoined by the steps in the manual', async () => {
+    const rejoin = async (): Promise<void> => {
+      await inShellOf(node1().server, await commandsOfPage('Rejoin the former primary', node2().server));
+      await node1().server.start();
+    };
+    await followHint(cluster(), { steps: ['rejoin'], at: 'node1', ...stopped, take: { rejoin } });
+    await untilProtected(cluster(), 'node2', 'node1');
+  });
+
+  test('two_primaries: the promoted server stays, although the other one holds the leader key', async () => {
+    await node1().server.promote();
+    await markRow(cluster(), node1());
+    await untilProblem(node2(), 'two_primaries');
+    await followHint(cluster(), { steps: ['stopPrimary'], at: 'node2', subject: 'two_primaries' });
+    await untilLeads(cluster(), 'node1');
+  });
+
+  test('older_timeline: a former primary that was started again is stopped', async () => {
+    refereeOf(cluster()).expect({ exempt: { oneWritable: 'the test starts a former primary' } });
+    await node1().agent.stop();
+    await node2().server.start();
+    await followHint(cluster(), {
+      steps: ['stopPrimary'],
+      at: 'node2',
+      subject: 'older_timeline',
+      afterwards: () => node1().agent.start(),
+    });
+    await untilLeads(cluster(), 'node1');
+  });
+
+  test('system_identifier: a restored dump replaces the cluster, and the other member is rebuilt', async () => {
+    const { server } = node1();
+    const dump = join(server.home, 'dump.sql');
+    await inShellOf(server, `pg_dump --file='${dump}' '${server.connUrl()}'`);
+    await server.stop();
+    await emptyFolder(server.dataDir);
+    await server.initialize();
+    await server.start();
+    await inShellOf(server, `psql -X -v ON_ERROR_STOP=1 --file='${dump}' '${server.connUrl()}'`);
+    forgetUndelivered(cluster());
+    await followHint(cluster(), { steps: ['forgetIdentity'], at: 'node1', subject: 'system_identifier' });
+    await untilLeads(cluster(), 'node1');
+    await followHint(cluster(), { steps: ['rebuildStandby'], at: 'node2', subject: 'system_identifier' });
+    // A dump has no slots.
+    await typeOn(cluster().sandbox, node1(), 'slotkeeper recreate-slot orders');
+    await untilProtected(cluster(), 'node1', 'node2');
+  });
+
+  test('drill_failed: the files of a copy that PostgreSQL synchronizes are deleted', async () => {
+    const [primary, standby] = [node1().server, node2().server];
+    await cluster().configure({ slots: { ...memberSlots(cluster()), orders, synced: { ...orders, failover: true } } });
+    await untilSlots(standby, { has: ['synced'] });
+    await untilReady(cluster(), ['synced'], ['node2'], 'node1');
+    const file = await damageSegment(standby, primary);
+    const place = { member: node2(), workDir: await cluster().sandbox.makeFolder('work', 'server') };
+    expect(await drill(place, '--slot', 'synced', '--wait', '0')).toMatchObject({ code: 1 });
+    await followHint(cluster(), {
+      steps: ['pause', 'deleteSlotFiles', 'resume'],
+      at: 'node2',
+      subject: 'slots',
+      found: /drill/,
+      runbook: { code: 'drill_failed', values: { member: 'node2' } },
+      first: async () =>
+        writeFile(join(standby.dataDir, 'pg_wal', file), await readFile(join(primary.dataDir, 'pg_wal', file))),
+      take: {
+        deleteSlotFiles: async () => {
+          await standby.stop();
+          await rm(join(standby.dataDir, 'pg_replslot', 'synced'), { recursive: true });
+          await standby.start();
+        },
+      },
+    });
+    await untilReady(cluster(), ['orders', 'synced'], ['node2'], 'node1');
+  });
+
+  test('not_promotable: a limit is raised on the standby', async () => {
+    await node1().server.alterSystem({ max_connections: 70 });
+    await node1().server.stop();
+    await node1().server.start();
+    await followHint(cluster(), { steps: ['alterSystem', 'restartServer'], at: 'node2', subject: 'not_promotable' });
+    await untilProtected(cluster(), 'node1', 'node2');
+  });
+});
