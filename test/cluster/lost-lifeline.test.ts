@@ -7,6 +7,7 @@ import { copyBuild } from '../support/build-copy.ts';
 import { timeoutMs, untilLeads, untilNoProblem, untilProblem } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { lifelinesOf } from '../support/faults/faults.ts';
+import { followHint } from '../support/hints/follow.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
 
@@ -14,13 +15,15 @@ const [postgres] = await completePostgres();
 const folder = await mkdtemp(join(tmpdir(), 'lost-lifeline-'));
 afterAll(() => rm(folder, { recursive: true }));
 
-async function withoutLifeline(member: SandboxMember, check: () => Promise<void>): Promise<void> {
+async function withoutLifeline(
+  member: SandboxMember,
+  check: (repair: () => Promise<void>) => Promise<void>,
+): Promise<void> {
   const file = join(folder, 'dist/lifeline/main.js');
   await rename(file, `${file}.away`);
   for (const pid of await lifelinesOf(member.agent.process().pid)) process.kill(pid, 'SIGKILL');
   await untilProblem(member, 'lifeline_unavailable', /exited with status 1/);
-  await check();
-  await rename(`${file}.away`, file);
+  await check(() => rename(`${file}.away`, file));
   await untilNoProblem(member, 'lifeline_unavailable');
 }
 
@@ -36,17 +39,22 @@ describe('a lifeline that does not work', { timeout: 4 * timeoutMs }, () => {
     const health = () => expect.poll(() => slotkeeper(old, 'status', '--check').catch(String), { timeout: timeoutMs });
     const switchOver = () => slotkeeper(old, 'switchover', '--force', '--candidate', next.name);
 
-    await withoutLifeline(next, async () => {
+    await withoutLifeline(next, async (repair) => {
       await health().toMatch(/CRITICAL.*lifeline/s);
       await expect(switchOver()).rejects.toThrow(/it has no working lifeline/);
+      await repair();
     });
     await health().not.toContain('lifeline');
 
-    await withoutLifeline(old, async () => {
+    await withoutLifeline(old, async (repair) => {
       await health().toMatch(/WARNING.*lifeline/s);
-      await old.server.query('create table still_writable ()');
-      await switchOver();
-      await untilLeads(cluster(), next.name);
+      await followHint(cluster(), {
+        steps: ['switchover'],
+        at: old.name,
+        subject: 'lifeline_unavailable',
+        runbook: { code: 'lifeline_unavailable', values: {} },
+        afterwards: () => untilLeads(cluster(), next.name).then(repair),
+      });
     });
     await untilWhole(cluster());
   });
