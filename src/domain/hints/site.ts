@@ -65,7 +65,12 @@ export function setParameter(
       : step.configureManaged([[`postgresql.parameters.${name}`, yaml]]);
     return then(change, step.restartMembers(site.canRoll, which));
   }
-  if (mode === 'beside') return then(step.patroniParameter(scope, name, yaml), step.patroniRestart(scope));
+  if (mode === 'beside') {
+    const change = step.patroniParameter(scope, name, yaml);
+    // Patroni reads its configuration once per loop_wait. An earlier restart keeps the old value.
+    const wait = 'wait until `patronictl list` shows a pending restart for each member that lacks the value';
+    return restarts ? hint`${change}, ${wait}, then ${step.patroniRestart(scope)}` : change;
+  }
   if (mode === null || site.forbidsAlterSystem)
     return hint`${setting} in the server's configuration, then ${restarts ? step.restartServer(member) : step.reloadServer(member)}`;
   return then(step.alterSystem(member, name, value, !restarts), step.restartServer(member));

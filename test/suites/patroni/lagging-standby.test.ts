@@ -1,8 +1,11 @@
 import { expect, test } from 'vitest';
 import { oneStandby, useCluster } from '../../support/cluster.ts';
+import { followHint } from '../../support/hints/follow.ts';
+import { markRow } from '../../support/hints/rows.ts';
 import { editFile } from '../../support/member-file.ts';
 import { patroniOf, writeCommonFile } from '../../support/patroni/agent.ts';
 import { startBeside } from '../../support/patroni/beside.ts';
+import { typeWithPatronictl } from '../../support/patroni/ctl.ts';
 import { fetchPatroni } from '../../support/patroni/fetch.ts';
 
 const waiting = { timeout: 60_000, interval: 500 };
@@ -48,6 +51,8 @@ test("the health checks follow Patroni's synchronous mode, and a standby beyond 
   await setSynchronous(true);
   await setSynchronous(false);
 
+  await markRow(cluster());
+  await beta.server.untilReplayed(alpha.server);
   await alpha.server.query('alter role replicator nologin');
   await alpha.server.query('select pg_terminate_backend(pid) from pg_stat_replication');
   await expect.poll(() => alpha.server.query('select pid from pg_stat_replication'), waiting).toEqual([]);
@@ -63,4 +68,12 @@ test("the health checks follow Patroni's synchronous mode, and a standby beyond 
   await Promise.all([besideAlpha.kill(), ofAlpha.kill(), alpha.server.kill()]);
   await expect.poll(checkOfBeta, waiting).toMatch(/Patroni may refuse beta .*allows 2 MB.*patronictl failover/);
   expect(await beta.server.isInRecovery()).toBe(true);
+
+  await followHint(cluster(), {
+    steps: ['patroniFailover'],
+    at: 'beta',
+    subject: 'leader',
+    take: { patroniFailover: (step) => typeWithPatronictl(cluster().sandbox, patroni, beta, step) },
+  });
+  expect(await beta.server.isInRecovery()).toBe(false);
 });
