@@ -1,5 +1,5 @@
-import { readFile } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { readFile, readlink } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import type { AgentConfig } from '../../config/agent.ts';
 import { hiddenServerFix, hiddenServerText } from '../../domain/hidden-server.ts';
 import { hint } from '../../domain/hints/hint.ts';
@@ -28,8 +28,11 @@ export async function restartFindings({ name, managed, postgresql }: AgentConfig
   if (why === null && managed !== null) return [];
   if (why === null && control.kind === 'pg_ctl') return unitFindings(name, dataDir);
   if (why === null) {
-    const groups = postmaster === null ? '' : await readFile(`/proc/${postmaster.pid}/cgroup`, 'utf8').catch(() => '');
-    return control.kind === 'commands' ? strayFindings(name, control.stop, groups, postgresql) : [];
+    if (control.kind !== 'commands' || postmaster === null) return [];
+    const groups = await readFile(`/proc/${postmaster.pid}/cgroup`, 'utf8').catch(() => '');
+    // Debian has no pg_ctl on the PATH.
+    const binDir = postgresql.binDir ?? (await readlink(`/proc/${postmaster.pid}/exe`).then(dirname, () => null));
+    return strayFindings(name, control.stop, groups, { dataDir, binDir });
   }
   const found = `this agent cannot restart its server: ${why}`;
   if (managed !== null) return [{ ...finding, state: 'warning', found, fix: withoutRestarts.layout }];

@@ -1,12 +1,16 @@
 import { describe, expect, test } from 'vitest';
+import { parseDocument } from 'yaml';
+import { byUnit } from '../../../src/cli/init/server-commands.ts';
 import { applyRole } from '../../support/hosts/ansible.ts';
+import { followHintOnHost } from '../../support/hosts/hints.ts';
 import { reboot } from '../../support/hosts/hosts.ts';
-import { startLoad } from '../../support/hosts/load.ts';
+import { type Load, startLoad } from '../../support/hosts/load.ts';
 import {
   agentPid,
   debianUnit,
   postmasterPid,
   propertyOf,
+  startConf,
   untilAgentReplaced,
   untilNoUnitHasFailed,
   untilProtected,
@@ -15,13 +19,14 @@ import {
 
 describe('ha: manage under systemd', () => {
   const site = useSite('node1', 'node2', 'node3');
+  let load: Load;
 
   test('the role takes over three hosts; no row is lost when the leader’s agent is killed and its host reboots', async () => {
     // The lease must outlast the start of an agent on a loaded machine.
     const variables = { slotkeeper_cluster_config: { synchronous_mode: true, ttl: 90 } };
     await applyRole(site(), variables);
     const leader = await untilProtected(site());
-    const load = startLoad(site());
+    load = startLoad(site());
     // Each standby was restarted for the slot, outside of Debian's unit.
     for (const host of site().members) await untilNoUnitHasFailed(host);
     expect((await applyRole(site(), variables, `--limit=${leader.name}`)).changed).toEqual([0]);
@@ -37,5 +42,26 @@ describe('ha: manage under systemd', () => {
     await load.verify();
     expect(await propertyOf(leader, debianUnit, 'InactiveExitTimestampMonotonic')).toBe('0');
     await untilNoUnitHasFailed(leader);
+  });
+
+  test('the hints for units are followed on a standby, while it returns to ha: observe', async () => {
+    const leader = await untilProtected(site());
+    const standby = site().members.find((host) => host !== leader)!;
+    await standby.set(`echo auto > ${startConf} && systemctl daemon-reload`);
+    await followHintOnHost(standby, { steps: ['disableUnit'], subject: 'boot' });
+
+    await standby.set('slotkeeper pause --wait && systemctl stop slotkeeper');
+    const path = '/etc/slotkeeper/slotkeeper.yml';
+    const file = parseDocument(await standby.set(`cat ${path}`));
+    file.set('ha', 'observe');
+    // A server with commands needs no bin_dir, and Debian has no pg_ctl on the PATH.
+    file.deleteIn(['postgresql', 'bin_dir']);
+    file.setIn(['postgresql', 'commands'], byUnit(debianUnit));
+    await standby.set(`cat > ${path}`, file.toString());
+    await followHintOnHost(standby, { steps: ['startAgent'], subject: 'agent' });
+    await followHintOnHost(standby, { steps: ['returnToUnit'], subject: 'unit' });
+    expect(await propertyOf(standby, debianUnit, 'MainPID')).toBe(await postmasterPid(standby));
+    expect(await untilProtected(site())).toBe(leader);
+    await load.verify();
   });
 });
