@@ -1,5 +1,5 @@
 import { readFile, readlink } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { AgentConfig } from '../../config/agent.ts';
 import { hiddenServerFix, hiddenServerText } from '../../domain/hidden-server.ts';
 import { hint } from '../../domain/hints/hint.ts';
@@ -65,7 +65,8 @@ export function strayFindings(
   controlGroups: string,
   { dataDir, binDir }: Pick<AgentConfig['postgresql'], 'dataDir' | 'binDir'>,
 ): readonly Finding[] {
-  const unit = stop.some((word) => basename(word) === 'systemctl') ? stop.at(-1) : undefined;
+  // A command that was given as text is a single argument of the shell.
+  const unit = /(?:^|[ /])systemctl +(?:-\S+ +)*stop +(?:-\S+ +)*['"]?([\w@.:-]+)/.exec(stop.join(' '))?.[1];
   if (unit === undefined || controlGroups === '' || controlGroups.includes(`/${unit.replace(/\.service$/, '')}`))
     return [];
   return [

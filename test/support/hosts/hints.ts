@@ -1,5 +1,6 @@
 import { expect } from 'vitest';
 import { wordsOfStep } from '../../../src/domain/hints/hint.ts';
+import { timeoutMs } from '../cluster-state.ts';
 import { eventually } from '../eventually.ts';
 import type { Following, PrintedFinding } from '../hints/follow.ts';
 import { patiently, type Host } from './hosts.ts';
@@ -25,9 +26,10 @@ export async function followHintOnHost(
       async () => {
         const checkup = JSON.parse(await set('slotkeeper doctor --json 2>/dev/null || true')) as Checkup;
         if (holds(checkup)) return checkup;
-        throw new Error(JSON.stringify(checkup.findings.filter(({ state }) => state !== 'ok')));
+        const wrong = checkup.findings.filter(({ state }) => state !== 'ok');
+        throw new Error(wrong.map((one) => `${one.member}: ${one.subject}: ${one.found}`).join('\n'));
       },
-      { what, ...patiently },
+      { what, ...patiently, timeoutMs },
     );
   const before = await until(`doctor to report ${subject}`, ({ findings }) => findings.some(isIt));
   const { hint, advice } = before.findings.find(isIt)!;
