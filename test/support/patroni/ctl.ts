@@ -8,7 +8,7 @@ import type { SandboxMember } from '../../sandbox/cluster.ts';
 import type { Sandbox } from '../../sandbox/processes.ts';
 import type { Patroni } from './fetch.ts';
 
-/** Runs the command of a step in a shell that has Patroni's own patronictl. It confirms, and accepts every default. */
+/** Runs the command of a step in a shell that has Patroni's own patronictl. It confirms, picks the first candidate, and accepts every default. */
 export async function typeWithPatronictl(
   sandbox: Sandbox,
   { python, modules }: Patroni,
@@ -34,8 +34,9 @@ export async function typeWithPatronictl(
       said += text;
       const asked = /\[([^\]]*)\]: $/.exec(said.slice(answered));
       if (asked === null) return;
+      const candidate = /Candidate \['([^']+)'/.exec(said.slice(answered))?.[1] ?? '';
       answered = said.length;
-      child.stdin.write(asked[1] === 'y/N' ? 'y\n' : '\n');
+      child.stdin.write(`${asked[1] === 'y/N' ? 'y' : candidate}\n`);
     });
     child.once('error', reject);
     child.once('close', (code) => {
