@@ -323,7 +323,11 @@ export const serverProblems = {
       'WAL replay is paused on this standby: by `pg_wal_replay_pause()`, or because the primary has a higher `max_connections` or a similar limit.',
     cases: {
       limits: ['If a restart is pending', ({ canRoll }) => step.restartMembers(canRoll, 'pending')],
-      other: ['Otherwise', ({ member }) => hint`unless it was paused on purpose, ${step.resumeReplay(member)}`],
+      other: [
+        'Otherwise',
+        ({ member }) =>
+          hint`if the PostgreSQL log reports insufficient parameter settings, resuming shuts the server down, so follow the hint for pending_restart or not_promotable; if it does not, and replay was not paused on purpose, ${step.resumeReplay(member)}`,
+      ],
     },
   },
   server_start: {

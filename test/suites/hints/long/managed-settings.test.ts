@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { untilProblem } from '../../../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../../../support/cluster.ts';
-import { followHint } from '../../../support/hints/follow.ts';
+import { followHint, untilFinding } from '../../../support/hints/follow.ts';
 import { loseHost, protectedPair, runApart } from '../../../support/hints/managed.ts';
 import { orders } from '../../../support/hints/rows.ts';
 import { untilWhole } from '../../../support/managed-cluster.ts';
@@ -42,7 +42,10 @@ describe('hints about the settings of a managed cluster', () => {
     await set('postgresql.parameters.max_connections=70');
     await untilProblem(leader, 'pending_restart');
     await slotkeeper(leader, 'restart', leader.name, '--force');
-    await followHint(cluster(), { steps: ['restartMembers'], at: standby.name, subject: 'recovery_paused' });
+    // Only the running agent knows of the pending restart, and doctor asks it from another host.
+    expect((await untilFinding(standby, 'recovery_paused')).advice).toMatch(/^if .* resuming shuts the server down/);
+    expect(await standby.server.logTail(50)).toContain('insufficient parameter settings');
+    await followHint(cluster(), { steps: ['restartMembers'], at: leader.name, subject: 'recovery_paused' });
     await protectedPair(cluster());
   });
 
