@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.scope }} has no primary'
-          description: "With `ha: observe`: start the last leader; if it is lost, make sure that it is stopped, then run `slotkeeper promote` on the standby that status names as the server's user. Beside Patroni: start the last leader; if it is lost, run `patronictl failover --candidate '<member>'`. With `ha: manage`: start the last leader; if it is lost, run `slotkeeper failover --candidate '<member>'` with the member and the options that `slotkeeper status` prints. If the cluster is paused, run `slotkeeper resume`. Risk: any commit that the new primary lacks is lost, and if the former one is still running, two accept writes; any commit that the new primary lacks is lost"
+          description: "With `ha: observe`: start the last leader; if it is lost, make sure that it is stopped, then run `slotkeeper promote` on the standby that status names as the server's user. Beside Patroni: start the last leader; if it is lost, run `patronictl failover --candidate '<member>'`. With `ha: manage`: start the last leader; if it is lost, run `slotkeeper failover --candidate '<member>'` with the member and the options that `slotkeeper status` prints. If the cluster is paused, run `slotkeeper resume`. Risk: any commit that the new primary lacks is lost; if the former primary is still running, two accept writes"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#no_leader'
       - alert: SlotkeeperTwoPrimaries
         expr: max by (scope) (slotkeeper_problems{code="two_primaries"}) > 0

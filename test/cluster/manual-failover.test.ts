@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';
+import type { Hint } from '../../src/domain/hints/hint.ts';
 import { writeOwned } from '../sandbox/base-backup.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { timeoutMs, untilAllRun, untilLeads, untilReady } from '../support/cluster-state.ts';
@@ -14,9 +15,11 @@ import {
   replicationPassword,
 } from '../support/hand-made-cluster.ts';
 import { oneInCi } from '../support/extent.ts';
-import { commandsIn, typeOn } from '../support/typed-fix.ts';
+import { takeStep } from '../support/hints/follow.ts';
 
 interface Warning {
+  readonly hint?: Hint;
+  readonly needed_for?: string;
   readonly member: string | null;
   readonly found: string;
   readonly advice: string;
@@ -39,22 +42,19 @@ describe.each(oneInCi('first', [15, 18]))(
       expect(printed).not.toContain(replicationPassword);
       const { findings } = JSON.parse(printed) as { findings: (Warning & { subject: string; state: string })[] };
       return findings.filter(
-        ({ subject, state }) => subject === 'rejoin' || (subject === 'manual failover' && state !== 'ok'),
+        ({ subject, state, needed_for }) =>
+          subject === 'manual failover' && (state !== 'ok' || needed_for === 'rejoin'),
       );
     }
 
-    async function follow({ advice }: Warning): Promise<void> {
-      const where = member(/^on (\w+)/.exec(advice)?.[1] ?? 'node1');
+    async function follow({ advice, hint }: Warning): Promise<void> {
       const [, line, file] = /put the line (\S+) first in (\S+),/.exec(advice) ?? [];
       if (line !== undefined) {
         expect(file).toBe(passfile);
         const text = await readFile(passfile, 'utf8');
         await writeOwned(passfile, `${line.replace('<password>', replicationPassword)}\n${text}`);
       }
-      for (const command of commandsIn(advice)) await typeOn(cluster().sandbox, where, command);
-      if (!advice.endsWith('then restart the server')) return;
-      await where.server.stop();
-      await where.server.start();
+      for (const step of hint?.steps ?? []) await takeStep(cluster(), member('node1'), step);
     }
 
     /** Writes a row and consumes it, until the slot is ready on these standbys. */
@@ -90,7 +90,7 @@ describe.each(oneInCi('first', [15, 18]))(
       // From 18 on, initdb enables data checksums.
       expect(found.includes('wal_log_hints')).toBe(major < 18);
       expect(first.find((warning) => warning.found.includes('wal_keep_size'))).toMatchObject({
-        subject: 'rejoin',
+        needed_for: 'rejoin',
         state: 'ok',
       });
       for (const warning of first) await follow(warning);

@@ -104,7 +104,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     const ceiling = await lose('alpha');
     const advice = await untilPrinted('status', /alpha: missing: .* last seen \d{4}-/);
     expect(advice).toMatch(
-      /^There is no leader: (\w+) is the best .*; slot orders is ready there\..* `slotkeeper promote` on \1\./,
+      /^There is no leader: (\w+) is the best .*; slot orders is ready there\..* `slotkeeper promote` on \1 as /,
     );
     await untilPrinted('slots', /orders +\| logical +\| beta +\| ready /);
     await restartWithTarget('delta', 'FF/0');

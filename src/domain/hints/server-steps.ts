@@ -41,7 +41,7 @@ export const serverSteps = named({
     run(
       shell`slotkeeper promote`,
       onHost(member, 'server'),
-      `${promotionRisk}, and if the former one is still running, two accept writes`,
+      `${promotionRisk}; if the former primary is still running, two accept writes`,
     ),
 
   patroniParameter: (scope: string = '<scope>', name: string = '<setting>', value: string = '<value>') =>

@@ -260,7 +260,7 @@ export const configProblems = {
     cases: {
       key: [
         'If the key was deleted',
-        hint`before you restart any agent, run \`slotkeeper show-config\`, which prints the values that a running agent remembers; save the whole configuration in a file, and ${step.replaceConfig()}; to use the defaults, write {} to the key with consul kv put`,
+        hint`before you restart any agent, run \`slotkeeper show-config\`, which prints the values that a running agent remembers. Save the whole configuration in a file, and ${step.replaceConfig()}; to use the defaults, write {} to the key with consul kv put`,
       ],
       declarations: [
         'If all keys were lost',

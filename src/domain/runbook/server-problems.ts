@@ -326,7 +326,7 @@ export const serverProblems = {
       other: [
         'Otherwise',
         ({ member }) =>
-          hint`if the PostgreSQL log reports insufficient parameter settings, resuming shuts the server down, so follow the hint for pending_restart or not_promotable; if it does not, and replay was not paused on purpose, ${step.resumeReplay(member)}`,
+          hint`if the PostgreSQL log reports insufficient parameter settings, follow the hint for pending_restart or not_promotable. If it does not, and replay was not paused on purpose, ${step.resumeReplay(member)}`,
       ],
     },
   },

@@ -53,6 +53,20 @@ describe('hints that drop a slot or end a transaction, with ha: observe', () => 
     });
   });
 
+  test('a new slot waits for paused replay', async () => {
+    await beta().server.query('select pg_wal_replay_pause()');
+    await markRow(cluster());
+    await alpha().server.query(`select pg_create_logical_replication_slot('recent', 'pgoutput')`);
+    await followHint(cluster(), {
+      steps: ['resumeReplay'],
+      at: 'beta',
+      subject: 'slots',
+      found: /recent: not ready \(it predates/,
+      runbook: { code: 'older_than_source', values: { member: 'beta' } },
+      afterwards: () => untilCopied(cluster(), 'recent'),
+    });
+  });
+
   test('slot_conflict with a physical slot', async () => {
     await alpha().server.ensurePhysicalSlot('mistyped');
     await declare('mistyped');

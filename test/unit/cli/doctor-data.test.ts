@@ -44,6 +44,7 @@ test.each([
   ['systemctl stop postgresql@16-crm', '0::/system.slice/system-postgresql.slice/postgresql@16-crm.service', 0],
   ['systemctl stop postgresql@16-crm', '', 0],
   ['pg_autoctl stop', '0::/system.slice/pgautofailover.service', 0],
+  ["/bin/sh -c systemctl stop 'postgresql@17-main'", '0::/user.slice', 1],
 ])('`%s` for a server in "%s" has %i warnings', (stop, groups, count) => {
   expect(strayFindings('alpha', stop.split(' '), groups, { dataDir: '/data/pg', binDir: null })).toHaveLength(count);
 });

@@ -327,7 +327,7 @@ describe('ha: observe with the primary dead', () => {
     expect(say({ beta: withoutSlot, gamma: published('beta') })).toBe(
       'There is no leader: gamma is the best standby to promote; slot orders is ready there. On beta, slot orders would be lost. ' +
         'Hint: unless another tool manages failover, make sure that the primary is stopped, then run `slotkeeper promote` on gamma ' +
-        "as the server's user. Risk: any commit that the new primary lacks is lost, and if the former one is still running, two accept writes.",
+        "as the server's user. Risk: any commit that the new primary lacks is lost; if the former primary is still running, two accept writes.",
     );
   });
 

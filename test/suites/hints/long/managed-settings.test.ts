@@ -43,7 +43,9 @@ describe('hints about the settings of a managed cluster', () => {
     await untilProblem(leader, 'pending_restart');
     await slotkeeper(leader, 'restart', leader.name, '--force');
     // Only the running agent knows of the pending restart, and doctor asks it from another host.
-    expect((await untilFinding(standby, 'recovery_paused')).advice).toMatch(/^if .* resuming shuts the server down/);
+    expect((await untilFinding(standby, 'recovery_paused')).advice).toMatch(
+      /^if .* insufficient parameter settings.*Risk: a standby shuts down/,
+    );
     expect(await standby.server.logTail(50)).toContain('insufficient parameter settings');
     await followHint(cluster(), { steps: ['restartMembers'], at: leader.name, subject: 'recovery_paused' });
     await protectedPair(cluster());

@@ -53,20 +53,6 @@ describe('hints that change a setting, with ha: observe', () => {
     });
   });
 
-  test('a new slot waits for paused replay', async () => {
-    await beta().server.query('select pg_wal_replay_pause()');
-    await markRow(cluster());
-    await alpha().server.query(`select pg_create_logical_replication_slot('recent', 'pgoutput')`);
-    await followHint(cluster(), {
-      steps: ['resumeReplay'],
-      at: 'beta',
-      subject: 'slots',
-      found: /recent: not ready \(it predates/,
-      runbook: { code: 'older_than_source', values: { member: 'beta' } },
-      afterwards: () => untilCopied(cluster(), 'recent'),
-    });
-  });
-
   test('primary_slot_name', async () => {
     await beta().server.alterSystem({ primary_slot_name: '' });
     await followHint(cluster(), {
