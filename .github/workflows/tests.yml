@@ -55,7 +55,7 @@ jobs:
           - faults
           - sweep
           - differential drill events majors
-          - firstday cases patroni adoption
+          - firstday hints cases patroni adoption
           - consumers backups upgrade page install
           - packages hosts containers docs
     container: *debian

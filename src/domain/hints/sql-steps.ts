@@ -32,11 +32,7 @@ export const sqlSteps = named({
   admitLogin: (member: string = '<member>', line: string = '<line>', file: string = 'pg_hba.conf') =>
     run(shell`printf '\\n%s\\n' ${line} >> ${file}`, onHost(member, 'server')),
   resumeReplay: (member: string = '<member>') =>
-    run(
-      sql`SELECT pg_wal_replay_resume();`,
-      sqlOn(member),
-      'a standby shuts down if it has paused because a limit is lower than on the primary',
-    ),
+    run(sql`SELECT pg_wal_replay_resume();`, sqlOn(member), 'a standby shuts down if it paused for too low a limit'),
 
   grantReplication: (role: string = anyRole) =>
     run(sql`ALTER ROLE ${serverIdentifier(role)} REPLICATION;`, sqlOnPrimary()),

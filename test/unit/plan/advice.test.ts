@@ -29,7 +29,7 @@ import { aFailure, after, inTrouble, withLook, withSettings } from '../../suppor
 import { aKey, aLogicalSlot, aStandbyLook, aStatus, aView, nowMs, someKeys } from '../../support/turns.ts';
 import { commandsIn } from '../../support/typed-fix.ts';
 
-const onlyShows = /`(?:slotkeeper (?:doctor|status|slots|list)|patronictl list)`/;
+const onlyShows = /(?<!wait until `)`(?:slotkeeper (?:doctor|status|slots|list)|patronictl list)`/;
 const needsManage = /slotkeeper (?:reinit|restart|failover|switchover)\b/;
 const replacesList = /(?:ignore_slots|synchronize_slot_names|template_databases|shared_preload_libraries|pg_hba)=/;
 const altersSystem = /ALTER SYSTEM SET/;
@@ -154,7 +154,7 @@ describe('setting a parameter', () => {
     [
       'beside',
       beside(aView('beta')),
-      'run `patronictl edit-config demo --pg wal_log_hints=on`, then run `patronictl restart demo`',
+      'run `patronictl edit-config demo --pg wal_log_hints=on`, wait until `patronictl list` shows a pending restart for each member that lacks the value, then run `patronictl restart demo`',
     ],
     [
       'manage',
