@@ -10,6 +10,7 @@ import { hints } from '../domain/runbook/problems.ts';
 import { isExcluded, slotNameFromMemberName, type SlotVerdict } from '../domain/slot.ts';
 import { writeMinute } from '../domain/timestamp.ts';
 import { type Concern, ofCluster, type Subject } from './concern.ts';
+import { isStoppedFormerPrimary, repointHint } from './former-primary.ts';
 import { abandonedLeader } from './failover-concerns.ts';
 import { slotFix } from './outlook-fixes.ts';
 import { isBesidePatroni } from './patroni-election.ts';
@@ -106,7 +107,8 @@ function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }
     const logs = isBesidePatroni(keys)
       ? "Patroni's log and the PostgreSQL log"
       : `the ${isEmpty ? "agent's" : 'PostgreSQL'} log`;
-    const fix = `check ${logs} on ${inProse(name)}`;
+    const former = '; it is a former primary, so do not start it before you have run `slotkeeper doctor` there';
+    const fix = `check ${logs} on ${inProse(name)}${isStoppedFormerPrimary(keys, name) ? former : ''}`;
     add('server', 'error', `PostgreSQL is not running (${state})`, fix);
   }
   const problems = extras?.problems ?? [];
@@ -134,7 +136,7 @@ function streamConcerns(keys: ClusterKeys, name: string, member: Member): readon
 
 function ownStreamConcerns(keys: ClusterKeys, name: string, member: Member): readonly Concern[] {
   const { extras, role, state, tags, replicationState } = member;
-  const concern = (found: string, fix: string): Concern => ({
+  const concern = (found: string, fix: Advice): Concern => ({
     member: name,
     subject: 'stream',
     state: 'warning',
@@ -155,6 +157,8 @@ function ownStreamConcerns(keys: ClusterKeys, name: string, member: Member): rea
     const found = `its slot ${slot} on ${extras.upstream} is not in use, although it reports streaming`;
     return isUnused ? [concern(found, 'check its WAL receiver, its storage and its network')] : [];
   }
+  const repoint = repointHint(keys, name, extras.upstream);
+  if (repoint !== null) return [concern(`it still follows the former primary ${extras.upstream}`, repoint)];
   if (abandonedLeader(keys).length > 0) return [];
   const found = `it does not stream from ${extras.upstream}${replicationState === null ? '' : ` (${replicationState})`}`;
   return [concern(found, `the PostgreSQL log on ${inProse(name)} has the reason`)];

@@ -236,6 +236,8 @@ function unfitIn(keys: ClusterKeys, name: string): Reason | null {
 function unfitForOthers(keys: ClusterKeys, name: string): Reason | null {
   const member = keys.members.get(name)?.value ?? null;
   if (member?.extras?.problems.includes('diverged') === true) return { code: 'stray_wal_of_last' };
+  if (member?.extras?.problems.includes('system_identifier') === true)
+    return { code: 'problem', problem: 'system_identifier', what: 'it belongs to another cluster' };
   if (member?.extras?.problems.includes('not_promotable') === true)
     return { code: 'problem', problem: 'not_promotable', what: 'its promotion would fail or discard commits' };
   const status = currentStatus(keys);

@@ -1,3 +1,4 @@
+import { repointHint } from '../cluster/former-primary.ts';
 import { currentStatus } from '../cluster/members.ts';
 import { leaderName } from '../domain/cluster.ts';
 import type { Advice } from '../domain/hints/hint.ts';
@@ -63,6 +64,13 @@ function streamFix(view: View, look: ServerLook): Advice {
   const upstream = ownUpstream(view);
   const isMissing = slot !== '' && currentStatus(keys)?.extras?.physical.has(slot) === false;
   if (isMissing && keys !== null && upstream === leaderName(keys)) return hints.no_stream.slot(siteOf(view), slot);
+  const former = keys === null ? null : repointHint(keys, view.self.name, upstream);
+  if (former !== null) return former;
+  const isLost =
+    keys !== null &&
+    upstream === leaderName(keys) &&
+    currentStatus(keys)?.extras?.physical.get(slot)?.invalidation !== undefined;
+  if (isLost && look.settings.delaysReplay !== true) return hints.no_stream.removed(siteOf(view));
   // A new copy would discard the past state that such a standby exists to keep.
   return hints.no_stream[look.settings.delaysReplay === true ? 'delayed' : 'other'](siteOf(view));
 }

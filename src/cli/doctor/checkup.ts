@@ -165,7 +165,7 @@ function passwordFinding(member: string): Finding {
     subject: 'primary_conninfo',
     state: 'warning',
     found: 'it contains a password, which PostgreSQL logs whenever a reload changes the setting',
-    fix: 'move the password to a file in .pgpass format that only the server can read, and set passfile=<that file> in primary_conninfo',
+    fix: 'move the password to a file in .pgpass format that only the server can read, and name that file as passfile in primary_conninfo',
   };
 }
 

@@ -19,6 +19,8 @@ import { isHeldByBarrier } from '../../postgres/promotion/suspension.ts';
 import { isInRecovery } from '../../postgres/sql/recovery-state.ts';
 import { logicalSlots } from '../../view/select.ts';
 import { lastAdvances } from '../../view/slots/final-positions.ts';
+import { sentenceOf } from '../../domain/reason.ts';
+import { foreignBecause } from '../../plan/refusal.ts';
 import type { View } from '../../view/view.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
 import { UsageError } from '../failure.ts';
@@ -68,6 +70,9 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       const login = { database: postgresql.address.database, credentials: superuser() };
       await refuseRunningUpstream(look, login, stop);
       const keys = await keysOrWarning(readView(), warn, stop);
+      const foreign = keys === null ? null : foreignBecause(await readView(), look.systemIdentifier);
+      if (foreign !== null)
+        throw new Error(`${name} was not promoted: ${sentenceOf(foreign)}; to promote it anyway, use --force`);
       if (keys !== null) await refuseOtherPrimary(keys, name, login, stop);
     }
     for (const obstacle of look.promotionObstacles ?? []) {

@@ -27,6 +27,12 @@ export const sqlSteps = named({
   /** Right in every mode: nothing overrides `ALTER SYSTEM`. */
   resetSystem: (member: string = '<member>', name: string = '<setting>') =>
     run(sql`ALTER SYSTEM RESET ${settingNames([name])}; SELECT pg_reload_conf();`, sqlOn(member)),
+  /** The last host and port take effect, so the standby keeps its other options. That does not hold for a URI or `hostaddr`. */
+  repoint: (member: string = '<member>', host: string = '<host>', port: number | string = '<port>') =>
+    run(
+      sql`SELECT format('ALTER SYSTEM SET primary_conninfo = %L', old || ${` host=${host} port=${port}`}) FROM current_setting('primary_conninfo') old WHERE old !~ '^postgres(ql)?:|hostaddr' \\gexec`,
+      sqlOn(member),
+    ),
   reloadServer: (member: string = '<member>') => run(sql`SELECT pg_reload_conf();`, sqlOn(member)),
   /** The file's last line may lack its newline. */
   admitLogin: (member: string = '<member>', line: string = '<line>', file: string = 'pg_hba.conf') =>

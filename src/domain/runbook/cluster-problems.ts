@@ -83,7 +83,10 @@ export const clusterProblems = {
     cases: {
       member: [
         'If you need none of the data that only this member has',
-        (site) => (site.mode === 'manage' ? rebuild(site) : hint`use pg_rewind, or ${rebuild(site)}`),
+        (site) =>
+          site.mode === 'manage'
+            ? rebuild(site)
+            : hint`${site.mode === 'beside' ? 'use pg_rewind' : step.rejoin(site.member)}, or ${rebuild(site)}`,
       ],
       site: [
         'In a standby cluster',
@@ -133,6 +136,17 @@ export const clusterProblems = {
       slot: [
         'If the message names its slot',
         (_, slot: string = '<slot>') => hint`its physical slot does not exist; ${step.createPhysicalSlot(slot)}`,
+      ],
+      formerPrimary: [
+        'If it still follows a former primary',
+        ({ mode, member }, host: string = '<host>', port: number | string = '<port>') =>
+          mode !== 'observe'
+            ? ''
+            : hint`${step.repoint(member, host, port)}, then ${step.reloadServer(member)}. If primary_conninfo is a URI or has hostaddr, edit the address in it instead`,
+      ],
+      removed: [
+        'If its slot there is invalidated',
+        (site) => hint`the leader has removed WAL that it needs, so ${rebuild(site)}`,
       ],
       delayed: [
         'On a delayed standby',

@@ -1,10 +1,11 @@
+import { grouped } from '../../base/grouped.ts';
 import type { Ha } from '../ha.ts';
 import { type Advice, capitalized, joined, riskOf, wordsOf } from '../hints/hint.ts';
 import { anySite, type Site } from '../hints/site.ts';
 
 /**
  * Advice, or a function that gives it. The runbook calls the function with a site alone, once for each mode, so the other
- * parameters have placeholders as their defaults.
+ * parameters have placeholders as their defaults. An empty text means that the case cannot occur in that mode.
  */
 export type Wording = Advice | ((site: Site, ...placeholders: never[]) => Advice);
 
@@ -43,10 +44,14 @@ function sentence(advice: Advice, when: readonly string[] = []): Advice {
 
 function sentencesOf(wording: Wording, modes: readonly Ha[], when: readonly string[]): readonly Advice[] {
   if (typeof wording !== 'function') return [sentence(wording, when)];
-  const inModes = modes.map((mode) => [mode, wording({ ...anySite, mode })] as const);
-  const isSame = new Set(inModes.map(([, advice]) => wordsOf(advice))).size === 1;
-  if (isSame) return inModes.slice(0, 1).map(([, advice]) => sentence(advice, when));
-  return inModes.map(([mode, advice]) => sentence(advice, [[...when, modeWords[mode]].join(', ')]));
+  const inModes = modes.map((mode) => ({ mode, advice: wording({ ...anySite, mode }) }));
+  return [...grouped(inModes, ({ advice }) => wordsOf(advice))].flatMap(([words, same]) => {
+    const [first] = same;
+    if (first === undefined || words === '') return [];
+    const where = same.length === modes.length ? [] : [same.map(({ mode }) => modeWords[mode]).join(' and ')];
+    const lead = [...when, ...where].join(', ');
+    return [sentence(first.advice, lead === '' ? [] : [lead])];
+  });
 }
 
 /** The action of an entry, a sentence or more for each cause and mode. `mode`: only for this one. */

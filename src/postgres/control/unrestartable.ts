@@ -1,9 +1,12 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
 import { hiddenServerText } from '../../domain/hidden-server.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { childrenOf, parentOf, type ProcessIdentity, programOf } from '../../process/process-table.ts';
 import { dataDirectory, hasLockFile } from '../files/data-directory.ts';
+import { majorOnDisk } from '../files/recovery-signal.ts';
 import { findServer } from '../files/server-processes.ts';
 import type { ControlSettings } from '../settings.ts';
 import { missingProgram } from './installed.ts';
@@ -32,7 +35,20 @@ export async function whyUnrestartable(
   if (control.kind === 'commands') return null;
   // pg_ctl runs with the environment of the server that it replaces.
   const variables = postmaster === null ? null : await variablesOf(postmaster.pid);
-  return missingProgram('pg_ctl', control.binDir, (variables ?? process.env)['PATH']);
+  const { binDir } = control;
+  return (
+    missingProgram('pg_ctl', binDir, (variables ?? process.env)['PATH']) ??
+    (binDir === null ? null : otherVersion(binDir, dataDir))
+  );
+}
+
+/** `pg_ctl` stops a server of any version, but starts only its own. The file is read, so that root does not have to run it. */
+async function otherVersion(binDir: string, dataDir: string): Promise<string | null> {
+  const program = await readFile(join(binDir, 'pg_ctl'), 'latin1').catch(() => '');
+  const found = /pg_ctl \(PostgreSQL\) (\d+)/.exec(program)?.[1];
+  const major = await majorOnDisk(dataDirectory(dataDir)).catch(() => null);
+  if (found === undefined || major === null || Number(found) === major) return null;
+  return `postgresql.bin_dir has the programs of PostgreSQL ${found}, and the data is of version ${major}`;
 }
 
 function endsContainer({ pid }: ProcessIdentity): boolean {

@@ -203,6 +203,9 @@ function verdictOnStandby(
   if (followed.report.invalidation !== null) {
     return { kind: 'lost', reason: { code: 'invalidated', on: 'primary', by: followed.report.invalidation } };
   }
+  const scope = view.consul.keys?.initialize?.value ?? '';
+  if (scope !== '' && scope !== look.systemIdentifier)
+    return notReady({ code: 'foreign_to_scope', identifier: look.systemIdentifier, scope });
   const refused = undecodableWith(look, followed.report.plugin);
   if (refused !== null) return notReady(refused);
   if (local !== undefined && isConsumersOwn(view.ledger, look, local))

@@ -1,10 +1,11 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { outlookOf } from '../../../src/cluster/outlook.ts';
 import { emptyFolder } from '../../sandbox/base-backup.ts';
 import type { SandboxMember } from '../../sandbox/cluster.ts';
-import { untilLeads, untilProblem, untilReady, untilSlots } from '../../support/cluster-state.ts';
-import { memberSlots, useCluster } from '../../support/cluster.ts';
+import { timeoutMs, untilLeads, untilProblem, untilReady, untilSlots } from '../../support/cluster-state.ts';
+import { memberSlots, slotkeeper, useCluster } from '../../support/cluster.ts';
 import { drill } from '../../support/drill/command.ts';
 import { damageSegment } from '../../support/drill/damaged-segment.ts';
 import { commandsOfPage, inShellOf, nodes } from '../../support/hand-made-cluster.ts';
@@ -52,8 +53,15 @@ describe('hints that start, stop, promote or rebuild a server, with ha: observe'
     await untilProtected(cluster(), 'node1', 'node2');
   });
 
-  test('no leader: the standby is promoted', async () => {
+  test('no leader: the standby is promoted, unless it belongs to another cluster', async () => {
     await node1().server.kill();
+    // As after an upgrade of the primary alone, the scope has another cluster's identifier.
+    const [path, own] = [`/v1/kv/${cluster().keys.initialize}`, (await cluster().read()).initialize?.value ?? ''];
+    await cluster().consul.request('PUT', path, '1');
+    await untilProblem(node2(), 'system_identifier');
+    await expect.poll(async () => outlookOf(await cluster().read()).successor, { timeout: timeoutMs }).toBeNull();
+    await expect(slotkeeper(node2(), 'promote')).rejects.toThrow(/was not promoted: .*another cluster/);
+    await cluster().consul.request('PUT', path, own);
     await followHint(cluster(), { steps: ['promote'], at: 'node2', subject: 'leader' });
     await untilLeads(cluster(), 'node2');
   });

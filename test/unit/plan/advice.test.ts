@@ -29,7 +29,7 @@ import { aFailure, after, inTrouble, withLook, withSettings } from '../../suppor
 import { aKey, aLogicalSlot, aStandbyLook, aStatus, aView, nowMs, someKeys } from '../../support/turns.ts';
 import { commandsIn } from '../../support/typed-fix.ts';
 
-const onlyShows = /(?<!wait until `)`(?:slotkeeper (?:doctor|status|slots|list)|patronictl list)`/;
+const onlyShows = /(?<!wait until )`(?:slotkeeper (?:doctor|status|slots|list)|patronictl list)`/;
 const needsManage = /slotkeeper (?:reinit|restart|failover|switchover)\b/;
 const replacesList = /(?:ignore_slots|synchronize_slot_names|template_databases|shared_preload_libraries|pg_hba)=/;
 const altersSystem = /ALTER SYSTEM SET/;
@@ -267,7 +267,7 @@ describe('a standby without a stream, where others manage the server', () => {
       const history = aKey([{ timeline: aStandbyLook().timeline, lsn, reason: '', timestamp: null, newLeader: null }]);
       return fixOf({ ...view, consul: { ...view.consul, keys: { ...view.consul.keys!, history } } }, 'diverged');
     };
-    expect(fixAt(0x900n)).toMatch(/^use pg_rewind, or rebuild/);
+    expect(fixAt(0x900n)).toMatch(/^rejoin beta as a standby, .*, or rebuild/);
     expect(fixAt(0x900n, { settings: { ...aStandbyLook().settings, restoresFromArchive: true } })).toBeDefined();
     expect(fixAt(0x1000n)).toBeUndefined();
   });

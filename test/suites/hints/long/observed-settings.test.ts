@@ -1,7 +1,7 @@
-import { describe, test } from 'vitest';
-import { untilLeads } from '../../../support/cluster-state.ts';
-import { memberSlots, oneStandby, useCluster } from '../../../support/cluster.ts';
-import { followHint } from '../../../support/hints/follow.ts';
+import { describe, expect, test } from 'vitest';
+import { untilLeads, untilSlots } from '../../../support/cluster-state.ts';
+import { memberSlots, oneStandby, twoStandbys, useCluster } from '../../../support/cluster.ts';
+import { followHint, untilFinding } from '../../../support/hints/follow.ts';
 import { untilProtected } from '../../../support/hints/protected.ts';
 import { orders } from '../../../support/hints/rows.ts';
 
@@ -33,5 +33,28 @@ describe('hints that restart a server for a setting, with ha: observe', () => {
       first: () => server.alterSystem({ recovery_target_lsn: null }),
     });
     await untilProtected(cluster(), 'alpha', 'beta');
+  });
+});
+
+describe('hints after a failover of three members, with ha: observe', () => {
+  const cluster = useCluster({ major: 17, members: twoStandbys });
+
+  test('a standby that still follows the former primary is repointed', async () => {
+    const [alpha, beta, gamma] = ['alpha', 'beta', 'gamma'].map((name) => cluster().member(name));
+    await cluster().configure({ slots: { ...memberSlots(cluster()), orders } });
+    await cluster().startAgents();
+    await untilProtected(cluster(), 'alpha', 'beta');
+    await untilSlots(beta!.server, { has: ['gamma'] });
+    await alpha!.server.stop();
+    await beta!.server.promote();
+    await untilLeads(cluster(), 'beta');
+    expect((await untilFinding(beta!, 'server')).advice).toContain('it is a former primary, so do not start it');
+    await followHint(cluster(), {
+      steps: ['repoint', 'reloadServer'],
+      at: 'beta',
+      subject: 'stream',
+      found: /former primary alpha/,
+    });
+    await gamma!.server.untilReplayed(beta!.server);
   });
 });

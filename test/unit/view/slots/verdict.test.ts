@@ -64,6 +64,7 @@ describe('the verdict on a standby (S2): ready only when all of it is known', ()
     withLook('beta', { slots: [aLogicalSlot(over)] }, more);
   const cases: readonly (readonly [string, View, string, RegExp | null])[] = [
     ['everything is known', aView('beta'), 'ready', null],
+    ['of another cluster', withLook('beta', { systemIdentifier: '1' }), 'not_ready', /belongs to another cluster/],
     ['behind its consumer is no harm', local({ confirmedFlushLsn: 0x2800n }), 'ready', null],
     ['missing', withLook('beta', { slots: [] }), 'not_ready', /not on this standby yet/],
     [
