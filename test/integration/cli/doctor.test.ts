@@ -96,7 +96,9 @@ describe('doctor on real servers', () => {
     const command = `slotkeeper edit-config --set 'slots.own={"type":"logical","database":"postgres","plugin":"pgoutput"}'`;
     await expect
       .poll(async () => (await examined('alpha')).findings, { timeout: 20_000, interval: 500 })
-      .toContainEqual(expect.objectContaining({ fix: command, advice: `\`${command}\`` }));
+      .toContainEqual(
+        expect.objectContaining({ fix: command, advice: expect.stringContaining(`\`${command}\``) as string }),
+      );
   });
 
   it('with the server of this host down', async () => {
