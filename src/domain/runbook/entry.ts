@@ -67,7 +67,11 @@ export function actionsOf(
   ];
 }
 
-/** The same as one piece of advice; null = there is nothing to do. */
+export function hasAction({ toDo, cases, also }: Entry): boolean {
+  return (toDo ?? cases ?? also) !== undefined;
+}
+
+/** All of `actionsOf` as one piece of advice; null = there is nothing to do. */
 export function actionOf(entry: Entry, mode?: Ha): Advice | null {
   const actions = actionsOf(entry, mode);
   return actions.length === 0 ? null : joined(actions, ' ');

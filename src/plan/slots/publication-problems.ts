@@ -26,7 +26,7 @@ export function publicationProblems(view: View, config: DynamicConfig, look: Ser
     return [
       ...(lacking
         ? [missingProblem(siteOf(view), config, look, name, check, missing)]
-        : unreadableProblems(siteOf(view), name, check)),
+        : unreadableProblems(view, name, check)),
       ...(tooNew.length > 0 && exists ? [tooNewProblem(siteOf(view), name, check)] : []),
     ];
   });
@@ -79,7 +79,7 @@ function missingProblem(
   };
 }
 
-function unreadableProblems(site: Site, slot: string, { database, unreadable }: PublicationCheck): readonly Problem[] {
+function unreadableProblems(view: View, slot: string, { database, unreadable }: PublicationCheck): readonly Problem[] {
   if (unreadable === undefined) return [];
   return [
     {
@@ -87,7 +87,7 @@ function unreadableProblems(site: Site, slot: string, { database, unreadable }: 
       subject: slot,
       severity: 'warning',
       what: `it is unknown whether the publications of the slot ${slot} exist: ${unreadable}`,
-      fix: hints.slot_publication_missing.unreadable(site, database),
+      fix: hints.slot_publication_missing.unreadable(siteOf(view), database),
     },
   ];
 }

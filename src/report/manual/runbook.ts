@@ -5,7 +5,7 @@ import type { ReasonCode } from '../../domain/reason.ts';
 import type { ProblemCode } from '../../domain/problem.ts';
 import { clusterProblems, configProblems } from '../../domain/runbook/cluster-problems.ts';
 import { credentialProblemEntries } from '../../domain/runbook/credential-problems.ts';
-import { type Entry, actionOf, actionsOf, riskSentenceOf } from '../../domain/runbook/entry.ts';
+import { type Entry, hasAction, actionsOf, riskSentenceOf } from '../../domain/runbook/entry.ts';
 import { heldReasonEntries } from '../../domain/runbook/held-reasons.ts';
 import { leaderReasonEntries } from '../../domain/runbook/leader-reasons.ts';
 import { managedReasonEntries } from '../../domain/runbook/managed-reasons.ts';
@@ -51,7 +51,7 @@ const entries: ReadonlyMap<string, Entry> = new Map(
   sections.flatMap((section) =>
     Object.entries(section.entries).map(([code, entry]) => [
       code,
-      actionOf(entry) === null ? entry : { over: section.over, ...entry },
+      hasAction(entry) ? { over: section.over, ...entry } : entry,
     ]),
   ),
 );
@@ -96,14 +96,14 @@ export function runbookDocument(): string {
     '',
     ...sections.flatMap(({ title, over, entries: some }) => {
       const all = Object.entries(some);
-      const passing = all.filter(([, entry]) => actionOf(entry) === null);
+      const passing = all.filter(([, entry]) => !hasAction(entry));
       return [
         `## ${title}`,
         '',
         `Unless its entry says otherwise, a condition is resolved when ${over}`,
         '',
         ...all.flatMap(([code, entry]) =>
-          actionOf(entry) === null ? [] : [`### ${code}`, '', entry.means, '', ...pointsOf(entry), ''],
+          hasAction(entry) ? [`### ${code}`, '', entry.means, '', ...pointsOf(entry), ''] : [],
         ),
         ...(passing.length === 0 ? [] : ['### No action required', '']),
         ...passing.map(([code, { means, byItself }]) => `- \`${code}\`: ${[means, byItself].join(' ').trim()}`),
