@@ -34,8 +34,20 @@ async function stateOf(cluster: ClusterUnderTest) {
   };
 }
 
+const stateFile = ({ dataDir }: PostgresServer) => join(dataDir, 'slotkeeper.state.json');
+const stateIn = async (server: PostgresServer) =>
+  JSON.parse(await readFile(stateFile(server), 'utf8')) as { slots: object[] };
+
+/** The agent records a copy's identity after its next poll, which can be after the copy is ready. */
+async function untilIdentified(server: PostgresServer, slot: string): Promise<void> {
+  await expect
+    .poll(async () => (await stateIn(server)).slots, waiting)
+    .toContainEqual(expect.objectContaining({ name: slot, identity: expect.any(String) }));
+}
+
 /** Stops the agents, runs `slotkeeper remove`, and runs the script that it prints on each host. */
 async function removeAsPrinted(cluster: ClusterUnderTest, meanwhile?: () => Promise<void>): Promise<void> {
+  await untilIdentified(cluster.member('beta').server, 'orders');
   for (const { agent } of cluster.members.values()) await agent.stop();
   await meanwhile?.();
   const args = [slotkeeperScript(), 'remove', '--config', cluster.member('alpha').agent.configFile];
@@ -95,7 +107,7 @@ describe('leaving ha: observe', { timeout: 3 * timeoutMs }, () => {
     await expectWorkingAfterRestarts(cluster());
   });
 
-  test("a later slot of a copy's name stays, and so does another scope's node", async () => {
+  test("a later slot of a copy's name stays, as do a slot without an identity and another scope's node", async () => {
     const [alpha, beta] = [cluster().member('alpha').server, cluster().member('beta').server];
     await cluster().configure({ slots: { alpha: { type: 'physical' }, beta: { type: 'physical' } } });
     await cluster().startAgents();
@@ -118,8 +130,12 @@ describe('leaving ha: observe', { timeout: 3 * timeoutMs }, () => {
         `select pg_copy_logical_replication_slot('orders', 'aside'), pg_drop_replication_slot('orders')`,
       );
       await beta.query(`select pg_copy_logical_replication_slot('aside', 'orders'), pg_drop_replication_slot('aside')`);
+      await beta.query(`select pg_copy_logical_replication_slot('orders', 'unidentified')`);
+      const state = await stateIn(beta);
+      state.slots.push({ name: 'unidentified', made: true, identity: null });
+      await writeFile(stateFile(beta), JSON.stringify(state));
     });
-    expect([...(await slotsOn(beta)).keys()]).toEqual(['orders']);
+    expect([...(await slotsOn(beta)).keys()].sort()).toEqual(['orders', 'unidentified']);
     expect((await client.nodeNames(AbortSignal.timeout(5_000))).filter((name) => nodes.includes(name))).toEqual([
       nodes[1],
     ]);

@@ -35,7 +35,8 @@ psql -XAtc 'SELECT pg_reload_conf()'`);
 
 /**
  * Drops the copies that nothing advances any longer, resets the agent's settings, and deletes its files. A folder may hold
- * unarchived WAL. `stat` prints each slot's identity as `slot-identity.ts` does, so a later slot of the same name stays.
+ * unarchived WAL. `stat` prints each slot's identity as `slot-identity.ts` does. A copy is dropped only if the state file has
+ * that identity, so a later slot of the same name stays.
  */
 export function cleanUpScript(otherFiles: readonly string[] = []): string {
   return guarded(String.raw`psql -X -v ON_ERROR_STOP=1 -v ids="$(stat -c %i-%.9W "$PGDATA"/pg_replslot/* 2>/dev/null | tr -d .)" <<'END'
@@ -46,9 +47,9 @@ SELECT slot_name, pg_drop_replication_slot(slot_name) FROM pg_replication_slots 
 WHERE NOT active AND NOT to_jsonb(s) @> '{"synced": true}'
   AND (strpos(slot_name, '${templatePrefix}') = 1 OR slot_name = '${walHolderName}' OR pg_is_in_recovery() AND (
     :'state'::jsonb -> 'clusterSlots' ? slot_name
-    OR :'state'::jsonb -> 'slots' @> jsonb_build_array(jsonb_build_object('name', slot_name, 'made', true))))
-  AND NOT EXISTS (SELECT FROM jsonb_array_elements(:'state'::jsonb -> 'slots') known
-    WHERE known ->> 'name' = slot_name AND strpos(:'ids', known ->> 'identity') = 0);
+    OR :'state'::jsonb -> 'slots' @> jsonb_build_array(jsonb_build_object('name', slot_name, 'made', true)))
+    AND (slot_type = 'physical' OR EXISTS (SELECT FROM jsonb_array_elements(:'state'::jsonb -> 'slots') known
+      WHERE known ->> 'name' = slot_name AND strpos(:'ids', known ->> 'identity') > 0)));
 SELECT 'ALTER SYSTEM RESET ' || name FROM pg_file_settings
 WHERE sourcefile LIKE '%/postgresql.auto.conf' AND name <> 'primary_slot_name'
   AND (:'state'::jsonb -> 'settingsSet' ? name OR name = 'hot_standby_feedback' AND :'state'::jsonb @> '{"feedbackSet": true}')
