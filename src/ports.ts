@@ -115,6 +115,7 @@ export function openPorts(
         dataDir: postgresql.dataDir,
         control: postgresql.control,
         isManaged: config.managed !== null,
+        isBesidePatroni: config.ha === 'beside',
         connectionLimit: postgresql.connectionLimit,
         timeouts: timeoutsOf(config),
         clock: systemClock,

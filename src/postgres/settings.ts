@@ -130,6 +130,8 @@ export interface LocalServerSettings {
   readonly control: ControlSettings | null;
   /** The agent writes the server's `primary_conninfo` (`ha: manage`); absent = it does not. */
   readonly isManaged?: boolean;
+  /** Patroni writes the server's configuration (`ha: beside`); absent = it does not. */
+  readonly isBesidePatroni?: boolean;
   readonly timeouts: ServerTimeouts;
   /** For all connections to this server together; absent or null = `defaultConnectionLimit`, or a standby's share. */
   readonly connectionLimit?: number | null;

@@ -15,10 +15,14 @@ const checkedInSessions = /\.|^(default_(text_search_config|tablespace|table_acc
  * Checks a standby before a restart that no operator has requested. Such a restart must not apply pending changes, so
  * this resolves to the settings that have to be pinned to their present values. Throws if the server would not come
  * back as a standby, or if a check fails.
+ *
+ * A Patroni that finds the server stopped rewrites `postgresql.conf` in place, so the start may read an empty file. Beside
+ * Patroni, every setting that a reload could not bring back is therefore pinned too.
  */
 export async function checkUnattendedRestart(
   directory: DataDirectory,
   major: number,
+  isBesidePatroni: boolean,
   ask: <Result>(statement: Statement<Result>) => Promise<Result>,
 ): Promise<ReadonlyMap<string, string>> {
   if (!(await isStandbyOnDisk(directory, major))) refuse('standby.signal is missing');
@@ -28,10 +32,11 @@ export async function checkUnattendedRestart(
   const inFiles = new Map((entries ?? []).map((entry) => [entry.name, entry]));
   const pinned = new Map<string, string>();
   const next = new Map<string, string>();
-  for (const { name, value, needsRestart, isPending, isFromFile } of running) {
+  for (const { name, value, needsRestart, isPending, isFromFile, isDefault } of running) {
     const entry = inFiles.get(name);
     const isChanged = isPending || (entry?.hasError ?? (entries !== null && isFromFile));
-    if (needsRestart && isChanged) pinned.set(name, value);
+    const mayBeLost = isBesidePatroni && isFromFile && !isDefault;
+    if (needsRestart && (isChanged || mayBeLost)) pinned.set(name, value);
     next.set(name, needsRestart ? value : (entry?.value ?? value));
   }
   const isFatal = ({ name, hasError }: FileEntry): boolean =>

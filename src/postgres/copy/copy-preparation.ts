@@ -74,8 +74,11 @@ export async function prepareCopy(
   const pinned =
     slots.length === 0
       ? new Map<string, string>()
-      : await checkUnattendedRestart(preparation.directory, majorOf(here.versionNum), (statement) =>
-          preparation.ask(statement, signal),
+      : await checkUnattendedRestart(
+          preparation.directory,
+          majorOf(here.versionNum),
+          preparation.settings.isBesidePatroni === true,
+          (statement) => preparation.ask(statement, signal),
         );
   return {
     work: { slots, remove, mappings, wal: slots.length === 0 ? [] : fetched.wal, target, pinned },

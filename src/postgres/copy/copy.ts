@@ -48,7 +48,7 @@ export interface CopyWork {
   /** The rewrite mappings in the WAL between the slots' restart positions and `target.replayedLsn`. */
   readonly mappings: readonly MappingPart[];
   readonly target: Omit<WalOnDisk, 'walFiles'>;
-  /** Settings with a pending change, and the present values that they keep through this restart. */
+  /** Settings that keep their present values through this restart, whatever the files say. */
   readonly pinned: ReadonlyMap<string, string>;
 }
 

@@ -7,6 +7,7 @@ const setting = z.object({
   needsRestart: z.boolean(),
   isPending: z.boolean(),
   isFromFile: z.boolean(),
+  isDefault: z.boolean(),
 });
 export type RunningSetting = z.infer<typeof setting>;
 
@@ -19,7 +20,7 @@ export function runningSettings(): Statement<readonly RunningSetting[]> {
     verb: 'read the settings in effect',
     text: `
 SELECT name, context = 'postmaster' AS "needsRestart", pending_restart AS "isPending",
-  source = 'configuration file' AS "isFromFile",
+  source = 'configuration file' AS "isFromFile", reset_val IS NOT DISTINCT FROM boot_val AS "isDefault",
   coalesce(CASE WHEN source IN ('default', 'override') AND vartype = 'integer' THEN boot_val ELSE reset_val END, '') AS value
 FROM pg_catalog.pg_settings
 WHERE context = 'postmaster' OR (context = 'sighup' AND name LIKE 'ssl%') OR name = 'dynamic_library_path'`,

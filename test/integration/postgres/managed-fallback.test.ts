@@ -30,12 +30,13 @@ describe('invalid settings on servers that speak German', { timeout: 120_000 }, 
   const standby = (more: Record<string, string> = {}): ServerPlan => two.plan(one, { ...usual, ...more });
   const show = async (member: ManagedMember, name: string): Promise<unknown> =>
     (await member.query(`show ${name}`))[0]?.[name];
-  const localOf = ({ settings }: ManagedMember) =>
+  const localOf = ({ settings }: ManagedMember, more = {}) =>
     createLocalServer({
       ...settings,
       replicationCredentials: settings.replication,
       control: { kind: 'pg_ctl', binDir: postgres.binDir, logFile: null },
       slotNotes: null,
+      ...more,
     });
 
   beforeAll(async () => {
@@ -203,8 +204,8 @@ describe('invalid settings on servers that speak German', { timeout: 120_000 }, 
   });
 
   describe('a standby', () => {
-    const copySlot = async (): Promise<number> => {
-      const local = localOf(two);
+    const copySlot = async (more = {}): Promise<number> => {
+      const local = localOf(two, more);
       const slots = [{ name: 'orders', database: 'postgres', plugin: 'test_decoding' }];
       try {
         return (await local.copySlots({ primaryUrl: one.url, slots, replace: ['orders'] }, never)).copied.length;
@@ -223,6 +224,22 @@ describe('invalid settings on servers that speak German', { timeout: 120_000 }, 
       expect(await show(two, 'shared_buffers')).toBe('16MB');
       const pending = await two.server.configure(standby(tooLarge), never);
       expect([...pending.keys()]).toEqual(['huge_pages', 'shared_buffers']);
+    });
+
+    test('keeps its settings if Patroni rewrites postgresql.conf during a restart for a slot', async () => {
+      const binDir = await sandbox.makeFolder('rewriting', 'server');
+      const conf = join(two.dataDir, 'postgresql.conf');
+      const pgCtl = `#!/bin/sh
+cp ${conf} ${binDir}/kept && : > ${conf}
+${postgres.binDir}/pg_ctl "$@"
+cat ${binDir}/kept > ${conf}
+`;
+      await writeFile(join(binDir, 'pg_ctl'), pgCtl, { mode: 0o755 });
+      const settings = `select name, setting, pending_restart from pg_settings where context in ('postmaster', 'sighup')`;
+      const before = await two.query(settings);
+      expect(await copySlot({ isBesidePatroni: true, control: { kind: 'pg_ctl', binDir, logFile: null } })).toBe(1);
+      await expect.poll(() => two.query(settings), { timeout: 10_000 }).toEqual(before);
+      expect(await readFile(join(two.dataDir, 'postgresql.auto.conf'), 'utf8')).not.toContain('shared_buffers');
     });
 
     test.each([
