@@ -63,7 +63,9 @@ function atTerminal(command: string, env: NodeJS.ProcessEnv): Promise<void> {
     });
     child.once('error', reject);
     child.once('close', (code) => {
-      if (code === 0) resolve();
+      // `script` exits with status 0 after the signal that ends a command at the time limit.
+      if (child.killed) reject(new Error(`${command} did not end in time:\n${said}`));
+      else if (code === 0) resolve();
       else reject(new Error(`${command} ended with ${code ?? 'a signal'}:\n${said}`));
     });
   });
