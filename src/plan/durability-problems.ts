@@ -114,7 +114,7 @@ function managedProblems(view: View, look: ServerLook): readonly Problem[] {
       code: 'synchronous_standby_names',
       severity: 'error',
       what: `synchronous_standby_names is '${settings.synchronousStandbyNames}', so no standby is listed as synchronous; a command-line option must be overriding slotkeeper's value`,
-      fix: hints.synchronous_standby_names.overridden(siteOf(view)),
+      fix: hints.synchronous_standby_names.overridden,
     });
   }
   if (isLongAlone(view)) {

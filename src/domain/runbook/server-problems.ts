@@ -57,7 +57,7 @@ export const serverProblems = {
             return hint`${checkStorage}; to replace this leader at once, ${step.failover(scope, successor, false)}`;
           if (mode === 'beside')
             return hint`${checkStorage}; to replace this leader at once, ${step.patroniFailover(scope, patroniName)}`;
-          return hint`${checkStorage}; to replace this primary, ${step.stopPrimary(member, null)}, then ${step.promote(successor)}`;
+          return hint`${checkStorage}; to replace this primary, ${step.stopPrimary(member, null)}, or kill all its processes if it does not shut down; then ${step.promote(successor)}; after the repair, ${step.rejoin(member)}`;
         },
       ],
     },
@@ -144,8 +144,8 @@ export const serverProblems = {
     cases: {
       overridden: [
         'If it is overridden',
-        ({ canRoll }) =>
-          hint`remove the option that sets synchronous_standby_names, then ${step.restartMembers(canRoll, 'all')}`,
+        // `--rolling` would wait for a synchronous standby to switch over to.
+        hint`remove the option that sets synchronous_standby_names, then ${step.restartMembers(false, 'all')}`,
       ],
       ignored: [
         'To replace your own list',
