@@ -119,6 +119,7 @@ export const suites: Readonly<Record<string, Suite>> = {
     ciSeconds: 600,
     timeoutMinutes: 3,
     needs: ['python3-pip'],
+    alsoNeeds: ['git'],
   },
   cases: {
     about: "servers in Debian's layout",
