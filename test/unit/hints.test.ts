@@ -2,8 +2,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { matchesGlob } from 'node:path';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
-import { hint, joined, onlyCommandOf, textOf, withFixAsText } from '../../src/domain/hints/hint.ts';
+import { hint, joined, onlyCommandOf, stepsOf, textOf, withFixAsText } from '../../src/domain/hints/hint.ts';
 import { example, step } from '../../src/domain/hints/steps.ts';
+import { actionOf, type Entry } from '../../src/domain/runbook/entry.ts';
+import { problemEntries } from '../../src/domain/runbook/problems.ts';
 import { suites } from '../suites.ts';
 
 const root = new URL('../../', import.meta.url);
@@ -23,14 +25,24 @@ function scan(folder: string, word: string, found: (node: ts.Node) => readonly s
   });
 }
 
-const followed = scan('test/', 'steps:', (node) => {
-  if (!ts.isPropertyAssignment(node) || node.name.getText() !== 'steps') return [];
-  const call = node.parent.parent;
-  const isFollowing = ts.isCallExpression(call) && call.expression.getText().startsWith('followHint');
-  return isFollowing && ts.isArrayLiteralExpression(node.initializer)
-    ? node.initializer.elements.filter(ts.isStringLiteral).map(({ text }) => text)
-    : [];
-});
+/** The literals at a path, such as `runbook.code`, in the arguments of the calls that follow a hint. */
+function literalsAt(path: string): [file: string, text: string][] {
+  const below = (node: ts.Node, [name, ...rest]: readonly string[]): readonly string[] => {
+    if (name === undefined)
+      return (ts.isArrayLiteralExpression(node) ? [...node.elements] : [node])
+        .filter(ts.isStringLiteral)
+        .map(({ text }) => text);
+    const properties = ts.isObjectLiteralExpression(node) ? node.properties.filter(ts.isPropertyAssignment) : [];
+    return properties.filter((one) => one.name.getText() === name).flatMap((one) => below(one.initializer, rest));
+  };
+  return scan('test/', 'steps:', (node) =>
+    ts.isCallExpression(node) && node.expression.getText().startsWith('followHint')
+      ? node.arguments.flatMap((argument) => below(argument, path.split('.')))
+      : [],
+  );
+}
+
+const followed = literalsAt('steps');
 
 function runsInCi(file: string): boolean {
   return Object.values(suites).some(
@@ -47,6 +59,17 @@ test('CI follows every step that has a risk', () => {
   const risky = Object.values(example).flatMap((define) => define().steps.filter(({ risk }) => risk !== null));
   const inCi = followed.filter(([file]) => runsInCi(file)).map(([, name]) => name);
   expect(risky.map(({ name }) => name).filter((name) => !inCi.includes(name))).toEqual([]);
+});
+
+test('a test follows the hint of every problem that has a step without ha: manage, or a step with a risk', () => {
+  const needsTest = (entry: Entry): boolean =>
+    (entry.modes ?? (['observe', 'beside', 'manage'] as const)).some((mode) =>
+      stepsOf(actionOf(entry, mode)).some(({ risk }) => mode !== 'manage' || risk !== null),
+    );
+  const due = Object.entries<Entry>(problemEntries).flatMap(([code, entry]) => (needsTest(entry) ? [code] : []));
+  const named = [...literalsAt('subject'), ...literalsAt('runbook.code')].map(([, code]) => code);
+  expect(due).toEqual(expect.arrayContaining(['privilege_monitor', 'not_rewindable']));
+  expect(due.filter((code) => !named.includes(code))).toEqual([]);
 });
 
 /** These show something, open an editor or reread a file. The rest are names of programs, which do nothing as they stand. */

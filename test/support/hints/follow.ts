@@ -1,4 +1,5 @@
-// Follows a hint as it is printed. test/unit/hints.test.ts finds the calls by their `steps`, so write those as literals.
+// Follows a hint as it is printed. test/unit/hints.test.ts reads `steps`, `subject` and `runbook.code` from the calls, so write
+// those as literals.
 
 import { execFile } from 'node:child_process';
 import process from 'node:process';
