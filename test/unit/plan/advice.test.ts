@@ -139,8 +139,8 @@ describe('the runbook', () => {
     expect(codes.filter((code) => needsManage.test(unqualified(adviceOf(code))))).toEqual([]);
   });
 
-  test('restarts members one at a time', () => {
-    expect(matching(/slotkeeper restart(?! --rolling)/)).toEqual([]);
+  test('restarts with a switchover, unless the problem prevents one', () => {
+    expect(matching(/slotkeeper restart(?! --rolling)/)).toEqual(['synchronous_standby_names']);
   });
 });
 
