@@ -55,9 +55,11 @@ export const serverProblems = {
         ({ mode, scope, member }, successor: string = '<standby>', patroniName: string = successor) => {
           if (mode === 'manage')
             return hint`${checkStorage}; to replace this leader at once, ${step.failover(scope, successor, false)}`;
+          const stop = hint`${step.stopPrimary(member, null)}, or kill all its processes if it does not shut down`;
+          // Patroni cannot demote a postmaster that hangs.
           if (mode === 'beside')
-            return hint`${checkStorage}; to replace this leader at once, ${step.patroniFailover(scope, patroniName)}`;
-          return hint`${checkStorage}; to replace this primary, ${step.stopPrimary(member, null)}, or kill all its processes if it does not shut down; then ${step.promote(successor)}; after the repair, ${step.rejoin(member)}`;
+            return hint`${checkStorage}; if it keeps hanging, ${stop}; if Patroni then neither starts nor replaces it, ${step.patroniFailover(scope, patroniName)}`;
+          return hint`${checkStorage}; to replace this primary, ${stop}; then ${step.promote(successor)}; after the repair, ${step.rejoin(member)}`;
         },
       ],
     },
