@@ -91,7 +91,7 @@ describe('hints for a faulty server, with ha: observe', { timeout: 5 * timeoutMs
       steps: ['rebuildStandby'],
       at: 'beta',
       subject: 'no_stream',
-      first: (advice) => Promise.resolve(expect(advice).toContain(words)),
+      first: (advice) => expect(Promise.resolve(advice)).resolves.toContain(words),
     });
     await untilProtected(cluster(), 'alpha', 'beta');
   }
@@ -117,7 +117,7 @@ describe('hints for a faulty server, with ha: observe', { timeout: 5 * timeoutMs
       steps: ['stopPrimary', 'promote', 'rejoin'],
       at: 'beta',
       subject: 'server_broken',
-      first: (advice) => Promise.resolve(expect(advice).toContain('kill all its processes')),
+      first: (advice) => expect(Promise.resolve(advice)).resolves.toContain('kill all its processes'),
       take: {
         stopPrimary: async () => {
           await expect(alpha().server.stop('immediate', 1_000)).rejects.toThrow('did not stop');
