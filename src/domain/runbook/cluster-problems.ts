@@ -303,8 +303,7 @@ export const configProblems = {
   },
   agent_file_kept: {
     means: "The agent's file has changes that take effect only after a restart of the agent.",
-    toDo: 'revert them, or restart the agent',
-    also: hint`With \`ha: manage\`, first ${step.pause()} to keep PostgreSQL running. After the restart, ${step.resume(null)}.`,
+    toDo: hint`revert them, or restart the agent; with \`ha: manage\`, first ${step.pause()} to keep PostgreSQL running, and afterwards ${step.resume(null)}`,
   },
   config_file: {
     means: 'The configuration file cannot be read.',

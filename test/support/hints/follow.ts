@@ -104,12 +104,15 @@ export async function followHint(cluster: Cluster, following: Following): Promis
   expect(hasSteps(chosen)).toBe(true);
   for (const one of runbook === undefined ? chosen : []) expectPrinted(advice ?? '', one);
 
+  const untilOver = (): Promise<unknown> => untilFindings(member, `${subject} to end`, (all) => !all.some(isIt));
   await withoutHarm(cluster, async () => {
     await following.first?.(advice ?? '');
     for (const one of chosen) await (following.take?.[one.name as StepName]?.(one) ?? takeStep(cluster, member, one));
     await following.afterwards?.();
-    await untilFindings(member, `${subject} to end`, (all) => !all.some(isIt));
+    await untilOver();
   });
+  // A member that is restarting reports nothing.
+  await untilOver();
 }
 
 export interface FollowingOutput extends Pick<Following, 'steps' | 'at'> {

@@ -103,7 +103,6 @@ describe('hints that restart a server or an agent, with ha: manage', { timeout: 
       steps: ['pause', 'resume'],
       at: leader.name,
       subject: 'agent_file_kept',
-      runbook: { code: 'agent_file_kept', values: {} },
       take: {
         pause: async (step) => {
           await takeStep(cluster(), leader, step);
