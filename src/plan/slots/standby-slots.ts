@@ -24,7 +24,7 @@ import { mayRestartFor, methodsOf } from '../../view/slots/method.ts';
 import { isReadDue } from '../../view/slots/reads.ts';
 import { invalidSlots, isConfigCurrent } from '../../view/slots/retirement.ts';
 import { consumerTimeoutMs, isConsumerIdle } from '../../view/slots/slot-memory.ts';
-import { isStalled, needsSecondAdvance, staysAhead } from '../../view/slots/stalled.ts';
+import { isStalled, isUnready, needsSecondAdvance, staysAhead } from '../../view/slots/stalled.ts';
 import { templateFor } from '../../view/slots/templates.ts';
 import { damageOf, isStillItsConsumers } from '../../view/slots/verdict.ts';
 import type { View } from '../../view/view.ts';
@@ -71,17 +71,18 @@ export function planStandbySlots(view: View): readonly Intent[] {
   const methodOf = methodsOf(view, look);
   const ours = followed.filter((slot) => !own.has(slot.name) && methodOf(slot) !== 'native');
   const present = ours.filter((slot) => !isMissing(slot));
-  const damaged = new Set(present.filter((slot) => needsReplacement(view, look, slot)));
+  const unready = present.filter((slot) => isUnready(view, slot));
+  const damaged = new Set(unready.filter((slot) => needsReplacement(view, look, slot)));
   const toCopy = ours.filter((slot) => isMissing(slot) || damaged.has(slot));
   const by = (method: Method): readonly FollowedSlot[] => toCopy.filter((slot) => methodOf(slot) === method);
   // A copy of the template could start as early as the slot that it replaces.
-  const stalled = present.filter(
+  const stalled = unready.filter(
     (slot) => !damaged.has(slot) && isStalled(view, look, slot) && isReplaceable(view, look, slot),
   );
   const fromTemplate = by('template');
   const toFileCopy = [...by('file_copy'), ...fromTemplate.filter((slot) => isFileCopyDue(view, look, slot))];
   // If the template passed a copy that may yet be replaced, only a restart could replace it.
-  const doubtful = present.filter(
+  const doubtful = unready.filter(
     (slot) => isOlder(view, look, slot) && isReplaceable(view, look, slot) && methodOf(slot) === 'template',
   );
   const templates = planTemplates(view, look, [...fromTemplate, ...doubtful]);

@@ -39,6 +39,16 @@ export function needsSecondAdvance(view: View, slot: FollowedSlot): boolean {
   return reason !== undefined && earlyStarts.has(reason.code) && !isAdvancedTwice(view, slot);
 }
 
+/** Whether the copy is not ready. The others need no repair, which saves a plan several checks for each slot. */
+export function isUnready({ verdicts }: View, { name }: FollowedSlot): boolean {
+  return unreadyNames(verdicts).has(name);
+}
+
+const unreadyNames = onceForEach(
+  (verdicts: readonly SlotVerdict[]): ReadonlySet<string> =>
+    new Set(verdicts.filter(({ verdict }) => verdict.kind !== 'ready').map(({ slot }) => slot)),
+);
+
 /** Whether no advance can make the copy ready any more, but a new copy of the primary's slot would be ready. */
 export function isStalled(view: View, look: ServerLook, slot: FollowedSlot): boolean {
   if (!isAdvancedTwice(view, slot) || !isConsumerIdle(view, slot.name)) return false;
