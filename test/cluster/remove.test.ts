@@ -42,7 +42,7 @@ const stateIn = async (server: PostgresServer) =>
 async function untilIdentified(server: PostgresServer, slot: string): Promise<void> {
   await expect
     .poll(async () => (await stateIn(server)).slots, waiting)
-    .toContainEqual(expect.objectContaining({ name: slot, identity: expect.any(String) }));
+    .toContainEqual(expect.objectContaining({ name: slot, identity: expect.any(String) as unknown }));
 }
 
 /** Stops the agents, runs `slotkeeper remove`, and runs the script that it prints on each host. */
