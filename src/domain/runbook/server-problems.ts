@@ -58,8 +58,8 @@ export const serverProblems = {
           const stop = hint`${step.stopPrimary(member, null)}, or kill all its processes if it does not shut down`;
           // Patroni cannot demote a postmaster that hangs.
           if (mode === 'beside')
-            return hint`${checkStorage}; if it keeps hanging, ${stop}; if Patroni then neither starts nor replaces it, ${step.patroniFailover(scope, patroniName)}`;
-          return hint`${checkStorage}; to replace this primary, ${stop}; then ${step.promote(successor)}; after the repair, ${step.rejoin(member)}`;
+            return hint`${checkStorage}; if it keeps hanging, ${stop}. If Patroni then neither starts nor replaces it, ${step.patroniFailover(scope, patroniName)}`;
+          return hint`${checkStorage}; to replace this primary, ${stop}. Then ${step.promote(successor)}. The former primary must not be started again before it has been rejoined as a standby`;
         },
       ],
     },

@@ -114,7 +114,7 @@ describe('hints for a faulty server, with ha: observe', { timeout: 5 * timeoutMs
     await untilProtected(cluster(), 'alpha', 'beta');
     await suspendPostmaster(alpha().server);
     await followHint(cluster(), {
-      steps: ['stopPrimary', 'promote', 'rejoin'],
+      steps: ['stopPrimary', 'promote'],
       at: 'beta',
       subject: 'server_broken',
       first: (advice) => expect(Promise.resolve(advice)).resolves.toContain('kill all its processes'),
@@ -123,7 +123,16 @@ describe('hints for a faulty server, with ha: observe', { timeout: 5 * timeoutMs
           await expect(alpha().server.stop('immediate', 1_000)).rejects.toThrow('did not stop');
           await alpha().server.kill();
         },
-        rejoin: () => untilLeads(cluster(), 'beta').then(() => alpha().server.rejoin(beta().server)),
+      },
+      afterwards: async () => {
+        await untilLeads(cluster(), 'beta');
+        await followHint(cluster(), {
+          steps: ['rejoin'],
+          at: 'alpha',
+          subject: 'server',
+          found: /^cannot query/,
+          take: { rejoin: () => alpha().server.rejoin(beta().server) },
+        });
       },
     });
     await untilProtected(cluster(), 'beta', 'alpha');
