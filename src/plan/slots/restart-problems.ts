@@ -8,7 +8,7 @@ import { configOf, findSlot, type FollowedSlot } from '../../view/select.ts';
 import { consumersOwnSlots } from '../../view/slots/cluster-slots.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { mayRestartFor, methodOf, templatesSince, whyNoRestart } from '../../view/slots/method.ts';
-import { isStalled, isUnready } from '../../view/slots/stalled.ts';
+import { isStalled, mayNeedRepair } from '../../view/slots/stalled.ts';
 import { templateFor } from '../../view/slots/templates.ts';
 import type { View } from '../../view/view.ts';
 import { siteOf } from '../advice.ts';
@@ -38,7 +38,7 @@ export function restartProblems(view: View, look: ServerLook, followed: readonly
     // That consumer would move a new copy too.
     if (view.memory.slots.get(slot.name)?.reader != null) return false;
     if (native.has(slot)) return true;
-    if (!mayHaveCopies || slot.report.invalidation !== null || !isUnready(view, slot)) return false;
+    if (!mayHaveCopies || slot.report.invalidation !== null || !mayNeedRepair(view, slot)) return false;
     if (isStalled(view, look, slot)) return true;
     const isHere = findSlot(look, slot.name) !== undefined;
     if (isHere ? !needsReplacement(view, look, slot) : !isAllowed && byPatroni.has(slot.name)) return false;

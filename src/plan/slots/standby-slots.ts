@@ -24,7 +24,7 @@ import { mayRestartFor, methodsOf } from '../../view/slots/method.ts';
 import { isReadDue } from '../../view/slots/reads.ts';
 import { invalidSlots, isConfigCurrent } from '../../view/slots/retirement.ts';
 import { consumerTimeoutMs, isConsumerIdle } from '../../view/slots/slot-memory.ts';
-import { isStalled, isUnready, needsSecondAdvance, staysAhead } from '../../view/slots/stalled.ts';
+import { isStalled, mayNeedRepair, needsSecondAdvance, staysAhead } from '../../view/slots/stalled.ts';
 import { templateFor } from '../../view/slots/templates.ts';
 import { damageOf, isStillItsConsumers } from '../../view/slots/verdict.ts';
 import type { View } from '../../view/view.ts';
@@ -71,7 +71,7 @@ export function planStandbySlots(view: View): readonly Intent[] {
   const methodOf = methodsOf(view, look);
   const ours = followed.filter((slot) => !own.has(slot.name) && methodOf(slot) !== 'native');
   const present = ours.filter((slot) => !isMissing(slot));
-  const unready = present.filter((slot) => isUnready(view, slot));
+  const unready = present.filter((slot) => mayNeedRepair(view, slot));
   const damaged = new Set(unready.filter((slot) => needsReplacement(view, look, slot)));
   const toCopy = ours.filter((slot) => isMissing(slot) || damaged.has(slot));
   const by = (method: Method): readonly FollowedSlot[] => toCopy.filter((slot) => methodOf(slot) === method);

@@ -39,8 +39,8 @@ export function needsSecondAdvance(view: View, slot: FollowedSlot): boolean {
   return reason !== undefined && earlyStarts.has(reason.code) && !isAdvancedTwice(view, slot);
 }
 
-/** Whether the copy is not ready. The others need no repair, which saves a plan several checks for each slot. */
-export function isUnready({ verdicts }: View, { name }: FollowedSlot): boolean {
+/** A ready copy needs no repair, so a plan can skip several checks for it. */
+export function mayNeedRepair({ verdicts }: View, { name }: FollowedSlot): boolean {
   return unreadyNames(verdicts).has(name);
 }
 
