@@ -106,7 +106,12 @@ describe('hints that start, stop, promote or rebuild a server, with ha: observe'
     await server.start();
     await inShellOf(server, `psql -X -v ON_ERROR_STOP=1 --file='${dump}' '${server.connUrl()}'`);
     forgetUndelivered(cluster());
-    await followHint(cluster(), { steps: ['forgetIdentity'], at: 'node1', subject: 'system_identifier' });
+    // Once the scope has the new identifier, node2 reports the same problem with its own.
+    const [control] = await server.query<{ id: string }>(
+      'select system_identifier::text as id from pg_control_system()',
+    );
+    const found = new RegExp(`its system identifier is ${control?.id}`);
+    await followHint(cluster(), { steps: ['forgetIdentity'], at: 'node1', subject: 'system_identifier', found });
     await untilLeads(cluster(), 'node1');
     await followHint(cluster(), { steps: ['rebuildStandby'], at: 'node2', subject: 'system_identifier' });
     // A dump has no slots.

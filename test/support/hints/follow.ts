@@ -96,11 +96,7 @@ export async function followHint(cluster: Cluster, following: Following): Promis
   const member = cluster.member(at);
   const isIt = (finding: PrintedFinding): boolean => finding.subject === subject && found.test(finding.found);
   const hasSteps = (all: readonly Step[]): boolean => steps.every((name) => all.some((one) => one.name === name));
-  const {
-    advice,
-    hint,
-    member: affected,
-  } = await untilFindings(member, `doctor to report ${subject} with ${steps.join(', ')}`, (all) =>
+  const { advice, hint } = await untilFindings(member, `doctor to report ${subject} with ${steps.join(', ')}`, (all) =>
     all.find((one) => isIt(one) && (runbook !== undefined || hasSteps(one.hint?.steps ?? []))),
   );
   const offered = runbook === undefined ? (hint?.steps ?? []) : fromRunbook(runbook);
@@ -108,8 +104,7 @@ export async function followHint(cluster: Cluster, following: Following): Promis
   expect(hasSteps(chosen)).toBe(true);
   for (const one of runbook === undefined ? chosen : []) expectPrinted(advice ?? '', one);
 
-  const untilOver = (): Promise<unknown> =>
-    untilFindings(member, `${subject} to end`, (all) => !all.some((one) => isIt(one) && one.member === affected));
+  const untilOver = (): Promise<unknown> => untilFindings(member, `${subject} to end`, (all) => !all.some(isIt));
   await withoutHarm(cluster, async () => {
     await following.first?.(advice ?? '');
     for (const one of chosen) await (following.take?.[one.name as StepName]?.(one) ?? takeStep(cluster, member, one));
