@@ -37,6 +37,8 @@ export function callOperator(world: LeadWorld, patienceMs: number): Operator {
   const commands: string[] = [];
   let [complaint, isDone] = [null as string | null, false];
   let [deadlineMs, imminentSinceMs] = [time.nowMs() + takeoverMs + patienceMs, Infinity];
+  /** The commands that may be followed by another one. */
+  const preliminary = new Set<string>();
   let shown = { command: null as string | null, sinceMs: 0 };
 
   const look = (): void => {
@@ -51,16 +53,24 @@ export function callOperator(world: LeadWorld, patienceMs: number): Operator {
     if (isDone) return;
     if (time.nowMs() - imminentSinceMs > imminentMs) complaint = `for too long: ${said}`;
     else if (time.nowMs() > deadlineMs) complaint = `no primary after [${commands.join(', ')}]: ${said}`;
-    // A paused cluster starts no server, so only then does it show whether a failover is needed as well.
-    else if (command !== null && isDue && commands.every((each) => each === 'slotkeeper resume' && each !== command)) {
+    else if (command !== null && isDue && commands.every((each) => preliminary.has(each) && each !== command)) {
+      if (isPreliminary(world, outlook.rescue!)) preliminary.add(command);
       complaint = run(world, keys, command, outlook.rescue!);
       commands.push(command);
-      deadlineMs = time.nowMs() + takeoverMs + (command === 'slotkeeper resume' ? patienceMs : 0);
+      deadlineMs = time.nowMs() + takeoverMs + (preliminary.has(command) ? patienceMs : 0);
     }
     if (complaint === null) time.in(lookEveryMs, look, false);
   };
   look();
   return { commands, complaint: () => complaint, isDone: () => isDone };
+}
+
+/**
+ * A paused cluster starts no server, so only `resume` shows whether a failover is needed as well. A host that has died looks
+ * alive until its session ends, so a command may name it; `status` must then print one that works.
+ */
+function isPreliminary(world: LeadWorld, { step, candidate }: Rescue): boolean {
+  return step === 'resume' || (candidate !== null && world.member(candidate.member).agent === null);
 }
 
 /** The command that ends the last hint, or that only its risk follows. */
