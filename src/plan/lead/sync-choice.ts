@@ -2,6 +2,7 @@ import { isNeverElected } from '../../cluster/candidates.ts';
 import { membersWithoutQuorum } from '../../cluster/quorum.ts';
 import { slotRiskOf } from '../../cluster/slot-risk.ts';
 import { standbysUnder } from '../../cluster/sync.ts';
+import type { Member } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import { lagBehind } from '../../domain/lag.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
@@ -88,6 +89,14 @@ function replaces(view: View, config: DynamicConfig, spare: Standby, standby: St
   return isNear && hasLastingAdvantage(view, spare.name, standby.name);
 }
 
+/**
+ * Whether the member's key dates from before its server answered. Listed now, it would have no data identifier in the key `sync`,
+ * and a copy could take its place unnoticed (L9.14). A running server without an identifier never gets one (N14.1, N14.4).
+ */
+function isUnidentified({ state, extras }: Member): boolean {
+  return state !== 'running' && extras?.dataId === undefined;
+}
+
 /** The members that stream and do not lag too far behind the furthest one. A single standby is compared with the leader. */
 function eligibleStandbys(view: View, config: DynamicConfig, look: ServerLook): readonly Standby[] {
   const { keys } = view.consul;
@@ -99,6 +108,7 @@ function eligibleStandbys(view: View, config: DynamicConfig, look: ServerLook): 
     const key = keys.members.get(name);
     if (key?.session == null || key.value === null || key.value.tags.nosync || isReplacedStandby(view, name)) return [];
     if (row.state !== 'streaming' || !isOwnStream(memberStreams, row) || isSilent(view.memory.lead, name)) return [];
+    if (!listed.includes(name) && isUnidentified(key.value)) return [];
     return [
       {
         name,

@@ -175,6 +175,18 @@ describe('the leader', () => {
     });
   });
 
+  test('does not list a standby whose key dates from before its server answered', () => {
+    const listedWith = (beta: Partial<Member>): readonly string[] | undefined => {
+      const view = alpha({});
+      const members = new Map([member('alpha'), ['beta', memberKeyOf('beta', beta)]]);
+      const keys = { ...view.consul.keys!, members, sync: aKey({ leader: 'alpha', standbys: [] }) };
+      return written(polled({ ...view, consul: { ...view.consul, keys } }))?.standbys;
+    };
+    expect(listedWith({ state: 'starting' })).toBeUndefined();
+    expect(listedWith({ ...member('beta')[1].value, state: 'starting' })).toEqual(['beta']);
+    expect(listedWith({ state: 'running' })).toEqual(['beta']);
+  });
+
   test.each([strict, quorum])('removes a standby with replaced data from the key, even the last one', (config) => {
     expect(written(polled(alpha({}, { dataId: 'a copy' }, config)))?.standbys).toEqual([]);
     const behind = polled(alpha({ flushLsn: 0x1000n, replayLsn: 0x1000n }, {}, config));
