@@ -7,18 +7,18 @@ import { laneOf } from './domain/action.ts';
 import { lifelineGraceMs } from './domain/lead.ts';
 import type { Turn } from './plan/plan.ts';
 import { isJustInterrupted } from './view/lead/interruption.ts';
+import { guardOf } from './view/lead/lease.ts';
+import type { Observation } from './view/observation.ts';
+import { holdsLeader, publishedLogins, reportsPromptly } from './view/select.ts';
+import { movedSlot } from './view/slots/moved-slots.ts';
 import {
   fenceMarginMs,
-  guardOf,
   leadingTerm,
   leaseDeadlineMs,
   leasedTerm,
   longestLeaseMs,
   usualLeaseMs,
-} from './view/lead/lease.ts';
-import type { Observation } from './view/observation.ts';
-import { holdsLeader, publishedLogins, reportsPromptly } from './view/select.ts';
-import { movedSlot } from './view/slots/moved-slots.ts';
+} from './view/tenure.ts';
 import type { View } from './view/view.ts';
 import { watchClockJumps } from './watch/clock-jumps.ts';
 import { watchFailedHosts } from './watch/failed-hosts.ts';

@@ -4,16 +4,17 @@ import { memberKey, type ScopeKeys } from '../consul/keys.ts';
 import { leaseReleased } from '../consul/lease-writes.ts';
 import type { ConsulPort } from '../consul/port.ts';
 import { leaveStatusInFirstFormat } from '../consul/status-fallback.ts';
-import { lifelineGraceMs, type Leaving, type ServerLeft } from '../domain/lead.ts';
+import { type Leaving, lifelineGraceMs, type ServerLeft } from '../domain/lead.ts';
 import type { Lifeline, ManagedServer } from '../postgres/managed-port.ts';
 import type { LocalServer } from '../postgres/port.ts';
-import { answerWithin, within } from '../watch/timeout.ts';
-import { leaseDeadlineMs, leaseToRelease, mayWrite } from '../view/lead/lease.ts';
+import { leaseToRelease, mayWrite } from '../view/lead/lease.ts';
 import { isLeftUnfenced } from '../view/lead/unfenced.ts';
 import { holdsLeader, sessionId } from '../view/select.ts';
+import { leaseDeadlineMs } from '../view/tenure.ts';
 import type { Self, View } from '../view/view.ts';
+import { answerWithin, within } from '../watch/timeout.ts';
 import { handBack } from './executors.ts';
-import { withdrawMonitoring, withdrawRouting, type ServiceConfig } from './service.ts';
+import { type ServiceConfig, withdrawMonitoring, withdrawRouting } from './service.ts';
 
 interface ShutdownPorts {
   readonly consul: ConsulPort;

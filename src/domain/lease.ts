@@ -169,3 +169,35 @@ export function beatEveryMs({ shortMs, longMs }: LeaseTerms): number {
 export function endOf({ fromMs, forMs }: Grant): number {
   return fromMs + forMs;
 }
+
+/** The terms that the leader has last read back, under which it sends heartbeats; null = the basic lease. */
+export function confirmedLease(own: OwnLease): ExtendedLease | null {
+  if (own.kind === 'basic') return null;
+  return own.kind === 'changing' ? own.former : own;
+}
+
+/** How long an eviction is excluded; null = there can be none. */
+export function evictionLimit(own: OwnLease): Grant | null {
+  const beatAtMs = confirmedLease(own)?.beatAtMs ?? -Infinity;
+  const limits = bindingTerms(own)
+    .filter(({ terms }) => terms.witnesses.length > 0)
+    .map(({ terms, vouchedAtMs }) => ({ fromMs: Math.max(beatAtMs, vouchedAtMs), forMs: terms.shortMs }));
+  return limits.sort((a, b) => endOf(a) - endOf(b))[0] ?? null;
+}
+
+/**
+ * How long the loss of the session brings no successor; null = only for the basic lease. Followers count from the heartbeat.
+ * A member that does not know this protocol is held back by the session, so the renewal matters too.
+ */
+export function longGrant(own: OwnLease, renewedAtMs: number): Grant | null {
+  const lengths = bindingTerms(own).map(({ terms }) => terms.longMs);
+  if (own.kind === 'basic' || lengths.length === 0 || (own.kind === 'changing' && own.mayBeBasic)) return null;
+  const beatAtMs = own.kind === 'extended' ? own.beatAtMs : (own.former?.beatAtMs ?? own.sinceMs);
+  return { fromMs: Math.min(beatAtMs, renewedAtMs), forMs: Math.min(...lengths) };
+}
+
+/** All terms that Consul may hold. */
+export function bindingTerms(own: OwnLease): readonly BindingTerms[] {
+  if (own.kind !== 'changing') return own.kind === 'basic' ? [] : [own];
+  return own.former === null ? own.offers : [own.former, ...own.offers];
+}

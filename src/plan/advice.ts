@@ -11,10 +11,19 @@ import type { View } from '../view/view.ts';
 /** Who configures the server. Null = not slotkeeper, and without a cluster configuration it is unknown whether Patroni does. */
 export function modeOf(view: View): Ha | null {
   if (view.self.ha === 'manage') return 'manage';
-  const config = configOf(view);
+  if (isBesidePatroni(view)) return 'beside';
+  return configOf(view) === null ? null : 'observe';
+}
+
+/** Whether a Patroni is known to run this server. */
+export function isBesidePatroni(view: View): boolean {
   const { keys } = view.consul;
-  if (config?.patroni != null || (keys !== null && hasPatroni(keys))) return 'beside';
-  return config === null ? null : 'observe';
+  return view.self.ha !== 'manage' && (configOf(view)?.patroni != null || (keys !== null && hasPatroni(keys)));
+}
+
+/** Whether it is known that neither slotkeeper nor a Patroni configures this server. */
+export function isConfiguredByOthers(view: View): boolean {
+  return modeOf(view) === 'observe';
 }
 
 /** This member, as advice needs to know it. */

@@ -1,14 +1,14 @@
 import type { Reason } from '../domain/reason.ts';
 import type { ServerTrouble } from '../domain/server.ts';
 import { answeringServer } from '../view/health.ts';
-import { leadingTerm } from '../view/lead/lease.ts';
 import { standbyClusterOf } from '../view/lead/standby-cluster.ts';
+import { mandateOf } from '../view/mandate.ts';
 import { freshLook, holdsLeader, primaries, sessionId } from '../view/select.ts';
 import { closedBecause } from '../view/slots/positions.ts';
+import { leadingTerm } from '../view/tenure.ts';
 import type { View } from '../view/view.ts';
-import { modeOf } from './advice.ts';
-import type { Intent } from './intent.ts';
-import { act, hold } from './intent.ts';
+import { isBesidePatroni } from './advice.ts';
+import { act, hold, type Intent } from './intent.ts';
 import { refusalOf } from './refusal.ts';
 import { succeedsScope } from './upgraded-cluster.ts';
 
@@ -16,7 +16,7 @@ import { succeedsScope } from './upgraded-cluster.ts';
 const downTroubles: ReadonlySet<ServerTrouble> = new Set(['not_running', 'starting', 'stopping']);
 
 /**
- * `ha: observe`: the primary's agent takes the leader key, so that exactly one member publishes. The key does not decide who may
+ * Without a lease, the primary's agent takes the leader key, so that exactly one member publishes. The key does not decide who may
  * write. While there are two primaries, nobody publishes.
  */
 export function planLeadership(view: View): readonly Intent[] {
@@ -60,7 +60,7 @@ export function outrunBecause(view: View): Reason | null {
   const newest = status?.value?.extras?.timeline ?? 0;
   if (look?.role !== 'primary' || newest <= look.timeline || holdsLeader(view)) return null;
   const isOurs = (initialize?.modifyIndex ?? Infinity) < (status?.modifyIndex ?? 0) && refusalOf(view) === null;
-  return isOurs && (modeOf(view) ?? 'observe') === 'observe'
+  return isOurs && !mandateOf(view.self).promotes && !isBesidePatroni(view)
     ? { code: 'former_primary', timeline: look.timeline, newest }
     : null;
 }
@@ -89,11 +89,11 @@ function isDeposed(view: View): boolean {
 
 /** Whether this member may write what only the leader writes (S6); the transaction checks the lock once more. */
 export function mayPublish(view: View): boolean {
-  // With `ha: manage` the lease decides who is the primary, even if a dead member's key still says `primary`.
-  const isManaged = view.self.ha === 'manage';
-  const isLeader = isManaged ? leadingTerm(view) !== null : holdsLeader(view) && isAlone(view);
+  const { holdsLease, choosesUpstream } = mandateOf(view.self);
+  // A lease decides who is the primary, even if a dead member's key still says `primary`.
+  const isLeader = holdsLease ? leadingTerm(view) !== null : holdsLeader(view) && isAlone(view);
   // A standby cluster has no primary, so its leader publishes.
-  const role = isManaged && standbyClusterOf(view) !== null ? 'standby' : 'primary';
+  const role = choosesUpstream && standbyClusterOf(view) !== null ? 'standby' : 'primary';
   return isLeader && freshLook(view.local)?.role === role && refusalOf(view) === null;
 }
 
@@ -105,9 +105,9 @@ export function rivalsOf(view: View): readonly string[] {
   return primaries(view).filter((name) => name !== view.self.name);
 }
 
-/** Why no slot may be changed: there are several primaries. With `ha: manage` the lease prevents that. */
+/** Why no slot may be changed: there are several primaries. A lease prevents that. */
 export function severalPrimaries(view: View): Reason | null {
-  if (view.self.ha === 'manage') return null;
+  if (mandateOf(view.self).holdsLease) return null;
   const names = primaries(view);
   return names.length > 1 ? { code: 'several_primaries', members: names } : null;
 }
@@ -142,13 +142,14 @@ export function keepsTurn(view: View, former: string): boolean {
 
 /**
  * Whether the live member key with this name describes another server, or a Patroni that may still run. A dead agent's session
- * lives on for up to `ttl`. With `ha: manage`, a key with this member's addresses comes from the Patroni that managed this server
+ * lives on for up to `ttl`. If this agent runs the server, a key with this member's addresses comes from the Patroni that managed this server
  * before.
  */
 export function isTakenByAnother(view: View): boolean {
   const own = view.consul.keys?.members.get(view.self.name) ?? null;
   if (own?.session == null || own.session === sessionId(view.session)) return false;
   const { connUrl = null, apiUrl = null, extras = null } = own.value ?? {};
-  if (extras === null) return view.self.ha !== 'manage' || connUrl !== view.self.connUrl || apiUrl !== view.self.apiUrl;
+  if (extras === null)
+    return !mandateOf(view.self).runsServer || connUrl !== view.self.connUrl || apiUrl !== view.self.apiUrl;
   return connUrl !== null && connUrl !== view.self.connUrl;
 }

@@ -2,7 +2,6 @@ import { newerKeysIn } from '../cluster/newer-keys.ts';
 import type { ActionKind } from '../domain/action.ts';
 import type { Reason } from '../domain/reason.ts';
 import { describeNewer, newerFileKey, type StoredFormat } from '../domain/stored-format.ts';
-import { isManualFailover } from '../view/lead/handover.ts';
 import type { View } from '../view/view.ts';
 
 /** The formats that an action overwrites, or whose absence is its precondition. */
@@ -31,16 +30,4 @@ export function newerBecause({ consul, reported }: View, formats: readonly Store
 export function heldByFormat(view: View, kind: ActionKind): Reason | null {
   const formats = neededBy[kind];
   return formats === undefined ? null : newerBecause(view, formats);
-}
-
-/**
- * Why this standby is no candidate. A promotion must record its term and its WAL skip. Without the other formats it
- * could not report what consumers lose, which an operator may accept and which does not apply to the last leader.
- */
-export function unfitByFormat(view: View): Reason | null {
-  const isAccepted = isManualFailover(view) || view.consul.keys?.terms?.value?.at(-1)?.leader === view.self.name;
-  return (
-    newerBecause(view, ['terms', 'term', 'walSkip']) ??
-    (isAccepted ? null : newerBecause(view, ['status', 'slotHistory', 'ledger', 'scope']))
-  );
 }

@@ -1,16 +1,15 @@
 import { equal } from '../base/equal.ts';
 import { hasFormerServices } from '../cluster/names.ts';
-import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
+import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { ServiceState } from '../domain/service.ts';
 import { ownCommitRole } from '../view/commit-role.ts';
 import { answeringServer } from '../view/health.ts';
-import { leadingTerm } from '../view/lead/lease.ts';
 import { ownRole } from '../view/role.ts';
 import { holdsLeader } from '../view/select.ts';
+import { leadingTerm } from '../view/tenure.ts';
 import type { View } from '../view/view.ts';
-import type { Intent } from './intent.ts';
-import { act } from './intent.ts';
+import { act, type Intent } from './intent.ts';
 import { checkGist, checkStatus, wantedCheck } from './service-check.ts';
 
 /** The TTL check `slots` is reported at least this often. Consul marks it critical after three times as long. */

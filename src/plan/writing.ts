@@ -1,9 +1,9 @@
 import type { Writing } from '../cluster/outlook.ts';
 import { leaderName } from '../domain/cluster.ts';
 import { acceptanceOf } from '../view/lead/acceptance.ts';
-import { agreedTerm, leadingTerm } from '../view/lead/lease.ts';
 import { isLeftUnfenced } from '../view/lead/unfenced.ts';
 import { configOf } from '../view/select.ts';
+import { agreedTerm, leadingTerm } from '../view/tenure.ts';
 import type { View } from '../view/view.ts';
 
 /** Null = Consul answers. */

@@ -3,62 +3,62 @@ import { oneAtATime } from '../base/one-at-a-time.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import { parseLsn } from '../domain/lsn.ts';
 import { defaultWalSegmentBytes } from '../domain/server.ts';
-import { majorOf } from '../domain/version.ts';
 import { storedFiles } from '../domain/stored-files.ts';
-import { type ConnectOptions, type Connection, connect, type KnownServer } from './connection/client.ts';
+import { majorOf } from '../domain/version.ts';
 import { createSlotKeeper } from './backup/slot-keeper.ts';
-import { dataDirectory, historyFileName } from './files/data-directory.ts';
+import { connect, type Connection, type ConnectOptions, type KnownServer } from './connection/client.ts';
+import { createPool } from './connection/pool.ts';
+import { createSharedSession, type SharedSession } from './connection/shared-session.ts';
+import type { Statement } from './connection/statement.ts';
 import { watchRestartability } from './control/unrestartable.ts';
 import { createFileCopy } from './copy/file-copy.ts';
-import { positionsAtShutdown } from './data/consumers-on-disk.ts';
 import { keepOwnerRecorded } from './data/volumes.ts';
+import { dataDirectory, historyFileName } from './files/data-directory.ts';
 import {
   emptyLedger,
   ledgerOf,
+  type PlacedSlot,
   readLedgerFile,
   withPlacedSlots,
   writeLedgerFile,
-  type PlacedSlot,
 } from './files/ledger.ts';
 import { newerFilesOf } from './files/newer-files.ts';
 import { boundLog } from './files/server-log.ts';
-import { type SeenOnDisk, primaryTimeline, restartPositions, serverLook } from './look/look.ts';
+import { findServer } from './files/server-processes.ts';
+import { watchConsumerLogins } from './look/consumer-login-watch.ts';
+import { watchLogins } from './look/login-watch.ts';
+import { primaryTimeline, restartPositions, type SeenOnDisk, serverLook } from './look/look.ts';
 import { createLooker } from './look/looker.ts';
+import { withResults } from './look/occasional.ts';
+import { watchPlugins } from './look/plugin-watch.ts';
+import { watchPromotion } from './look/promotion-watch.ts';
+import { publicationAccess } from './look/publication-access.ts';
+import { watchPublications } from './look/publication-watch.ts';
+import { unseenFiles, watchFilesOnDisk } from './look/slot-files-on-disk.ts';
+import { identifyLooks, watchSlotIdentities } from './look/slot-identity.ts';
 import { watchTwoPhase } from './look/two-phase.ts';
 import { watchWalFiles } from './look/wal-facts.ts';
+import { listenToWrites } from './look/write-watch.ts';
 import { createMappingCheck } from './mappings/mapping-check.ts';
 import { watchMappingFiles } from './mappings/mapping-files.ts';
 import { rebuildMappings } from './mappings/write-mappings.ts';
 import { createMonitor } from './monitor/monitor.ts';
-import { isHeldByBarrier } from './promotion/suspension.ts';
-import { createAdvancer } from './slots/advance.ts';
-import { nativeActions } from './slots/native-actions.ts';
-import { withResults } from './look/occasional.ts';
-import { createProber } from './slots/probe.ts';
-import { watchPlugins } from './look/plugin-watch.ts';
-import { watchPromotion } from './look/promotion-watch.ts';
-import { watchConsumerLogins } from './look/consumer-login-watch.ts';
-import { publicationAccess } from './look/publication-access.ts';
-import { watchPublications } from './look/publication-watch.ts';
-import { findServer } from './files/server-processes.ts';
-import { createPool } from './connection/pool.ts';
-import { createSharedSession, type SharedSession } from './connection/shared-session.ts';
 import { type LocalServer, ServerError } from './port.ts';
+import { isHeldByBarrier } from './promotion/suspension.ts';
 import { settingActions } from './setting-actions.ts';
 import { defaultConnectionLimit, type LocalServerSettings } from './settings.ts';
+import { createAdvancer } from './slots/advance.ts';
+import { nativeActions } from './slots/native-actions.ts';
+import { createProber } from './slots/probe.ts';
+import { positionsAtShutdown } from './slots/saved-positions.ts';
 import { slotActions } from './slots/slot-actions.ts';
-import { unseenFiles, watchFilesOnDisk } from './look/slot-files-on-disk.ts';
-import { watchLogins } from './look/login-watch.ts';
-import { identifyLooks, watchSlotIdentities } from './look/slot-identity.ts';
+import { templateActions } from './slots/template-actions.ts';
 import type { LookRow } from './sql/look.ts';
 import { readBinaryFile } from './sql/read-binary-file.ts';
 import { switchesIn, timelineHistory } from './sql/timeline-history.ts';
 import { commitsIn } from './wal/first-commit.ts';
 import { standbyTimeline } from './wal/standby-timeline.ts';
 import { historyOf } from './wal/timeline-history.ts';
-import type { Statement } from './connection/statement.ts';
-import { templateActions } from './slots/template-actions.ts';
-import { listenToWrites } from './look/write-watch.ts';
 import { passWithReserve, setReserve } from './wal/wal-reserve.ts';
 
 /** An idle connection outlasts the pause between two checks, because a login costs the server more than a check. */

@@ -5,12 +5,12 @@ import type { ReplicationClient, ServerLook } from '../domain/server.ts';
 import type { Slot } from '../domain/slot.ts';
 import { withGuard } from './lead/lead-memory.ts';
 import { rememberLease, withLeaseEvent } from './lead/lease-memory.ts';
-import { leaseDeadlineMs } from './lead/lease.ts';
 import { awaitsReply, laggingStandbys, repliesAfter, silentStandbys } from './lead/replies.ts';
 import { ownConsent } from './lead/seen-lease.ts';
 import { movedSlots, statusTokens } from './memory.ts';
 import type { Observation } from './observation.ts';
 import { followedSlots } from './select.ts';
+import { leaseDeadlineMs } from './tenure.ts';
 import type { SessionState, View } from './view.ts';
 
 /** A primary that writes more WAL than this between two looks is news. It must publish in time how far consumers may read (S9). */

@@ -1,7 +1,6 @@
 import { equal } from '../base/equal.ts';
 import { currentStatus } from '../cluster/members.ts';
-import type { Action, ActionKind, ActionOf, Outcome } from '../domain/action.ts';
-import { keyOf, laneOf } from '../domain/action.ts';
+import { type Action, type ActionKind, type ActionOf, keyOf, laneOf, type Outcome } from '../domain/action.ts';
 import type { ClusterKeys } from '../domain/cluster.ts';
 import type { ConfigDecoder } from '../domain/config.ts';
 import type { DiskState } from '../domain/disk.ts';
@@ -10,6 +9,7 @@ import type { AgentRequest } from '../domain/request.ts';
 import type { ServerLook } from '../domain/server.ts';
 import { healthAfterLook, healthAfterProbe, healthAfterVitals, noHealth } from './health.ts';
 import { withConfigInForce, withLastGoodConfig, withSavedConfig } from './last-good-config.ts';
+import type { RequestMemory } from './lead-state.ts';
 import { failsafeAfterRequest } from './lead/failsafe.ts';
 import {
   leadAfterDisk,
@@ -22,12 +22,13 @@ import {
 } from './lead/lead-memory.ts';
 import { rememberLease, withLeaseEvent } from './lead/lease-memory.ts';
 import { rememberRequests, requestsAfterOutcome, requestsAfterReload, requestsAfterRequest } from './lead/requests.ts';
+import { isMovedToStandbyCluster } from './lead/takeover.ts';
 import { splitSavedText, withLostSlotKeys, withSavedSlotKeys } from './lost-slot-keys.ts';
 import {
+  memoryAfterFailure,
   memoryAfterKeys,
   memoryAfterLedger,
   memoryAfterLook,
-  memoryAfterFailure,
   memoryAfterOutcome,
   memoryAfterStart,
   noMemory,
@@ -40,16 +41,15 @@ import { afterRestore, restoredAfterWrite } from './restored.ts';
 import { findSlot, sessionId } from './select.ts';
 import { isAdvance, isSlotMove, withFinishedAdvances, withFinishedCopies, withStartedMoves } from './slots/advances.ts';
 import { asPrimaryAfterDisk } from './slots/as-primary.ts';
-import { withReadings } from './slots/final-positions.ts';
 import { rememberClusterSlots } from './slots/cluster-slots.ts';
-import { ledgerAfterLook, ledgerAfterOutcome, withKeyedSlots, withMissingSlots } from './slots/ledger.ts';
-import { nativeAfterOutcome, rememberNative } from './slots/native-memory.ts';
-import { withLaterMoves } from './slots/moved-slots.ts';
+import { withReadings } from './slots/final-positions.ts';
 import { rememberForeignGate } from './slots/foreign-gate.ts';
+import { ledgerAfterLook, ledgerAfterOutcome, withKeyedSlots, withMissingSlots } from './slots/ledger.ts';
+import { withLaterMoves } from './slots/moved-slots.ts';
+import { nativeAfterOutcome, rememberNative } from './slots/native-memory.ts';
 import { rememberGate } from './slots/standby-gate.ts';
 import { verdictsOf } from './slots/verdict.ts';
-import type { Contact, Failure, RequestMemory, Self, Unconfirmed, View, Running } from './view.ts';
-import { isMovedToStandbyCluster } from './lead/takeover.ts';
+import type { Contact, Failure, Running, Self, Unconfirmed, View } from './view.ts';
 
 /** How long an effect is waited for at most: a lost observation must not stop a lane for good. */
 const confirmationMs = 5_000;

@@ -1,4 +1,5 @@
-import { leadingTerm } from './lead/lease.ts';
+import { holdsLeader, isManualFailover } from './select.ts';
+import { leadingTerm } from './tenure.ts';
 import type { View } from './view.ts';
 
 /**
@@ -9,4 +10,11 @@ export function isStatusLost(view: View): boolean {
   if ((view.memory.lastStatus ?? view.consul.keys?.status?.value) != null) return false;
   const last = view.consul.keys?.terms?.value?.findLast(({ term }) => term !== leadingTerm(view));
   return last !== undefined && last.leader !== view.self.name;
+}
+
+/** Whether an operator has made this member the first leader in a Consul that knows nothing of earlier ones. */
+export function succeedsUnknownLeader(view: View): boolean {
+  const { keys } = view.consul;
+  const isFirst = keys?.status === null && keys.terms?.value?.every(({ leader }) => leader === view.self.name) === true;
+  return isFirst && holdsLeader(view) && isManualFailover(view);
 }

@@ -1,19 +1,20 @@
 import { onceForEach, onceForEachPair, onceForLastTwo } from '../base/once.ts';
-import { isPausedUnder, timesUnder, type ClusterTimes } from '../cluster/config.ts';
+import { type ClusterTimes, isPausedUnder, timesUnder } from '../cluster/config.ts';
+import { dueWallMs, requestIn } from '../cluster/handover.ts';
 import { addressOf, currentStatus, isRunningPrimary } from '../cluster/members.ts';
 import { isSyncStandby } from '../cluster/sync.ts';
-import type { ConsumerLogin } from '../domain/consumer-login.ts';
 import type { LogicalSlotReport, Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
+import type { ConsumerLogin } from '../domain/consumer-login.ts';
+import type { FailoverRequest } from '../domain/lead.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
 import type { ServerLook } from '../domain/server.ts';
-import type { LogicalSlot, PhysicalSlot, Slot } from '../domain/slot.ts';
-import { tableSyncSlotPattern } from '../domain/slot.ts';
+import { type LogicalSlot, type PhysicalSlot, type Slot, tableSyncSlotPattern } from '../domain/slot.ts';
 import { isTemplateName } from '../domain/template.ts';
 import { endOfTimeline } from '../domain/timeline-end.ts';
+import { isSameHost } from '../domain/url.ts';
 import { toldPosition } from './lead/acceptance.ts';
 import type { Failure, LocalView, SessionState, View } from './view.ts';
-import { isSameHost } from '../domain/url.ts';
 
 /** The cluster configuration in force; null = unknown, which never permits a change. */
 export function configOf({ config }: View): DynamicConfig | null {
@@ -260,4 +261,18 @@ export function hasBidSinceVacant(view: View, member: string): boolean {
 /** Where the cluster's history leaves this timeline; null = the key `history` does not say. */
 export function branchPoint({ consul }: View, timeline: number): Lsn | null {
   return endOfTimeline(consul.keys?.history?.value ?? [], timeline);
+}
+
+/** The operator's request once its time has come, by this member's clock or by the leader's; null = none. */
+export function dueRequest({ consul: { keys }, memory, nowWallMs }: View): FailoverRequest | null {
+  const request = requestIn(keys);
+  return request !== null && (nowWallMs >= dueWallMs(request) || memory.lead.request?.wasCalled === true)
+    ? request
+    : null;
+}
+
+/** A manual failover to this member: the request names no present leader, and the operator accepts the loss. */
+export function isManualFailover(view: View): boolean {
+  const request = dueRequest(view);
+  return request?.leader === null && request.candidate === view.self.name;
 }

@@ -1,34 +1,24 @@
 import type { Action } from '../domain/action.ts';
 import type { ClusterKeys, Key, Member, SlotHistoryEntry, Status } from '../domain/cluster.ts';
-import type { CommitRule } from '../domain/commit-rule.ts';
 import type { DynamicConfig, Tags } from '../domain/config.ts';
 import type { Arrivals, AsPrimary } from '../domain/consumer-memory.ts';
 import type { ConsumerWatch } from '../domain/consumer.ts';
 import type { DiskState } from '../domain/disk.ts';
-import type { FailsafeMemory } from '../domain/failsafe.ts';
 import type { Health } from '../domain/health.ts';
-import type { ClockJump, RestartRequest, Upstream, MemberAddress } from '../domain/lead.ts';
-import type { LeaseMemory, Unfenced } from '../domain/lease.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
-import type { ManagedSelf, PendingRestart, ServerPlan, SettingsReview } from '../domain/managed.ts';
+import type { ManagedSelf } from '../domain/managed.ts';
 import type { NativeMemory } from '../domain/native.ts';
 import type { PositionMemory } from '../domain/positions.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { Measurements } from '../domain/progress.ts';
-import type { Reason } from '../domain/reason.ts';
 import type { RemoteReport } from '../domain/remote-slots.ts';
-import type { RequestOutcome } from '../domain/request.ts';
-import type { FeedbackMode, MemberStream, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
+import type { FeedbackMode, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
 import type { ServiceState } from '../domain/service.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
-import type { Xid } from '../domain/xid.ts';
 import type { SkippedWal } from '../domain/wal-skip.ts';
-import type { DataMemory } from './lead/data-memory.ts';
-import type { ReplacedSync, SeenRequest } from './lead/handover-memory.ts';
-import type { Replies } from './lead/sync-memory.ts';
-import type { QuorumMemory } from './lead/sync-memory.ts';
-import type { Ballot } from './lead/sync-memory.ts';
+import type { Xid } from '../domain/xid.ts';
+import type { LeadMemory, RequestMemory } from './lead-state.ts';
 
 /** This member, as the agent's configuration file describes it. A reload changes only the tags, the site, `proxyUrl` and `managed`. */
 export interface Self {
@@ -215,177 +205,6 @@ export interface GateMemory {
     /** Whether a look has shown it in force. */
     readonly isSeen: boolean;
   } | null;
-}
-
-/** What operators have asked of this member and what became of it (`requests.ts`). */
-export interface RequestMemory {
-  /** A restart that waits for its time; it is void once the server has been started for another reason. */
-  readonly scheduled: { readonly request: RestartRequest; readonly serverStartedAtWallMs: number | null } | null;
-  /** A restart that is due; `id` null = it was scheduled. */
-  readonly restart: {
-    readonly id: number | null;
-    readonly request: RestartRequest;
-    readonly sinceMs: number;
-    /** The server is being stopped and started for it, or has been. */
-    readonly isBegun: boolean;
-    /** When the server was started for it. The request is done once a later look succeeds. */
-    readonly startedAtMs: number | null;
-  } | null;
-  /** How long the server may take to come up after that restart; null = `primary_start_timeout`. */
-  readonly startTimeoutSeconds: number | null;
-  /** PostgreSQL's configuration is written and reloaded, even if nothing seems to have changed. */
-  readonly reload: { readonly sinceMs: number } | null;
-  /** A fresh copy was requested: first the data is removed, then it is copied. */
-  readonly reinitialize: {
-    readonly id: number;
-    readonly fromLeader: boolean;
-    /** Also ends a copy that is already running. */
-    readonly force: boolean;
-    readonly sinceMs: number;
-    readonly step: 'remove' | 'copy';
-    /** Since when the removal has been waiting for a leader to copy; absent = it is not. */
-    readonly heldSinceMs?: number;
-  } | null;
-  /** The last such request that this run of the agent accepted is complete. */
-  readonly isReinitialized: boolean;
-  /** By the request's id; of the newest requests only. */
-  readonly outcomes: ReadonlyMap<number, RequestOutcome>;
-}
-
-/** Nobody holds the leader key (`vacancy.ts`). */
-export interface Vacancy {
-  readonly sinceMs: number;
-  /** The newest known term; 0 = nobody has led yet. */
-  readonly after: number;
-  /**
-   * When the last pause ended, in which nothing stops a former leader. Infinity = still paused, null = not paused since the key
-   * became vacant.
-   */
-  readonly pausedUntilMs: number | null;
-  /** Since when any member may take the key: the former leader is fenced, or its lease is over. Null = not yet. */
-  readonly openSinceMs: number | null;
-  /** Consul refused the lock: the lock delay after the end of the last session is not over. */
-  readonly isKeyDelayed: boolean;
-  /** When this member's own last obstacle ended. Infinity = it lasts; absent = there was none. */
-  readonly readySinceMs?: number;
-}
-
-/** WAL that a standby has received but not replayed. */
-export interface ReplayBacklog {
-  /** The received position at `sinceMs`. */
-  readonly target: Lsn;
-  readonly sinceMs: number;
-  readonly isLate: boolean;
-  /** When replay was last seen to advance, or to be paused. */
-  readonly movedAtMs: number;
-}
-
-/** How this run of the agent last configured the server. */
-export interface ConfiguredMemory {
-  /** Null = it did not, or the data was replaced since. */
-  readonly plan: ServerPlan | null;
-  readonly atMs: number;
-  /** Whether a look has shown `synchronous_standby_names` as planned. ALTER SYSTEM by somebody else can overrule it. */
-  readonly isSeen: boolean;
-  /** The settings that needed a restart at that time. */
-  readonly pendingRestart: PendingRestart;
-  /** Absent = the configuration has not been examined since the agent started the server. */
-  readonly review?: SettingsReview;
-}
-
-/** The latest period in which Consul showed no leader with a running server. It affects only timing, never who may lead. */
-export interface Interruption {
-  readonly sinceMs: number;
-  /** Null = it continues. */
-  readonly endedAtMs: number | null;
-}
-
-/** What must be remembered to lead, or to take part in the race for it (`lead-memory.ts`). */
-export interface LeadMemory {
-  /** Null = somebody holds the leader key, or the keys are not known yet. */
-  readonly vacant: Vacancy | null;
-  /** The last member seen to hold the leader key. `isPatroni`: no lifeline stops its server when its Patroni is gone. */
-  readonly lastLeader: { readonly name: string; readonly term: number; readonly isPatroni: boolean } | null;
-  /** The last keys that listed a term, and until when this agent went by them. */
-  readonly lastRecord: { readonly keys: ClusterKeys; readonly untilMs: number } | null;
-  /** The newest term of this member that has ended. It stays ended, whatever is read later (L1). */
-  readonly deposed: { readonly term: number; readonly why: 'lease' | 'session' | 'key' | 'released' } | null;
-  /** The last jump of the wall clock; null = none. Leases from before it end earlier. */
-  readonly clockJump: ClockJump | null;
-  /** What the lifeline guards: the newest term in which the server may still accept writes; null = it accepts none. */
-  readonly guard: { readonly term: number; readonly deadlineMs: number; readonly session: string } | null;
-  /** Whether this member has read in the present pause that the lease key names it as unfenced. */
-  readonly hasStoppedFencing: boolean;
-  /** The leader that the lease key names as unfenced, and the version of that key. `isObsolete`: an older program has led since. */
-  readonly unfenced: (Unfenced & { readonly index: number; readonly isObsolete: boolean }) | null;
-  /** Since when the server here may accept writes, as far as is known; null = it was last seen as a standby, or stopped. */
-  readonly mayWriteSinceMs: number | null;
-  /** An earlier run has requested a promotion, which cannot be recalled. So a server in recovery may accept writes at any time. */
-  readonly isPromoting: boolean;
-  readonly data: DataMemory;
-  readonly configured: ConfiguredMemory;
-  /** The term in which this leader began to stop its broken server. It then releases the key instead of restarting it. */
-  readonly gaveUp: { readonly term: number; readonly why: Reason } | null;
-  /** Since when the server has not served clients; null = it does, even if it refuses the agent. */
-  readonly downSinceMs: number | null;
-  readonly interruption?: Interruption | null;
-  /** When this standby was last told to reconnect to its upstream. */
-  readonly reconnectedAtMs?: number;
-  /** Since when this standby has no stream. */
-  readonly streamless: { readonly sinceMs: number } | null;
-  /**
-   * The same, except that a new stream ends it only by delivering WAL. `at`: how far this standby had got. `from`: the position
-   * that the leader had published by then.
-   */
-  readonly starving: { readonly sinceMs: number; readonly at: Lsn | null; readonly from: Lsn | null } | null;
-  /**
-   * The start time of the server when it was last seen streaming. A server that was restarted since may have come up after the
-   * leader was gone.
-   */
-  readonly streamedRun: number | null;
-  /** The start time of the server when its replay was last seen to advance on a stream from the leader. */
-  readonly followingRun?: number | null;
-  readonly backlog?: ReplayBacklog | null;
-  readonly leaderAddress?: MemberAddress | null;
-  /** The upstream that was last set here: the agent does not repeat a change that has no effect. */
-  readonly followed: { readonly upstream: Upstream | null; readonly atMs: number } | null;
-  /** The operator's request in the key `failover`, and since when it is there. */
-  readonly request: SeenRequest | null;
-  readonly replacedSync: ReplacedSync | null;
-  /** When this standby last tried to take the leader key, and its timeline then. */
-  readonly offered: { readonly timeline: number; readonly atMs: number } | null;
-  /** The term in which the server was stopped to hand over the leadership. */
-  readonly handover: { readonly term: number } | null;
-  /** The same term, until a leader has settled in after it. Until then this member may lead again, even during a pause. */
-  readonly unfinishedHandover: number | null;
-  /** When a checkpoint before a hand-over last ended, well or not. */
-  readonly checkpointedAtMs: number | null;
-  /**
-   * Leader: standbys that the key `sync` may list by now, because a write to its version `index` was sent. Null = no such write
-   * is open.
-   */
-  readonly syncAttempted: {
-    readonly index: number;
-    readonly standbys: readonly string[];
-    readonly promises: readonly CommitRule[];
-  } | null;
-  /**
-   * Primary: the standbys that commits wait for, each with the WAL position that it must still reach. 0 = it has everything, null
-   * = not known.
-   */
-  readonly synchronous: ReadonlyMap<string, Lsn | null> | null;
-  readonly quorum: QuorumMemory;
-  readonly ballot: Ballot | null;
-  /** Leader, also with `ha: observe`: whether each standby still confirms WAL. */
-  readonly replies: ReadonlyMap<string, Replies>;
-  /** Primary in synchronous mode: for each standby, those with fewer ready slots, and since when. */
-  readonly slotAdvantages: ReadonlyMap<string, ReadonlyMap<string, number>>;
-  /** Primary: whether a stream under a member's name really goes to that member. */
-  readonly memberStreams: ReadonlyMap<string, MemberStream>;
-  /** The physical slots of the other members, and when each member was last present (`member-slots.ts`). */
-  readonly memberSlots: ReadonlyMap<string, number>;
-  readonly failsafe: FailsafeMemory;
-  readonly lease: LeaseMemory;
 }
 
 /** What `consul snapshot restore` has left in Consul (`restored.ts`). */

@@ -20,9 +20,9 @@ import { addressOf } from '../cluster/members.ts';
 import { beatEveryMs, type LeaseEvent, type LeaseTerms, shortLeaseMs } from '../domain/lease.ts';
 import type { Voucher, WitnessPort } from '../postgres/managed-port.ts';
 import { isJustInterrupted } from '../view/lead/interruption.ts';
-import { usualLeaseMs } from '../view/lead/lease.ts';
 import { awaitsLogin, consentDueMs, mayVouch, witnessed } from '../view/lead/seen-lease.ts';
 import { configOf } from '../view/select.ts';
+import { usualLeaseMs } from '../view/tenure.ts';
 import type { View } from '../view/view.ts';
 import { attempt } from './attempt.ts';
 

@@ -8,11 +8,11 @@ import type { ServerLook } from '../../src/domain/server.ts';
 import { ownBid } from '../../src/plan/lead/race.ts';
 import { wantedServerPlan } from '../../src/plan/lead/server-plan.ts';
 import { planTermRecord } from '../../src/plan/lead/terms.ts';
+import type { ConfiguredMemory, DataMemory, LeadMemory, Vacancy } from '../../src/view/lead-state.ts';
 import { noLeadMemory } from '../../src/view/lead/lead-memory.ts';
 import { configOf } from '../../src/view/select.ts';
 import { verdictsOf } from '../../src/view/slots/verdict.ts';
-import type { DataMemory } from '../../src/view/lead/data-memory.ts';
-import type { ConfiguredMemory, LeadMemory, LocalView, Self, Vacancy, View } from '../../src/view/view.ts';
+import type { LocalView, Self, View } from '../../src/view/view.ts';
 import { aKey, aMember, aSelf, aView, nowMs, nowWallMs, sessionOf, someKeys, systemIdentifier } from './turns.ts';
 
 /**

@@ -2,8 +2,8 @@ import type { ClusterPostgresConfig, DynamicConfig } from '../../domain/config.t
 import type { ManagedSelf } from '../../domain/managed.ts';
 import type { ServingRole } from '../../domain/role-settings.ts';
 import { answeringServer } from '../../view/health.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { holdsLeader } from '../../view/select.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 import { isInitializing } from './upstream.ts';
 

@@ -1,13 +1,12 @@
 import { equal } from '../../base/equal.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { isOverruled } from '../../view/lead/lead-memory.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { isJustInterrupted } from '../../view/lead/interruption.ts';
+import { isOverruled } from '../../view/lead/lead-memory.ts';
 import { freshLook, holdsLeader, isUnconfirmed } from '../../view/select.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act } from '../intent.ts';
+import { act, type Intent } from '../intent.ts';
 import { refusalOf } from '../refusal.ts';
 import { planRecheck } from './settings-review.ts';
 

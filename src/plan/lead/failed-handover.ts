@@ -1,9 +1,9 @@
 import { synchronyIn, syncSays } from '../../cluster/sync.ts';
 import type { Bid } from '../../domain/lead.ts';
-import { dueRequest } from '../../view/lead/handover.ts';
-import { leasedTerm, mayWrite } from '../../view/lead/lease.ts';
+import { mayWrite } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { configOf, freshLook } from '../../view/select.ts';
+import { configOf, dueRequest, freshLook } from '../../view/select.ts';
+import { leasedTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 import { act, type Intent } from '../intent.ts';
 

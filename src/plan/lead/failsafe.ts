@@ -6,15 +6,14 @@ import { hints } from '../../domain/runbook/problems.ts';
 import { servingServer } from '../../view/health.ts';
 import { silentAfterTtls } from '../../view/lead/acceptance.ts';
 import { failsafeOthers } from '../../view/lead/failsafe.ts';
-import { agreedTerm, leadingTerm, leaseMs, leasedTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
+import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
 import { needsRewrite } from '../../view/restored.ts';
 import { configOf, freshLook, sessionId } from '../../view/select.ts';
+import { agreedTerm, leadingTerm, leasedTerm, leaseMs } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
+import { act, hold, type Intent } from '../intent.ts';
 import { wantedStatus } from '../slots/status.ts';
-import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
 
 const askEveryMs = 1_000;
 

@@ -1,17 +1,17 @@
 import { leaderName } from '../../domain/cluster.ts';
 import { lifelineGraceMs } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
-import { leadingTerm, mayWrite, usualLeaseMs } from '../../view/lead/lease.ts';
+import { mayWrite } from '../../view/lead/lease.ts';
 import { ledElsewhere } from '../../view/lead/takeover.ts';
 import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
 import { configOf, freshLook } from '../../view/select.ts';
-import type { View, Running } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
+import { leadingTerm, usualLeaseMs } from '../../view/tenure.ts';
+import type { Running, View } from '../../view/view.ts';
+import { act, hold, type Intent } from '../intent.ts';
 import { refusalOf } from '../refusal.ts';
 import { cannotLeadOn } from './acquire.ts';
+import { beingBootstrapped, isUnusedBootstrap, unusedBootstrap } from './unused-bootstrap.ts';
 import { isInitializing, isMadeElsewhere } from './upstream.ts';
-import { beingBootstrapped, unusedBootstrap, isUnusedBootstrap } from './unused-bootstrap.ts';
 
 /**
  * Stops a server that may accept writes while its agent does not lead (L1). While the lease is still valid this is a fast

@@ -10,26 +10,34 @@ import { codeOf, type Reason, type ReasonCode } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, isUnready, type SlotVerdict } from '../../domain/slot.ts';
 import { endOfTimeline } from '../../domain/timeline-end.ts';
-import { isLockedOut, confirmedFault } from '../../view/health.ts';
+import { confirmedFault, isLockedOut } from '../../view/health.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
-import { dueRequest, isManualFailover } from '../../view/lead/handover.ts';
 import { mayWrite } from '../../view/lead/lease.ts';
 import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { unprovenWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
 import { isStatusLost } from '../../view/lost-status.ts';
-import { configOf, freshLook, holdsLeader, isPaused, logicalSlots, ownUpstream } from '../../view/select.ts';
+import {
+  configOf,
+  dueRequest,
+  freshLook,
+  holdsLeader,
+  isManualFailover,
+  isPaused,
+  logicalSlots,
+  ownUpstream,
+} from '../../view/select.ts';
 import { declaredUnderPatroni } from '../../view/slots/declared-under-patroni.ts';
 import { isSound } from '../../view/slots/evidence.ts';
 import { drillFailureOf } from '../../view/slots/last-drill.ts';
-import type { View, ConsulView } from '../../view/view.ts';
+import type { ConsulView, View } from '../../view/view.ts';
 import { isTakenByAnother } from '../leadership.ts';
-import { unfitByFormat } from '../newer-formats.ts';
+import { newerBecause } from '../newer-formats.ts';
 import { refusalOf } from '../refusal.ts';
 import { haveAllDeclined } from './failed-handover.ts';
-import { newestTimeline } from './leader-timelines.ts';
 import { conflictOfStandby } from './history-relation.ts';
+import { newestTimeline } from './leader-timelines.ts';
 
 /** After a failed promotion, other members get their turn for this long. */
 const failedForMs = 30_000;
@@ -220,4 +228,16 @@ function superseded(consul: ConsulView, timeline: number, position: Lsn): Reason
   ];
   const end = ends.find((lsn) => lsn !== null && position > lsn) ?? null;
   return end === null ? null : { code: 'superseded_wal', timeline, end };
+}
+
+/**
+ * Why this standby is no candidate. A promotion must record its term and its WAL skip. Without the other formats it
+ * could not report what consumers lose, which an operator may accept and which does not apply to the last leader.
+ */
+export function unfitByFormat(view: View): Reason | null {
+  const isAccepted = isManualFailover(view) || view.consul.keys?.terms?.value?.at(-1)?.leader === view.self.name;
+  return (
+    newerBecause(view, ['terms', 'term', 'walSkip']) ??
+    (isAccepted ? null : newerBecause(view, ['status', 'slotHistory', 'ledger', 'scope']))
+  );
 }

@@ -4,13 +4,12 @@ import type { CheckpointFound, Term } from '../../domain/lead.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { endOfTimeline } from '../../domain/timeline-end.ts';
-import { usualLeaseMs } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { freshLook } from '../../view/select.ts';
-import type { View, ConsulView, Self, LocalView } from '../../view/view.ts';
+import { usualLeaseMs } from '../../view/tenure.ts';
+import type { ConsulView, LocalView, Self, View } from '../../view/view.ts';
 import { newerBecause } from '../newer-formats.ts';
-import type { LeaderTimelines } from './leader-timelines.ts';
-import { areKnownTimelines, leaderTimelines, newestTimeline } from './leader-timelines.ts';
+import { areKnownTimelines, type LeaderTimelines, leaderTimelines, newestTimeline } from './leader-timelines.ts';
 import { awaitsRemoteLine, remoteLine, takenTwice } from './remote-line.ts';
 import { isHistoryUnavailable, leaderTimelinesSince } from './trimmed-history.ts';
 

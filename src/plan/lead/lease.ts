@@ -2,9 +2,9 @@ import { equal } from '../../base/equal.ts';
 import { consentsIn, evictableIn, witnessIdOf } from '../../cluster/lease.ts';
 import type { ClusterKeys, Key, Member } from '../../domain/cluster.ts';
 import { type LeaseTerms, longLeaseMs, shortLeaseMs } from '../../domain/lease.ts';
-import { fenceMarginMs, leasedTerm, ownLease, usualLeaseMs } from '../../view/lead/lease.ts';
 import { isUnfencedCurrent, wantedUnfenced } from '../../view/lead/unfenced.ts';
 import { configOf, isPaused } from '../../view/select.ts';
+import { fenceMarginMs, leasedTerm, ownLease, usualLeaseMs } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 import { act, type Intent } from '../intent.ts';
 

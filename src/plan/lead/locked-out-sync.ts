@@ -5,8 +5,8 @@ import type { SyncState } from '../../domain/lead.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { hints } from '../../domain/runbook/problems.ts';
 import { answeringServer, lockedOutAfterMs, lockedOutMs } from '../../view/health.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { configOf } from '../../view/select.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 
 /**

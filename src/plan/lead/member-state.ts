@@ -1,10 +1,10 @@
 import type { ActionKind } from '../../domain/action.ts';
 import type { MemberRole } from '../../domain/cluster.ts';
 import { answeringServer, confirmedFault } from '../../view/health.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { activeReinitialize } from '../../view/lead/requests.ts';
-import type { LocalView, View } from '../../view/view.ts';
 import { ownRole } from '../../view/role.ts';
+import { leadingTerm } from '../../view/tenure.ts';
+import type { LocalView, View } from '../../view/view.ts';
 
 /** Patroni's terms for a server's state during an action. */
 const whileRunning: Readonly<Partial<Record<ActionKind, string>>> = {

@@ -1,20 +1,21 @@
-import { rescueIn } from '../../cluster/rescue.ts';
 import { rescueHint } from '../../cluster/rescue-words.ts';
+import { rescueIn } from '../../cluster/rescue.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import { foreignTimelineFix } from '../../domain/foreign-timeline.ts';
-import { hint, type Advice } from '../../domain/hints/hint.ts';
+import { type Advice, hint } from '../../domain/hints/hint.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { hints } from '../../domain/runbook/problems.ts';
-import { leadingTerm, mayWrite } from '../../view/lead/lease.ts';
-import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
+import { mayWrite } from '../../view/lead/lease.ts';
 import { hasLeaderRecord, unrecordedBecause } from '../../view/lead/no-record.ts';
+import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { notTakenOverBecause } from '../../view/lead/takeover.ts';
 import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
 import { answeredFailure, freshLook, timesOf } from '../../view/select.ts';
 import { declaredUnderPatroni } from '../../view/slots/declared-under-patroni.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { Failure, View } from '../../view/view.ts';
 import { siteOf } from '../advice.ts';
 import { ongoingFailures } from '../may-start.ts';
@@ -25,11 +26,11 @@ import { isDueToData, isMendable, remedyFor } from './diverged.ts';
 import { failsafeProblems } from './failsafe.ts';
 import { failedPromotion, furthest } from './fitness.ts';
 import { conflictWithoutLeader, relationOfStandby, relationOnDisk } from './history-relation.ts';
+import { pendingWalProblems } from './pending-wal.ts';
 import { ownBid, planRace } from './race.ts';
 import { isLongStreamless } from './remote-line.ts';
 import { remoteSlotProblems } from './remote-slots.ts';
 import { settingsProblems } from './settings-review.ts';
-import { pendingWalProblems } from './pending-wal.ts';
 
 /** Problems that keep this member from leading or following, and that an operator can fix (`ha: manage`). */
 export function leadProblems(view: View): readonly Problem[] {

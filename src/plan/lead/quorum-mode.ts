@@ -4,10 +4,10 @@ import { promiseUnder } from '../../cluster/sync.ts';
 import { type CommitRule, commitRule, implies, noRule, quorumSetting, restrictedTo } from '../../domain/commit-rule.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import { namesToWaitFor } from '../../domain/synchronous.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { possiblePromises, provenRule } from '../../view/lead/quorum-proof.ts';
 import { isReplacedStandby } from '../../view/lead/replaced-standbys.ts';
 import { freshLook } from '../../view/select.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 import { wantedStandbys, wantedVoters } from './sync-choice.ts';
 

@@ -4,9 +4,8 @@ import type { Bid, Vote } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { answeringServer } from '../../view/health.ts';
-import { isManualFailover } from '../../view/lead/handover.ts';
 import { ownDataReplaced } from '../../view/lead/own-data.ts';
-import { freshLook, holdsLeader, timesOf } from '../../view/select.ts';
+import { freshLook, holdsLeader, isManualFailover, timesOf } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { refusalOf } from '../refusal.ts';
 

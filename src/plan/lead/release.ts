@@ -1,13 +1,13 @@
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { leadingTerm, leaseToRelease, mayWrite } from '../../view/lead/lease.ts';
+import { leaseToRelease, mayWrite } from '../../view/lead/lease.ts';
 import { startTimeoutSecondsOf } from '../../view/lead/requests.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { isLeftUnfenced } from '../../view/lead/unfenced.ts';
 import { configOf, freshLook, holdsLeader, isPaused, sessionId } from '../../view/select.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
+import { act, hold, type Intent } from '../intent.ts';
 import { refusalOf } from '../refusal.ts';
 import { abdicatesBecause, hasSuccessor } from './broken.ts';
 import { leadsAloneBesideRemote } from './empty.ts';

@@ -3,13 +3,13 @@ import type { TermOnDisk } from '../../domain/disk.ts';
 import type { RemoteLine, Upstream } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { remoteName, remoteUpstream } from '../../view/lead/standby-cluster.ts';
 import { freshLook } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act } from '../intent.ts';
+import { act, type Intent } from '../intent.ts';
 import type { LeaderTimelines } from './leader-timelines.ts';
 import { remoteSource } from './source.ts';
-import { remoteName, remoteUpstream, wantedUpstream } from './upstream.ts';
+import { wantedUpstream } from './upstream.ts';
 
 /** A standby without a stream for this long may have diverged WAL. */
 const streamlessMs = 5_000;

@@ -1,15 +1,13 @@
 import type { Advice } from '../../domain/hints/hint.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { hints } from '../../domain/runbook/problems.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { linksOf, remoteSettledMs } from '../../view/lead/remote-slots.ts';
-import { followsRemoteSlots } from '../../view/lead/standby-cluster.ts';
+import { followsRemoteSlots, remoteUpstream } from '../../view/lead/standby-cluster.ts';
 import { freshLook, membersWaiting } from '../../view/select.ts';
 import { waitsForSnapshot } from '../../view/slots/templates.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act } from '../intent.ts';
-import { remoteUpstream } from './upstream.ts';
+import { act, type Intent } from '../intent.ts';
 
 /** How often the remote primary is asked: as often as a local server. */
 const everyMs = 1_000;

@@ -1,8 +1,7 @@
 import type { Reason } from '../../domain/reason.ts';
 import { answeringServer } from '../../view/health.ts';
-import { isManualFailover } from '../../view/lead/handover.ts';
 import { ownDataReplaced } from '../../view/lead/own-data.ts';
-import { isPaused } from '../../view/select.ts';
+import { isManualFailover, isPaused } from '../../view/select.ts';
 import type { View } from '../../view/view.ts';
 import { act, type Intent } from '../intent.ts';
 

@@ -1,11 +1,12 @@
 import type { ServerPlan } from '../../domain/managed.ts';
-import { hasLeaseLeft, leadingTerm, mayWrite } from '../../view/lead/lease.ts';
+import { hasLeaseLeft, mayWrite } from '../../view/lead/lease.ts';
 import { cannotReinitialize } from '../../view/lead/requests.ts';
-import type { View, Memory } from '../../view/view.ts';
+import { leadingTerm } from '../../view/tenure.ts';
+import type { Memory, View } from '../../view/view.ts';
 import { act, hold, type Intent } from '../intent.ts';
+import { discardOptions } from './pending-wal.ts';
 import { cloneSource } from './source.ts';
 import { upstreamMissing } from './upstream.ts';
-import { discardOptions } from './pending-wal.ts';
 
 /**
  * The next step of an operator's request: a restart, a reload or a fresh copy. A request comes before all other actions for the

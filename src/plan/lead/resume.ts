@@ -1,11 +1,12 @@
 import { isTaggedOut } from '../../cluster/candidates.ts';
 import { lockedOutAfterMs, lockedOutMs, servingServer } from '../../view/health.ts';
 import { unlistedBecause } from '../../view/lead/failsafe.ts';
-import { hasLeaseLeft, leadingTerm, mayWrite } from '../../view/lead/lease.ts';
+import { hasLeaseLeft, mayWrite } from '../../view/lead/lease.ts';
 import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { ledElsewhere } from '../../view/lead/takeover.ts';
 import { configOf, isPaused, sessionId } from '../../view/select.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 import type { Intent } from '../intent.ts';
 import { acquireLeader } from '../leadership.ts';

@@ -4,13 +4,12 @@ import type { ServerPlan } from '../../domain/managed.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { answeringServer, lockedOutAfterMs, lockedOutMs } from '../../view/health.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { freshLook, isPaused } from '../../view/select.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
-import { refusalOf, foreignBecause } from '../refusal.ts';
+import { act, hold, type Intent } from '../intent.ts';
+import { foreignBecause, refusalOf } from '../refusal.ts';
 import { planPositions } from '../slots/positions.ts';
 import { planOrphans } from './broken.ts';
 import { planConfiguration } from './configure.ts';
@@ -19,7 +18,7 @@ import { furthest } from './fitness.ts';
 import { planFollow, planFollowAtStart } from './follow.ts';
 import { conflictOfStandby, foundAtLeader, relationOfStandby } from './history-relation.ts';
 import { isInDoubt, isLongStreamless } from './remote-line.ts';
-import { unusedBootstrap, isUnusedBootstrap } from './unused-bootstrap.ts';
+import { isUnusedBootstrap, unusedBootstrap } from './unused-bootstrap.ts';
 
 /** A primary that leads. */
 export function serve(view: View, plan: ServerPlan): readonly Intent[] {

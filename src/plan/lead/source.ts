@@ -1,9 +1,9 @@
 import { leaderName } from '../../domain/cluster.ts';
 import type { Upstream } from '../../domain/lead.ts';
 import type { DataSource } from '../../domain/source.ts';
-import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
+import { remoteUpstream, standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import type { View } from '../../view/view.ts';
-import { isRunning, remoteUpstream, upstreamAt } from './upstream.ts';
+import { isRunning, upstreamAt } from './upstream.ts';
 
 /** A server to copy from, and its connection URL. */
 export interface Source {

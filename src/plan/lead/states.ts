@@ -1,8 +1,8 @@
 import { onceForEach } from '../../base/once.ts';
 import { leaderName } from '../../domain/cluster.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { isServerAskedFor } from '../../view/lead/requests.ts';
 import { freshLook, holdsLeader, isPaused } from '../../view/select.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 import { isStartedByCopy } from '../slots/copy.ts';
 import { isHandingOver } from './switchover.ts';

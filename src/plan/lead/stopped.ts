@@ -1,13 +1,12 @@
 import { leaderName } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
-import { isManualFailover } from '../../view/lead/handover.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { briefInterruptionMs } from '../../view/lead/interruption.ts';
-import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
+import { remoteUpstream, standbyClusterOf } from '../../view/lead/standby-cluster.ts';
+import { isManualFailover } from '../../view/select.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
+import { act, hold, type Intent } from '../intent.ts';
 import { foreignBecause } from '../refusal.ts';
 import { slotsBeforeStart } from '../slots/first-slots.ts';
 import { isMendable, planDiverged, remedyFor } from './diverged.ts';
@@ -15,9 +14,9 @@ import { haveAllDeclined } from './failed-handover.ts';
 import { conflictWithoutLeader, relationOnDisk } from './history-relation.ts';
 import { leaseWaits, termWaits } from './promote.ts';
 import { releaseBecause } from './release.ts';
-import { isMadeElsewhere, remoteUpstream, upstreamMissing } from './upstream.ts';
-import { beingBootstrapped, unusedBootstrap, isUnusedBootstrap } from './unused-bootstrap.ts';
 import { awaitsRemoteLine, remoteLine } from './remote-line.ts';
+import { beingBootstrapped, isUnusedBootstrap, unusedBootstrap } from './unused-bootstrap.ts';
+import { isMadeElsewhere, upstreamMissing } from './upstream.ts';
 
 type Cluster = Extract<DiskState, { kind: 'cluster' }>;
 

@@ -4,9 +4,9 @@ import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import { isStreamOf } from '../../domain/member-stream.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { positionOf, type ReplicationClient, type ServerLook } from '../../domain/server.ts';
-import type { RollCall } from '../../view/lead/handover-memory.ts';
-import { leasedTerm } from '../../view/lead/lease.ts';
+import type { RollCall } from '../../view/lead-state.ts';
 import { configOf, findSlot, freshLook, isPaused, isUnconfirmed } from '../../view/select.ts';
+import { leasedTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 
 /** A candidate that lags more than this would delay the handover while it receives the rest. */

@@ -4,13 +4,12 @@ import type { FailoverRequest } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { answeringServer, isLockedOut } from '../../view/health.ts';
-import { leasedTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { configOf, freshLook, isPaused, sessionId } from '../../view/select.ts';
 import { withFinalPositions } from '../../view/slots/final-positions.ts';
+import { leasedTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
+import { act, hold, type Intent } from '../intent.ts';
 import { gateToEmpty } from '../slots/standby-gate.ts';
 import { hasAnswered, hasReplayed, isDelayedOnPurpose, replayDelayOf, unreadyBecause } from './successors.ts';
 

@@ -2,13 +2,12 @@ import { equal } from '../../base/equal.ts';
 import { standbysUnder } from '../../cluster/sync.ts';
 import type { Term } from '../../domain/lead.ts';
 import { answeringServer } from '../../view/health.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { needsRewrite } from '../../view/restored.ts';
 import { freshLook, sessionId } from '../../view/select.ts';
-import type { View, LocalView } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act } from '../intent.ts';
+import { leadingTerm } from '../../view/tenure.ts';
+import type { LocalView, View } from '../../view/view.ts';
+import { act, type Intent } from '../intent.ts';
 
 /**
  * The list of terms (L7). A leader adds its term before its server may accept writes, and later the timeline and where it begins.

@@ -4,13 +4,10 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { Upstream } from '../../domain/lead.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { Reason } from '../../domain/reason.ts';
-import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
+import { remoteUpstream } from '../../view/lead/standby-cluster.ts';
 import { holdsLeader, ownUpstream } from '../../view/select.ts';
 import { hasMemberSlots } from '../../view/slots/physical-slots.ts';
-import type { View, ConsulView } from '../../view/view.ts';
-
-/** Used for the remote primary where a member's name is expected. */
-export const remoteName = 'standby_cluster';
+import type { ConsulView, View } from '../../view/view.ts';
 
 /** How this server would stream from the member; null = the member's key has no address. */
 export function upstreamAt(view: View, member: string): Upstream | null {
@@ -19,19 +16,6 @@ export function upstreamAt(view: View, member: string): Upstream | null {
   if (address === null) return null;
   const slot = hasMemberSlots(view) ? memberSlotIn(view.consul.keys, view.self.name) : null;
   return { member, host: address.host, port: address.port, slot };
-}
-
-/** The remote primary of a standby cluster; null = this is no standby cluster, or it restores from an archive only. */
-export function remoteUpstream(view: View): Upstream | null {
-  const remote = standbyClusterOf(view);
-  if (remote === null || (remote.host === null && remote.port === null)) return null;
-  return {
-    member: remoteName,
-    host: remote.host ?? 'localhost',
-    port: remote.port ?? 5432,
-    ...(remote.alternatives === undefined ? {} : { alternatives: remote.alternatives }),
-    slot: remote.primarySlotName,
-  };
 }
 
 /**

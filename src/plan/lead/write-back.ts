@@ -2,9 +2,9 @@
 
 import { syncStateIn } from '../../cluster/sync.ts';
 import type { ActionOf, Remembered } from '../../domain/action.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
 import { unfencedLeader } from '../../view/lead/unfenced.ts';
 import { isOutdated, originOf } from '../../view/restored.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 import { act, type Intent } from '../intent.ts';
 

@@ -3,6 +3,7 @@ import type { Arrival } from '../../domain/consumer-memory.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
 import type { Gap } from '../../domain/slot.ts';
+import { mandateOf } from '../../view/mandate.ts';
 import { beginningOf } from '../../view/select.ts';
 import { furthestRead } from '../../view/slots/positions.ts';
 import type { View } from '../../view/view.ts';
@@ -16,7 +17,7 @@ export function writableAt(view: View, look: ServerLook, reached: Lsn | null): P
     return writableFrom === null ? {} : { writableFrom };
   }
   // Behind the write barrier, a skip continues to the end of its last segment.
-  const hasSkipped = view.self.ha === 'manage' && window.beyond > window.from;
+  const hasSkipped = mandateOf(view.self).promotes && window.beyond > window.from;
   const step = BigInt(hasSkipped ? (look.settings.walSegmentBytes ?? defaultWalSegmentBytes) : 1);
   return { writableFrom: minLsn(currentLsn, maxLsn(window.from, ((window.beyond + step - 1n) / step) * step)) };
 }

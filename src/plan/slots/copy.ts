@@ -4,17 +4,15 @@ import { leaderName, noKeys } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Method } from '../../domain/slot.ts';
-import { majorOf, versionText } from '../../domain/version.ts';
 import { serverLists } from '../../domain/url.ts';
-import { followsRemoteSlots } from '../../view/lead/standby-cluster.ts';
-import type { FollowedSlot } from '../../view/select.ts';
-import { configOf, ownUpstream, sessionId } from '../../view/select.ts';
+import { majorOf, versionText } from '../../domain/version.ts';
+import { followsRemoteSlots, remoteUpstream } from '../../view/lead/standby-cluster.ts';
+import { mandateOf } from '../../view/mandate.ts';
+import { configOf, type FollowedSlot, ownUpstream, sessionId } from '../../view/select.ts';
 import { mayRestartFor, methodsOf, whyNoRestart } from '../../view/slots/method.ts';
-import type { View, LocalView } from '../../view/view.ts';
+import type { LocalView, View } from '../../view/view.ts';
+import { act, hold, type Intent } from '../intent.ts';
 import { mayStart } from '../may-start.ts';
-import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
-import { remoteUpstream } from '../lead/upstream.ts';
 import { hasRoom, retentionObstacle, roomReason } from './budget.ts';
 
 /** New slots are collected for this long, so that slots created together cost only one restart. */
@@ -220,7 +218,7 @@ export function isDownForCopy(local: LocalView): boolean {
  */
 export function isStartedByCopy({ self, local: { contact, copyInterrupted }, failures }: View): boolean {
   const failedAtMs = failures.get('start_after_copy')?.lastAtMs ?? -Infinity;
-  return copyInterrupted && !(self.ha === 'manage' && contact.kind === 'broken' && failedAtMs >= contact.sinceMs);
+  return copyInterrupted && !(mandateOf(self).runsServer && contact.kind === 'broken' && failedAtMs >= contact.sinceMs);
 }
 
 /** Until this server is back, no other standby may stop. A later run of the agent keeps the turn, too. */

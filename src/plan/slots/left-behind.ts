@@ -14,12 +14,12 @@ import { readTimestamp } from '../../domain/timestamp.ts';
 import { followedSlots, isIgnored, physicalSlots, slotsBesides } from '../../view/select.ts';
 import { isConsumersOwn } from '../../view/slots/cluster-slots.ts';
 import { excludedBecause } from '../../view/slots/exclusion.ts';
+import { isCascade } from '../../view/slots/native.ts';
 import { wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
 import { isForMembersElsewhere, isOwnSlot, usersOf } from '../../view/slots/slot-users.ts';
-import { isCascade } from '../../view/slots/native.ts';
 import { followedTableSyncs, hasTableWorker } from '../../view/slots/table-syncs.ts';
 import type { View } from '../../view/view.ts';
-import { modeOf, siteOf } from '../advice.ts';
+import { isConfiguredByOthers, siteOf } from '../advice.ts';
 import { isSynchronisedHere } from './native.ts';
 import { handMadeMemberSlots, holdsXmin } from './physical-slots.ts';
 import { isLastCopy } from './standby-slots.ts';
@@ -137,7 +137,7 @@ function physicalBecause(view: View, look: ServerLook, slot: PhysicalSlot): stri
 /** Only a standby sends an xmin, so this one has left the cluster, or is down and has no agent. A missing member is reported itself. */
 function hasNoMember(view: View, slot: PhysicalSlot): boolean {
   const { consul, self } = view;
-  if (modeOf(view) !== 'observe' || consul.keys === null || isIgnored(view.config, slot)) return false;
+  if (!isConfiguredByOthers(view) || consul.keys === null || isIgnored(view.config, slot)) return false;
   return missingMembersIn(consul.keys).length === 0 && usersOf(consul, self.name, slot.name).length === 0;
 }
 

@@ -2,7 +2,8 @@ import type { Status } from '../../domain/cluster.ts';
 import { maxLsn } from '../../domain/lsn.ts';
 import { mostAheadBytes } from '../../domain/wal-skip.ts';
 import { lockedOutAfterMs, lockedOutMs } from '../../view/health.ts';
-import { leadingTerm } from '../../view/lead/lease.ts';
+import { mandateOf } from '../../view/mandate.ts';
+import { leadingTerm } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 import { refusalOf } from '../refusal.ts';
 
@@ -16,7 +17,7 @@ export function lockedOutStatus(view: View): Status | null {
   const key = view.consul.keys?.status;
   if (segment === undefined || key?.value == null || key.problem !== null) return null;
   if (lockedOutMs(view) < lockedOutAfterMs || refusalOf(view) !== null) return null;
-  if (view.self.ha === 'manage' && leadingTerm(view) === null) return null;
+  if (mandateOf(view.self).holdsLease && leadingTerm(view) === null) return null;
   const { optime, extras } = key.value;
   if (segment.start <= optime && segment.end <= (extras?.ceiling ?? segment.end)) return null;
   return {

@@ -1,10 +1,10 @@
 import { currentStatus } from '../../cluster/members.ts';
-import type { Action } from '../../domain/action.ts';
-import { keyOf } from '../../domain/action.ts';
+import { type Action, keyOf } from '../../domain/action.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { AlterableSetting, ServerLook } from '../../domain/server.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
+import { mandateOf } from '../../view/mandate.ts';
 import {
   configOf,
   findSlot,
@@ -17,19 +17,18 @@ import {
 import { excludedBecause } from '../../view/slots/exclusion.ts';
 import { needsFeedback } from '../../view/slots/feedback.ts';
 import { isNativePossible, nativeSince } from '../../view/slots/method.ts';
-import type { NativeSetting } from '../../view/slots/native.ts';
 import {
   awaitedNativeSlots,
   isCascade,
   isOnTimeline,
   missingNativeSettings,
+  type NativeSetting,
   nativeSlots,
   nativeVerdict,
 } from '../../view/slots/native.ts';
-import type { View, Self } from '../../view/view.ts';
-import { modeOf } from '../advice.ts';
-import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
+import type { Self, View } from '../../view/view.ts';
+import { isBesidePatroni } from '../advice.ts';
+import { act, hold, type Intent } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
 import { planOrphans } from './native-orphans.ts';
 import { overruledForMs } from './setting-waits.ts';
@@ -86,7 +85,7 @@ function hasToBeSet(view: View, look: ServerLook): boolean {
 export function isSynchronisedHere(view: View, look: ServerLook): boolean {
   if (!isNativePossible(view, look)) return false;
   // A managed standby gets such slots before its first start, while the setting is still off.
-  const isBrought = view.self.ha === 'manage' && configOf(view)?.failoverSlots.method === 'auto';
+  const isBrought = mandateOf(view.self).runsServer && configOf(view)?.failoverSlots.method === 'auto';
   if ((look.settings.syncReplicationSlots === true || isBrought) && logicalSlots(look).some((slot) => slot.synced))
     return true;
   if (excludedBecause(view) !== null) return false;
@@ -123,7 +122,7 @@ function settingObstacle(view: View, name: NativeSetting): Reason | null {
   if (isOverruled(view, name)) return { code: 'setting_overruled' };
   if (name !== 'primary_slot_name') return null;
   // Patroni owns this setting, and would remove the agent's value again.
-  return modeOf(view) === 'beside' ? { code: 'no_primary_slot_name' } : slotNameObstacle(view);
+  return isBesidePatroni(view) ? { code: 'no_primary_slot_name' } : slotNameObstacle(view);
 }
 
 /** Whether a change had no effect, for example because a command line option overrules it. */

@@ -6,6 +6,7 @@ import { sentenceOf } from '../../domain/reason.ts';
 import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { templatePlugin } from '../../domain/template.ts';
+import { mandateOf } from '../../view/mandate.ts';
 import { configOf, type FollowedSlot, followedSlots, isTransient, logicalSlots } from '../../view/select.ts';
 import { pluginObstacle, undecodableWith } from '../../view/slots/output-plugins.ts';
 import { templateDatabase } from '../../view/slots/templates.ts';
@@ -27,7 +28,7 @@ export function pluginProblems(view: View, look: ServerLook): readonly Problem[]
     if (why === null) return [];
     const isRefused = refused.includes(plugin);
     // slotkeeper will add the plugin to the list itself.
-    if (isRefused && view.self.ha === 'manage' && isListedByUs(view, plugin)) return [];
+    if (isRefused && mandateOf(view.self).runsServer && isListedByUs(view, plugin)) return [];
     return [
       {
         code: isRefused ? 'output_plugin_refused' : 'output_plugin_missing',

@@ -1,13 +1,10 @@
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import { leaderName } from '../../domain/cluster.ts';
-import type { Lsn } from '../../domain/lsn.ts';
-import { maxLsn, minLsn } from '../../domain/lsn.ts';
-import type { ServerLook } from '../../domain/server.ts';
-import { positionOf } from '../../domain/server.ts';
+import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { positionOf, type ServerLook } from '../../domain/server.ts';
 import type { PhysicalSlot } from '../../domain/slot.ts';
 import { toldPosition } from '../../view/lead/acceptance.ts';
-import { agreedTerm } from '../../view/lead/lease.ts';
 import {
   configOf,
   findSlot,
@@ -17,13 +14,12 @@ import {
   isTransient,
   physicalSlots,
 } from '../../view/select.ts';
-import type { SlotUse } from '../../view/slots/physical-slots.ts';
-import { wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
+import { type SlotUse, wantedPhysicalSlots } from '../../view/slots/physical-slots.ts';
 import { invalidSlots, wasAskedFor } from '../../view/slots/retirement.ts';
 import { isForMembersElsewhere, isOwnSlot, type NamedMember, usersOf } from '../../view/slots/slot-users.ts';
-import type { View, Memory } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
+import { agreedTerm } from '../../view/tenure.ts';
+import type { Memory, View } from '../../view/view.ts';
+import { act, hold, type Intent } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
 import { hasRoom, roomReason } from './budget.ts';
 import { slotOfPromotedSite, slotsOfDepartedClients } from './departed-clients.ts';

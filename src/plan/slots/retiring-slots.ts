@@ -7,9 +7,10 @@ import type { Problem } from '../../domain/problem.ts';
 import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { matchesFilter } from '../../domain/slot-filter.ts';
-import { type LogicalSlot, type Slot } from '../../domain/slot.ts';
+import type { LogicalSlot, Slot } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { retiringRemoteSlots } from '../../view/lead/remote-slots.ts';
+import { mandateOf } from '../../view/mandate.ts';
 import { findSlot, freshLook, isIgnored, isTransient, physicalSlots } from '../../view/select.ts';
 import { undeclaredSlots } from '../../view/slots/declarations.ts';
 import { isOtherIdentity } from '../../view/slots/first-positions.ts';
@@ -99,7 +100,7 @@ function retiringLogical(view: View, config: DynamicConfig, look: ServerLook): R
 /** A member's slot has its own period, `member_slots_ttl`. Only `status` tells it from a slot that was declared. */
 function unwantedPhysical(view: View, config: DynamicConfig, look: ServerLook): readonly string[] {
   const areMembersKnown =
-    view.self.ha === 'manage' && lastPublished(view) !== null && view.consul.keys?.status?.problem == null;
+    mandateOf(view.self).choosesUpstream && lastPublished(view) !== null && view.consul.keys?.status?.problem == null;
   const names = physicalSlots(look)
     .filter((slot) => wasAskedFor(view, slot.name) || (!areMembersKnown && willBeDropped(view, slot.name)))
     .map(({ name }) => name);

@@ -1,4 +1,4 @@
-import { hint, type Advice } from '../../domain/hints/hint.ts';
+import { type Advice, hint } from '../../domain/hints/hint.ts';
 import { setParameter } from '../../domain/hints/site.ts';
 import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
@@ -9,7 +9,7 @@ import { answeredFailure, configOf, findSlot, freshLook } from '../../view/selec
 import { blockOnPrimary, type GateBlock, namesInList } from '../../view/slots/foreign-gate.ts';
 import { gateSettings, listedAsSynchronous, listedSlots } from '../../view/slots/standby-gate.ts';
 import type { GateSlotMemory, View } from '../../view/view.ts';
-import { modeOf, siteOf } from '../advice.ts';
+import { isConfiguredByOthers, siteOf } from '../advice.ts';
 import { mayPublish } from '../leadership.ts';
 import { ongoingFailures } from '../may-start.ts';
 import { enforcerOf, gateOverruledAtMs, wantedSlots } from './standby-gate.ts';
@@ -160,7 +160,7 @@ function wayOn(view: View, look: ServerLook, asked: number, inService: number): 
     const setting =
       enforcerOf(look) === 'pg_failover_slots' ? 'pg_failover_slots.standby_slot_names' : 'synchronized_standby_slots';
     // On a managed server the list is the agent's own ALTER SYSTEM, which the cluster configuration cannot override.
-    return modeOf(view) === 'observe'
+    return isConfiguredByOthers(view)
       ? setParameter(siteOf(view), setting, '', 'reload')
       : step.resetSystem(view.self.name, setting);
   }

@@ -4,15 +4,18 @@ import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, Method } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { followsRemoteSlots, standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { type FollowedSlot, missingAmong, slotsBesides } from '../../view/select.ts';
+import { mandateOf } from '../../view/mandate.ts';
 import {
   configOf,
   findSlot,
+  type FollowedSlot,
   followedSlots,
   freshLook,
   isIgnored,
-  localLogical,
   isTransient,
+  localLogical,
+  missingAmong,
+  slotsBesides,
   syncedSlots,
 } from '../../view/select.ts';
 import { consumersOwnSlots, isConsumersOwn } from '../../view/slots/cluster-slots.ts';
@@ -28,8 +31,7 @@ import { isStalled, mayNeedRepair, needsSecondAdvance, staysAhead } from '../../
 import { templateFor } from '../../view/slots/templates.ts';
 import { damageOf, isStillItsConsumers } from '../../view/slots/verdict.ts';
 import type { View } from '../../view/view.ts';
-import type { Intent } from '../intent.ts';
-import { act, hold } from '../intent.ts';
+import { act, hold, type Intent } from '../intent.ts';
 import { severalPrimaries } from '../leadership.ts';
 import { mayStart } from '../may-start.ts';
 import { hasRoom } from './budget.ts';
@@ -225,7 +227,7 @@ function dropLeftovers(view: View, look: ServerLook, followed: readonly Followed
 
 /** The last copy of a slot that the primary lost may be all that is left of it. A slot that nobody has asked to protect is no copy. */
 export function isLastCopy(view: View, { name }: LogicalSlot): boolean {
-  const isKept = view.self.ha === 'observe' || standbyClusterOf(view) === null || followsRemoteSlots(view);
+  const isKept = !mandateOf(view.self).choosesUpstream || standbyClusterOf(view) === null || followsRemoteSlots(view);
   const lost = isKept ? currentStatus(view.consul.keys)?.extras?.lost.get(name) : undefined;
   return lost !== undefined && (lost.wasUnprotected !== true || view.config?.slots.has(name) === true);
 }

@@ -5,12 +5,11 @@ import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Undone } from '../../domain/slot.ts';
 import { endOfTimeline } from '../../domain/timeline-end.ts';
-import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
+import { remoteName, standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { beginningOf, branchPoint } from '../../view/select.ts';
 import { furthestRead } from '../../view/slots/positions.ts';
 import { ownSuccession } from '../../view/slots/successors.ts';
 import type { Promotion, View } from '../../view/view.ts';
-import { remoteName } from '../lead/upstream.ts';
 
 // A primary that is cut off from Consul still serves its consumers. So its last `status` cannot show that they read nothing
 // beyond the branch point. Only that server can, when it returns (S9).

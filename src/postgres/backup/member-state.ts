@@ -2,15 +2,14 @@ import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { storedFiles } from '../../domain/stored-files.ts';
-import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
-import { replaceFile } from '../files/durable-file.ts';
 import { alteredByAgent } from '../conf/altered-settings.ts';
 import { settingIn, settingsOfUpstream, withoutSettings } from '../conf/conf-text.ts';
-import type { ManagedContext } from '../control/managed-context.ts';
 import { isGeneratedConf } from '../conf/member-conf.ts';
-import { textOf } from '../conf/server-conf.ts';
 import { unpinSettings } from '../conf/pinned-settings.ts';
 import { settingOf } from '../conf/setting-at-start.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
+import { replaceFile, textOf } from '../files/durable-file.ts';
 
 const ruleFiles = { hba_file: 'pg_hba.conf', ident_file: 'pg_ident.conf' } as const;
 

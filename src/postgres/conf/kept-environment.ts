@@ -1,14 +1,14 @@
-import { privateOwnership } from '../files/server-user.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
 import {
   encodeStartEnvironment,
   inheritable,
   parseStartEnvironment,
-  startEnvironmentOf,
   type StartEnvironment,
+  startEnvironmentOf,
 } from '../control/start-environment.ts';
+import { textOf } from '../files/durable-file.ts';
+import { privateOwnership } from '../files/server-user.ts';
 import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
-import type { ManagedContext } from '../control/managed-context.ts';
-import { textOf } from './server-conf.ts';
 
 /** Marks a server that the agent has started. slotkeeper's own programs must not take the name for a setting. */
 export const startedByAgent = { STARTED_BY: 'slotkeeper' } as const;

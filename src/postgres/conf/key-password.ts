@@ -1,8 +1,7 @@
 import { storedFiles } from '../../domain/stored-files.ts';
-import { privateOwnership } from '../files/server-user.ts';
-import { replaceFile } from '../files/durable-file.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { textOf } from './server-conf.ts';
+import { replaceFile, textOf } from '../files/durable-file.ts';
+import { privateOwnership } from '../files/server-user.ts';
 
 /**
  * The environment in which a program that uses libpq finds a role's `sslpassword`. libpq has no variable for it, and a command

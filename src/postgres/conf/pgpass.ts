@@ -1,8 +1,7 @@
-import { replaceFile } from '../files/durable-file.ts';
-import type { Credentials } from '../settings.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { textOf } from './server-conf.ts';
+import { replaceFile, textOf } from '../files/durable-file.ts';
 import { privateOwnership } from '../files/server-user.ts';
+import type { Credentials } from '../settings.ts';
 
 /**
  * Writes the password file of the server and of the programs that connect for it, if it is out of date. Passwords are

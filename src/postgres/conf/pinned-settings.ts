@@ -2,9 +2,8 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
-import { replaceFile } from '../files/durable-file.ts';
+import { replaceFile, textOf } from '../files/durable-file.ts';
 import { settingLine } from './conf-text.ts';
-import { textOf } from './server-conf.ts';
 
 /** Each purpose has its own note, so that one does not remove the pins of the other. */
 export type PinPurpose = 'copy' | 'fallback';

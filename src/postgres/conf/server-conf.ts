@@ -1,13 +1,15 @@
-import { link, readFile, rename, rm } from 'node:fs/promises';
+import { link, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { equal } from '../../base/equal.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
 import { ownershipOf } from '../files/data-directory.ts';
-import { isMissing, replaceFile, syncDirectory, writeSynced } from '../files/durable-file.ts';
+import { replaceFile, syncDirectory, textOf, writeSynced } from '../files/durable-file.ts';
 import { exists } from '../files/exists.ts';
+import { signalFilesSince } from '../files/recovery-signal.ts';
 import { acceptedSettings } from './accepted-settings.ts';
-import { acceptsFile } from './configured-values.ts';
+import { authenticationDefaults, carryAuthentication } from './authentication.ts';
 import { writeClosedFile } from './closed-file.ts';
 import {
   isOfRecovery,
@@ -17,11 +19,9 @@ import {
   settingsOfSafety,
   withoutSettings,
 } from './conf-text.ts';
-import type { ManagedContext } from '../control/managed-context.ts';
+import { acceptsFile } from './configured-values.ts';
 import { memberConfHeader, memberSettings } from './member-conf.ts';
 import { usableParameters } from './start-check.ts';
-import { signalFilesSince } from '../files/recovery-signal.ts';
-import { authenticationDefaults, carryAuthentication } from './authentication.ts';
 
 const mainName = 'postgresql.conf';
 const baseName = storedFiles.baseConf.name;
@@ -245,16 +245,6 @@ export async function cleanAutoConf({ place }: ManagedContext, names: ReadonlySe
   if (cleaned === null) return false;
   await replaceFile(path, cleaned, await ownershipOf(place.directory));
   return true;
-}
-
-/** Null = there is no such file. */
-export async function textOf(path: string): Promise<string | null> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (isMissing(error)) return null;
-    throw error;
-  }
 }
 
 function fileOf(lines: readonly string[]): string {

@@ -1,8 +1,7 @@
 import { join } from 'node:path';
 import { type DataDirectory, ownershipOf } from '../files/data-directory.ts';
-import { replaceFile } from '../files/durable-file.ts';
+import { replaceFile, textOf } from '../files/durable-file.ts';
 import { settingLine } from './conf-text.ts';
-import { textOf } from './server-conf.ts';
 
 /** Commands that keep everybody else from starting a server on the data. */
 export type ForbiddingCommand = 'upgrade' | 'restore-slots';

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import type { DataDirectory } from '../files/data-directory.ts';
-import { isStandbyOnDisk } from '../files/recovery-signal.ts';
-import { textOf } from './server-conf.ts';
-import { ServerError } from '../port.ts';
-import { type FileEntry, fileEntries, hbaObstacle, mayCheckFiles, runningSettings } from '../sql/running-settings.ts';
 import type { Statement } from '../connection/statement.ts';
+import type { DataDirectory } from '../files/data-directory.ts';
+import { textOf } from '../files/durable-file.ts';
+import { isStandbyOnDisk } from '../files/recovery-signal.ts';
+import { ServerError } from '../port.ts';
+import { fileEntries, type FileEntry, hbaObstacle, mayCheckFiles, runningSettings } from '../sql/running-settings.ts';
 import { missingLibraries } from './libraries.ts';
 import { tlsObstacle } from './tls-check.ts';
 

@@ -1,10 +1,16 @@
 import { join } from 'node:path';
 import type { ServerPlan } from '../../domain/managed.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
+import { isSameHost, serverLists, type Servers } from '../../domain/url.ts';
 import { upstreamOf } from '../connection/conninfo.ts';
-import { sslOptions } from '../connection/ssl-options.ts';
 import { livenessOptions, sendTimeout } from '../connection/liveness.ts';
+import { sslOptions } from '../connection/ssl-options.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { variablesOf } from '../control/start-environment.ts';
 import { ownershipOf, postmasterPid } from '../files/data-directory.ts';
-import { replaceFile } from '../files/durable-file.ts';
+import { replaceFile, textOf } from '../files/durable-file.ts';
+import { recoveryConf, removeRecoverySignals, signalFilesSince, signalStandby } from '../files/recovery-signal.ts';
+import { giveTimelinesBack } from '../files/taken-timelines.ts';
 import type { Credentials } from '../settings.ts';
 import { writeClosedFile } from './closed-file.ts';
 import {
@@ -15,14 +21,8 @@ import {
   settingsOfMajor,
   settingsOfUpstream,
 } from './conf-text.ts';
-import type { ManagedContext } from '../control/managed-context.ts';
-import { variablesOf } from '../control/start-environment.ts';
 import { passfileOf, writePgpass } from './pgpass.ts';
-import { recoveryConf, removeRecoverySignals, signalFilesSince, signalStandby } from '../files/recovery-signal.ts';
-import { cleanAutoConf, textOf } from './server-conf.ts';
-import { giveTimelinesBack } from '../files/taken-timelines.ts';
-import { isSameHost, serverLists, type Servers } from '../../domain/url.ts';
-import { storedFiles } from '../../domain/stored-files.ts';
+import { cleanAutoConf } from './server-conf.ts';
 
 /** Makes a standby of the directory, from the next start on. */
 export async function writeStandby(work: ManagedContext, plan: ServerPlan, major: number): Promise<void> {

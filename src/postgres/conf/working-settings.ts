@@ -1,15 +1,15 @@
 import { basename, join } from 'node:path';
 import * as z from 'zod';
-import { parseStored, stamped } from '../../domain/stored-format.ts';
 import { ownPrefix, storedFiles } from '../../domain/stored-files.ts';
+import { parseStored, stamped } from '../../domain/stored-format.ts';
 import type { Connection } from '../connection/client.ts';
-import { ownershipOf } from '../files/data-directory.ts';
-import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
-import { isOfRecovery, settingsOfSafety } from './conf-text.ts';
 import type { ManagedContext } from '../control/managed-context.ts';
-import { connectLocally, majorOf } from './own-server.ts';
-import { textOf } from './server-conf.ts';
+import { ownershipOf } from '../files/data-directory.ts';
+import { textOf } from '../files/durable-file.ts';
+import { nullWhenNewer, replaceStored } from '../files/stored-file.ts';
 import { fileEntries, hbaObstacle, runningSettings } from '../sql/running-settings.ts';
+import { isOfRecovery, settingsOfSafety } from './conf-text.ts';
+import { connectLocally, majorOf } from './own-server.ts';
 import { tlsObstacle, tlsSettings } from './tls-check.ts';
 import { onWorkingFiles } from './working-files.ts';
 

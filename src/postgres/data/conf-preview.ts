@@ -3,23 +3,23 @@ import { chown, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { ServerPlan } from '../../domain/managed.ts';
-import { privateOwnership } from '../files/server-user.ts';
-import { writeSynced } from '../files/durable-file.ts';
+import { storedFiles } from '../../domain/stored-files.ts';
 import { acceptedSettings } from '../conf/accepted-settings.ts';
-import { acceptsFile, configuredValues } from '../conf/configured-values.ts';
-import { runningSettings } from '../sql/running-settings.ts';
 import { authenticationSettings } from '../conf/authentication.ts';
 import { settingsIn, settingsOfSafety } from '../conf/conf-text.ts';
-import { controlText } from './inspect.ts';
+import { acceptsFile, configuredValues } from '../conf/configured-values.ts';
 import { lastStartOptions } from '../conf/layout.ts';
-import type { ManagedContext } from '../control/managed-context.ts';
 import { connectLocally, majorOf } from '../conf/own-server.ts';
-import { isStandbyOnDisk, signalFilesSince } from '../files/recovery-signal.ts';
-import { serverConf, textOf, wantedSettings } from '../conf/server-conf.ts';
+import { serverConf, wantedSettings } from '../conf/server-conf.ts';
 import { startableAsStandby } from '../conf/standby-minimums.ts';
 import { usableParameters } from '../conf/start-check.ts';
 import { standbySettings } from '../conf/upstream-conf.ts';
-import { storedFiles } from '../../domain/stored-files.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { textOf, writeSynced } from '../files/durable-file.ts';
+import { isStandbyOnDisk, signalFilesSince } from '../files/recovery-signal.ts';
+import { privateOwnership } from '../files/server-user.ts';
+import { runningSettings } from '../sql/running-settings.ts';
+import { controlText } from './inspect.ts';
 
 /** A value before and after; null = not set. Either may contain secrets. */
 export interface Compared<T> {

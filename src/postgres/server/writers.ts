@@ -1,15 +1,15 @@
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { SkipTarget } from '../../domain/skip-target.ts';
-import type { SkipWarning } from '../../domain/wal-skip.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
+import type { SkipWarning } from '../../domain/wal-skip.ts';
+import { writeClosedFile } from '../conf/closed-file.ts';
+import { connectOrBorrow } from '../conf/own-server.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { textOf } from '../files/durable-file.ts';
 import { promoteBeyond } from '../promotion/promote-beyond.ts';
 import { passWithReserve } from '../wal/wal-reserve.ts';
-import { writeClosedFile } from '../conf/closed-file.ts';
 import { reloadServer, signalReload } from './configure.ts';
-import type { ManagedContext } from '../control/managed-context.ts';
-import { connectOrBorrow } from '../conf/own-server.ts';
-import { textOf } from '../conf/server-conf.ts';
 
 /** Makes transactions read-only by default. Clients can override that, so it is no barrier. */
 export async function closeForWrites(work: ManagedContext, signal: AbortSignal): Promise<void> {

@@ -1,19 +1,19 @@
 import { rm } from 'node:fs/promises';
-import { postmasterPid } from '../files/data-directory.ts';
-import { replaceFile } from '../files/durable-file.ts';
 import { writeClosedFile } from '../conf/closed-file.ts';
-import { allowStart } from '../conf/start-permission.ts';
-import { clearLeftLock } from '../server/left-lock.ts';
-import type { ManagedContext } from '../control/managed-context.ts';
 import { connectLocally } from '../conf/own-server.ts';
-import { launch } from '../server/postmaster.ts';
+import { configOptions } from '../conf/server-conf.ts';
+import { allowStart } from '../conf/start-permission.ts';
+import type { ManagedContext } from '../control/managed-context.ts';
+import { encodeStartEnvironment, inheritable, type StartEnvironment } from '../control/start-environment.ts';
+import { postmasterPid } from '../files/data-directory.ts';
+import { replaceFile, textOf } from '../files/durable-file.ts';
 import { removeRecoverySignals } from '../files/recovery-signal.ts';
-import { configOptions, textOf } from '../conf/server-conf.ts';
+import { privateOwnership } from '../files/server-user.ts';
+import { clearLeftLock } from '../server/left-lock.ts';
+import { launch } from '../server/postmaster.ts';
 import { stopFast } from '../server/stop-server.ts';
 import { untilStarted } from '../server/until-started.ts';
 import { openForWrites } from '../server/writers.ts';
-import { privateOwnership } from '../files/server-user.ts';
-import { encodeStartEnvironment, inheritable, type StartEnvironment } from '../control/start-environment.ts';
 
 /**
  * Starts a primary for all clients, with its own configuration; its agent starts later. Only for a caller that holds

@@ -3,8 +3,8 @@ import { basename, join } from 'node:path';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { alteredByAgent } from '../conf/altered-settings.ts';
 import { isGeneratedConf } from '../conf/member-conf.ts';
+import { textOf } from '../files/durable-file.ts';
 import type { Place } from '../files/place.ts';
-import { textOf } from '../conf/server-conf.ts';
 import type { FileSetting } from '../sql/upgrade-facts.ts';
 
 /**

@@ -1,14 +1,14 @@
 import { join } from 'node:path';
 import * as z from 'zod';
-import { stamped } from '../../domain/stored-format.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
-import { dataDirectory } from '../files/data-directory.ts';
-import { refuseNewerFile, removeStored, replaceStored } from '../files/stored-file.ts';
+import { stamped } from '../../domain/stored-format.ts';
 import { systemIdentifierIn } from '../files/control-data.ts';
+import { dataDirectory } from '../files/data-directory.ts';
+import { textOf } from '../files/durable-file.ts';
 import { majorOnDisk } from '../files/recovery-signal.ts';
-import { textOf } from '../conf/server-conf.ts';
 import { privateOwnership, type ServerUser, serverUserOf } from '../files/server-user.ts';
 import { existingSidePaths, sidePath } from '../files/side-files.ts';
+import { refuseNewerFile, removeStored, replaceStored } from '../files/stored-file.ts';
 
 const place = z.object({ dataDir: z.string(), binDir: z.string(), identifier: z.string() });
 

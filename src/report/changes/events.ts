@@ -1,19 +1,20 @@
-import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { isSameReason } from '../../domain/reason.ts';
 import { versionText } from '../../domain/version.ts';
 import { saidHold } from '../../plan/intent.ts';
 import type { Plan, Turn } from '../../plan/plan.ts';
-import { leadDeadlineMs, leadingTerm } from '../../view/lead/lease.ts';
+import { leadDeadlineMs } from '../../view/lead/lease.ts';
 import { freshLook, isPaused, isUnconfirmed } from '../../view/select.ts';
-import type { Contact, View, SessionState } from '../../view/view.ts';
-import { configChanges } from './config-changes.ts';
+import { leadingTerm } from '../../view/tenure.ts';
+import type { Contact, SessionState, View } from '../../view/view.ts';
 import { isToldByLeader } from '../event/echo.ts';
 import type { AgentEvent } from '../event/event.ts';
+import { isSaidAgain, settledMs } from '../event/loudness.ts';
+import { causeOf } from '../words/attempts.ts';
+import { progressEvents } from '../words/progress.ts';
+import { configChanges } from './config-changes.ts';
 import { gateEventsBetween } from './gate-events.ts';
 import { leaderEvents } from './leadership-events.ts';
-import { isSaidAgain, settledMs } from '../event/loudness.ts';
-import { progressEvents } from '../words/progress.ts';
-import { causeOf } from '../words/attempts.ts';
 import { slotEventsBetween } from './slot-events.ts';
 
 /**

@@ -1,12 +1,12 @@
 import { standbysUnder, syncLeaderIn } from '../../cluster/sync.ts';
-import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { type Reason, type ReasonCode, sentenceOf } from '../../domain/reason.ts';
 import { readTimestamp } from '../../domain/timestamp.ts';
 import { leadershipOf } from '../../plan/lead/states.ts';
 import { answeringServer } from '../../view/health.ts';
-import { usualLeaseMs } from '../../view/lead/lease.ts';
 import { isEvicted } from '../../view/lead/seen-lease.ts';
 import { configOf, isPaused } from '../../view/select.ts';
+import { usualLeaseMs } from '../../view/tenure.ts';
 import type { View } from '../../view/view.ts';
 import type { AgentEvent, LeadershipChange } from '../event/event.ts';
 

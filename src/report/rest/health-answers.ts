@@ -2,19 +2,20 @@ import { maximumLagOf } from '../../cluster/config.ts';
 import { patroniNameOf } from '../../cluster/patroni-election.ts';
 import { listedRole } from '../../cluster/quorum.ts';
 import { isSyncStandby } from '../../cluster/sync.ts';
-import { lagBehind } from '../../domain/lag.ts';
 import { leaderName } from '../../domain/cluster.ts';
+import { lagBehind } from '../../domain/lag.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { replicationStateOf } from '../../domain/server.ts';
 import { answeringServer, confirmedFault, isLockedOut } from '../../view/health.ts';
-import { agreedTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs } from '../../view/lead/lease.ts';
+import { leadDeadlineMs } from '../../view/lead/lease.ts';
+import { ownDataReplaced } from '../../view/lead/own-data.ts';
 import { receivesNoWalBecause } from '../../view/lead/receives-no-wal.ts';
 import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
 import { configOf, freshLook, holdsLeader, isPaused, timesOf } from '../../view/select.ts';
 import { closedBecause } from '../../view/slots/positions.ts';
-import type { View, LocalView, Self } from '../../view/view.ts';
+import { agreedTerm, leadingTerm, leaseDeadlineMs } from '../../view/tenure.ts';
+import type { LocalView, Self, View } from '../../view/view.ts';
 import type { AnswerContext } from '../http/answer.ts';
-import { ownDataReplaced } from '../../view/lead/own-data.ts';
 
 /** The result of a health check: `yes`, or the reason for a person who sees it fail. */
 export type HealthAnswer = { readonly kind: 'yes' } | { readonly kind: 'no'; readonly why: string };

@@ -2,9 +2,9 @@ import { synchronyIn } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { WalEnd } from '../../domain/lead.ts';
 import { furthestOf } from '../../domain/server.ts';
+import type { Ballot } from '../lead-state.ts';
 import { freshLook } from '../select.ts';
 import type { View } from '../view.ts';
-import type { Ballot } from './sync-memory.ts';
 
 /** A ballot is open from when another member takes the leader key until it replaces the quorum in the key `sync`. */
 export function ballotAfter(view: View): Ballot | null {

@@ -6,11 +6,11 @@ import type { FailsafeCall, FailsafeMemory } from '../../domain/failsafe.ts';
 import type { Reason, ReasonOf } from '../../domain/reason.ts';
 import type { AgentRequest } from '../../domain/request.ts';
 import { restAddressOf } from '../../domain/url.ts';
-import { freshLook, hasBidSinceVacant, isUnconfirmed, timesOf } from '../select.ts';
+import { dueRequest, freshLook, hasBidSinceVacant, isManualFailover, isUnconfirmed, timesOf } from '../select.ts';
+import { heldTerm, leadingTerm, leaseDeadlineMs, leasedTerm, promisedUntilMs } from '../tenure.ts';
 import type { View } from '../view.ts';
 import { acceptanceOf } from './acceptance.ts';
-import { dueRequest, isManualFailover } from './handover.ts';
-import { heldTerm, leadingTerm, leasedTerm, leaseDeadlineMs, mayWrite, promisedUntilMs } from './lease.ts';
+import { mayWrite } from './lease.ts';
 import { believedCeiling, believedPositions } from './told-positions.ts';
 import { wasPrimarySince } from './unfenced.ts';
 

@@ -1,11 +1,10 @@
 import { isStartingIn } from '../../cluster/former-leader.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
 import type { Reason } from '../../domain/reason.ts';
-import { configOf, freshLook, hasBidSinceVacant, isPaused, ownUpstream } from '../select.ts';
+import { configOf, dueRequest, freshLook, hasBidSinceVacant, isPaused, ownUpstream } from '../select.ts';
+import { usualLeaseMs } from '../tenure.ts';
 import type { View } from '../view.ts';
 import { boundByEarlierRun } from './failsafe.ts';
-import { dueRequest } from './handover.ts';
-import { usualLeaseMs } from './lease.ts';
 import { hasLeaderRecord } from './no-record.ts';
 import { holderOf, isEvicted, mayLeaseLast } from './seen-lease.ts';
 import { standbyClusterOf } from './standby-cluster.ts';

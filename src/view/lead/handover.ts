@@ -2,25 +2,10 @@ import { dueWallMs, requestIn, rollCallIn } from '../../cluster/handover.ts';
 import { primariesIn } from '../../cluster/members.ts';
 import { synchronyIn, syncStateIn } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
-import type { FailoverRequest } from '../../domain/lead.ts';
+import type { ReplacedSync, RollCall, SeenRequest } from '../lead-state.ts';
 import { freshLook, holdsLeader } from '../select.ts';
+import { heldTerm } from '../tenure.ts';
 import type { View } from '../view.ts';
-import type { ReplacedSync, RollCall, SeenRequest } from './handover-memory.ts';
-import { heldTerm } from './lease.ts';
-
-/** The operator's request once its time has come, by this member's clock or by the leader's; null = none. */
-export function dueRequest({ consul: { keys }, memory, nowWallMs }: View): FailoverRequest | null {
-  const request = requestIn(keys);
-  return request !== null && (nowWallMs >= dueWallMs(request) || memory.lead.request?.wasCalled === true)
-    ? request
-    : null;
-}
-
-/** A manual failover to this member: the request names no present leader, and the operator accepts the loss. */
-export function isManualFailover(view: View): boolean {
-  const request = dueRequest(view);
-  return request?.leader === null && request.candidate === view.self.name;
-}
 
 /** The number that this member publishes: the leader's call, or the answer to it. */
 export function ownRollCall(view: View): number {

@@ -1,5 +1,6 @@
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
-import type { Interruption, View } from '../view.ts';
+import type { Interruption } from '../lead-state.ts';
+import type { View } from '../view.ts';
 
 /** A promotion or a restart normally takes less than this. */
 export const briefInterruptionMs = 1_000;

@@ -12,10 +12,11 @@ import type { PendingRestart, ServerPlan } from '../../domain/managed.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
 import { servingServer } from '../health.ts';
+import { type ConfiguredMemory, type DataMemory, type LeadMemory, newData } from '../lead-state.ts';
 import { freshLook, isPaused, sessionId } from '../select.ts';
-import type { ConfiguredMemory, LeadMemory, View, Memory } from '../view.ts';
+import { heldTerm, leadingTerm, leaseDeadlineMs, longestLeaseMs, ownLease } from '../tenure.ts';
+import type { Memory, View } from '../view.ts';
 import { ballotAfter } from './ballot.ts';
-import { type DataMemory, newData } from './data-memory.ts';
 import { leaderAddressOf } from './failsafe-report.ts';
 import {
   failsafeAfterKeys,
@@ -25,18 +26,18 @@ import {
   withoutIdleAgreement,
 } from './failsafe.ts';
 import { replacedSyncAfter, requestAfter, unfinishedHandoverAfter } from './handover.ts';
-import { heldTerm, leadDeadlineMs, leadingTerm, leaseDeadlineMs, longestLeaseMs, mayWrite, ownLease } from './lease.ts';
+import { interruptionAfter } from './interruption.ts';
+import { leadDeadlineMs, mayWrite } from './lease.ts';
 import { memberSlotsAfter } from './member-slots.ts';
 import { memberStreamsAfter } from './member-streams.ts';
-import { quorumAfter } from './quorum-proof.ts';
-import { interruptionAfter } from './interruption.ts';
 import { ownAfterPublish } from './own-lease.ts';
+import { quorumAfter } from './quorum-proof.ts';
 import { followingRunAfter, starvingAfter, streamlessAfter } from './receives-no-wal.ts';
 import { remoteAfter } from './remote-slots.ts';
 import { backlogAfter } from './replay.ts';
 import { repliesAfter } from './replies.ts';
-import { standbyClusterOf } from './standby-cluster.ts';
 import { slotAdvantagesAfter } from './slot-advantages.ts';
+import { standbyClusterOf } from './standby-cluster.ts';
 import { stillWaitedFor, synchronousAfter } from './synchronous.ts';
 import { hasStoppedFencingAfter, unfencedAfter } from './unfenced.ts';
 import { withVacancy } from './vacancy.ts';

@@ -1,8 +1,10 @@
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
+import type { LeadMemory } from '../lead-state.ts';
+import { mandateOf } from '../mandate.ts';
 import { configOf, holdsLeader } from '../select.ts';
 import { hasMemberSlots } from '../slots/physical-slots.ts';
-import type { LeadMemory, View, ConsulView } from '../view.ts';
+import type { ConsulView, View } from '../view.ts';
 
 /**
  * The physical slots of all members, this one's too, for `retain_slots` in `status`. The next leader keeps them although a
@@ -10,7 +12,7 @@ import type { LeadMemory, View, ConsulView } from '../view.ts';
  */
 export function retainedSlots(view: View): readonly string[] {
   const config = configOf(view);
-  if (view.self.ha !== 'manage' || config === null) return view.memory.lastStatus?.retainSlots ?? [];
+  if (!mandateOf(view.self).choosesUpstream || config === null) return view.memory.lastStatus?.retainSlots ?? [];
   const { slots, lead } = config;
   if (!hasMemberSlots(view) || lead.memberSlotsTtl === 0) return [];
   const own = view.self.tags.nostream ? [] : [memberSlotIn(view.consul.keys, view.self.name)];

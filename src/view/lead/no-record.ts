@@ -1,18 +1,17 @@
 // An empty Consul is not permission to lead (L2.3). It may be a new one, or the wrong one, and a primary may run elsewhere.
 
+import { compareData } from '../../cluster/election.ts';
 import { walEndInRace } from '../../cluster/quorum.ts';
 import { replacedBecause, synchronyIn } from '../../cluster/sync.ts';
-import { compareData } from '../../cluster/election.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Led } from '../../domain/disk.ts';
 import type { WalEnd } from '../../domain/lead.ts';
 import type { ReasonOf } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import { answeringServer } from '../health.ts';
-import { configOf, freshLook, holdsLeader, isPaused, ownUpstream, sessionId } from '../select.ts';
+import type { DataMemory } from '../lead-state.ts';
+import { configOf, freshLook, isManualFailover, isPaused, ownUpstream, sessionId } from '../select.ts';
 import type { View } from '../view.ts';
-import type { DataMemory } from './data-memory.ts';
-import { isManualFailover } from './handover.ts';
 
 /** A Patroni or an observing agent lists no term. Its keys count only for an agent that has seen it lead. */
 export function hasLeaderRecord({ consul: { keys }, memory }: View): boolean {
@@ -52,13 +51,6 @@ export function heirsAwaitedBecause(view: View): ReasonOf<'heirs_absent'> | null
 
 function lastLed({ recordedLed, writtenUnder }: DataMemory): Led | undefined {
   return recordedLed ?? (writtenUnder?.isCopied === true ? undefined : writtenUnder?.led);
-}
-
-/** Whether an operator has made this member the first leader in a Consul that knows nothing of earlier ones. */
-export function succeedsUnknownLeader(view: View): boolean {
-  const { keys } = view.consul;
-  const isFirst = keys?.status === null && keys.terms?.value?.every(({ leader }) => leader === view.self.name) === true;
-  return isFirst && holdsLeader(view) && isManualFailover(view);
 }
 
 /** The members that may have led after this data; null = it did not last run as the primary, as far as is known. */

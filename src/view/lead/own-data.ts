@@ -5,10 +5,10 @@ import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import { answeringServer } from '../health.ts';
+import type { QuorumMemory } from '../lead-state.ts';
 import { configOf, freshLook } from '../select.ts';
 import type { View } from '../view.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
-import type { QuorumMemory } from './sync-memory.ts';
 
 /**
  * Why the data here is not what the key `sync` vouches for (L9.14); null = it is, or nothing shows otherwise. `position`: the end

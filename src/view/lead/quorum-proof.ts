@@ -3,12 +3,12 @@ import { type CommitRule, commitRule, implies, parseCommitRule } from '../../dom
 import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
 import { confirmsCommits } from '../../domain/service.ts';
 import { waitsForever } from '../../domain/synchronous.ts';
+import type { LeadMemory, QuorumMemory, RuleProof } from '../lead-state.ts';
 import { freshLook } from '../select.ts';
-import type { LeadMemory, View } from '../view.ts';
+import type { View } from '../view.ts';
 import { isOwnStream } from './member-streams.ts';
 import { fellShortAfter } from './own-data.ts';
 import { replacedStandbysAfter } from './replaced-standbys.ts';
-import type { QuorumMemory, RuleProof } from './sync-memory.ts';
 
 type Streams = LeadMemory['memberStreams'];
 

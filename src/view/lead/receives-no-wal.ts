@@ -1,8 +1,9 @@
 import { leaderName } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf } from '../../domain/server.ts';
+import type { LeadMemory } from '../lead-state.ts';
 import { freshLook, ownUpstream } from '../select.ts';
-import type { LeadMemory, View } from '../view.ts';
+import type { View } from '../view.ts';
 
 /** A standby that switches to another leader has no stream for a moment. */
 const starvedAfterMs = 5_000;

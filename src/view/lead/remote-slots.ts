@@ -2,8 +2,7 @@ import { currentStatus } from '../../cluster/members.ts';
 import type { DoneOf } from '../../domain/action.ts';
 import type { LogicalSlotReport, PhysicalSlotReport, StatusExtras } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
-import type { Lsn } from '../../domain/lsn.ts';
-import { maxLsn, minLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type {
   Links,
   RemoteReport,
@@ -17,14 +16,13 @@ import type { ServerLook } from '../../domain/server.ts';
 import { matchesFilter } from '../../domain/slot-filter.ts';
 import { tableSyncSlotPattern } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
-import type { Xid } from '../../domain/xid.ts';
-import { xidPrecedes } from '../../domain/xid.ts';
+import { type Xid, xidPrecedes } from '../../domain/xid.ts';
+import type { DataMemory } from '../lead-state.ts';
 import { configOf, isIgnored, physicalSlots } from '../select.ts';
-import type { View } from '../view.ts';
-import type { DataMemory } from './data-memory.ts';
-import { heldTerm } from './lease.ts';
 import { cannotBecome } from '../slots/first-positions.ts';
 import { deservesGrace, type Retirement, retirementOf } from '../slots/retirement.ts';
+import { heldTerm } from '../tenure.ts';
+import type { View } from '../view.ts';
 
 /**
  * In a standby cluster with `follow_slots`, the leader publishes the remote primary's slots in `status`, as a primary publishes

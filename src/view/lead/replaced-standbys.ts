@@ -1,7 +1,8 @@
 import { dataIdIn, replacedBecause, standbysUnder } from '../../cluster/sync.ts';
 import { maxLsn } from '../../domain/lsn.ts';
 import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
-import type { LeadMemory, View } from '../view.ts';
+import type { LeadMemory } from '../lead-state.ts';
+import type { View } from '../view.ts';
 import { isOwnStream } from './member-streams.ts';
 
 type Streams = LeadMemory['memberStreams'];

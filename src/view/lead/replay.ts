@@ -1,7 +1,8 @@
 import type { ReplayDelay } from '../../domain/lead.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import type { ReplayBacklog } from '../lead-state.ts';
 import { freshLook } from '../select.ts';
-import type { ReplayBacklog, View } from '../view.ts';
+import type { View } from '../view.ts';
 
 /** Replay stops before an incomplete record, so even a current standby may have received this much more. */
 const incompleteBytes = 8_192n;

@@ -3,9 +3,9 @@ import { leaderName, type Member } from '../../domain/cluster.ts';
 import { maxLsn } from '../../domain/lsn.ts';
 import { isStreamOf } from '../../domain/member-stream.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
+import type { LeadMemory, Replies } from '../lead-state.ts';
 import { configOf, findSlot } from '../select.ts';
-import type { LeadMemory, View } from '../view.ts';
-import type { Replies } from './sync-memory.ts';
+import type { View } from '../view.ts';
 
 /** A synchronous standby that has not replied for this long gives way to one that has the WAL. No durability is lost by that. */
 const lateMs = 2_500;

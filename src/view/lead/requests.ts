@@ -5,10 +5,11 @@ import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import type { AgentRequest, RequestOutcome } from '../../domain/request.ts';
 import { readTimestamp } from '../../domain/timestamp.ts';
 import { versionNumberOf } from '../../domain/version.ts';
-import { configOf, freshLook, holdsLeader, isPaused, timesOf } from '../select.ts';
-import type { RequestMemory, View } from '../view.ts';
-import { objectionTo } from './failsafe.ts';
+import type { RequestMemory } from '../lead-state.ts';
 import { ownRole } from '../role.ts';
+import { configOf, freshLook, holdsLeader, isPaused, timesOf } from '../select.ts';
+import type { View } from '../view.ts';
+import { objectionTo } from './failsafe.ts';
 
 /** How many outcomes are kept for callers that ask late. No more callers than this wait at the same time. */
 const outcomesKept = 64;

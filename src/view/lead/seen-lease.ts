@@ -4,10 +4,10 @@ import { consentsIn, witnessIdOf } from '../../cluster/lease.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { endOf, type LeaseTerms, longLeaseMs, type SeenLease } from '../../domain/lease.ts';
 import { hasWrittenBack, isWrittenBack } from '../restored.ts';
+import { usualLeaseMs } from '../tenure.ts';
 import type { View } from '../view.ts';
 import { acceptanceOf } from './acceptance.ts';
 import { boundByEarlierRun } from './failsafe.ts';
-import { usualLeaseMs } from './lease.ts';
 
 type Extended = Extract<SeenLease, { kind: 'extended' }>;
 

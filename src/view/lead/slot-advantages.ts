@@ -1,7 +1,8 @@
 import { slotRiskOf } from '../../cluster/slot-risk.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import type { LeadMemory } from '../lead-state.ts';
 import { configOf } from '../select.ts';
-import type { LeadMemory, View } from '../view.ts';
+import type { View } from '../view.ts';
 
 /** A new slot becomes ready on the standbys one after another. Such a short advantage must not change the synchronous standby. */
 const lastingMs = 10_000;

@@ -1,4 +1,6 @@
 import type { StandbyClusterConfig } from '../../domain/config.ts';
+import type { Upstream } from '../../domain/lead.ts';
+import { mandateOf } from '../mandate.ts';
 import { configOf } from '../select.ts';
 import type { View } from '../view.ts';
 
@@ -13,5 +15,21 @@ export function standbyClusterOf(view: View): StandbyClusterConfig | null {
 
 /** Whether this standby cluster keeps copies of the remote primary's logical slots. */
 export function followsRemoteSlots(view: View): boolean {
-  return view.self.ha === 'manage' && standbyClusterOf(view)?.followSlots === true;
+  return mandateOf(view.self).choosesUpstream && standbyClusterOf(view)?.followSlots === true;
+}
+
+/** Used for the remote primary where a member's name is expected. */
+export const remoteName = 'standby_cluster';
+
+/** The remote primary of a standby cluster; null = this is no standby cluster, or it restores from an archive only. */
+export function remoteUpstream(view: View): Upstream | null {
+  const remote = standbyClusterOf(view);
+  if (remote === null || (remote.host === null && remote.port === null)) return null;
+  return {
+    member: remoteName,
+    host: remote.host ?? 'localhost',
+    port: remote.port ?? 5432,
+    ...(remote.alternatives === undefined ? {} : { alternatives: remote.alternatives }),
+    slot: remote.primarySlotName,
+  };
 }

@@ -2,9 +2,8 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { NotesOnDisk } from '../../domain/disk.ts';
 import type { ReasonOf } from '../../domain/reason.ts';
-import { freshLook } from '../select.ts';
+import { freshLook, isManualFailover } from '../select.ts';
 import type { View } from '../view.ts';
-import { isManualFailover } from './handover.ts';
 import { unrecordedBecause } from './no-record.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 

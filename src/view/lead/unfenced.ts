@@ -3,9 +3,10 @@
 import { unfencedIn } from '../../cluster/former-leader.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Unfenced } from '../../domain/lease.ts';
+import type { LeadMemory } from '../lead-state.ts';
 import { isWrittenBack, originOf } from '../restored.ts';
 import { isPaused } from '../select.ts';
-import type { LeadMemory, View } from '../view.ts';
+import type { View } from '../view.ts';
 import { mayWrite } from './lease.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 

@@ -1,7 +1,8 @@
 import { equal } from '../../base/equal.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import type { Vacancy } from '../lead-state.ts';
 import { isPaused, sessionId } from '../select.ts';
-import type { Vacancy, View } from '../view.ts';
+import type { View } from '../view.ts';
 import { boundInRace } from './failsafe.ts';
 import { formerLeaderLives } from './former-leader.ts';
 

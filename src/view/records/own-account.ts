@@ -1,5 +1,5 @@
 import type { ChangeCause } from '../../domain/records.ts';
-import { usualLeaseMs } from '../lead/lease.ts';
+import { usualLeaseMs } from '../tenure.ts';
 import type { View } from '../view.ts';
 
 /**

@@ -2,6 +2,7 @@ import { onceForEach } from '../../base/once.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { followsRemoteSlots, standbyClusterOf } from '../lead/standby-cluster.ts';
+import { mandateOf } from '../mandate.ts';
 import { ownUpstream } from '../select.ts';
 import type { View } from '../view.ts';
 
@@ -13,7 +14,7 @@ import type { View } from '../view.ts';
 export const excludedBecause = onceForEach((view: View): Reason | null => {
   const { nofailover, nostream } = view.self.tags;
   if (nofailover || nostream) return { code: 'tagged', tag: nofailover ? 'nofailover' : 'nostream' };
-  if (view.self.ha === 'manage' && standbyClusterOf(view) !== null && !followsRemoteSlots(view))
+  if (mandateOf(view.self).choosesUpstream && standbyClusterOf(view) !== null && !followsRemoteSlots(view))
     return { code: 'standby_cluster' };
   const keys = view.consul.keys;
   const seen = new Set<string>([view.self.name]);

@@ -1,15 +1,16 @@
 import { invalidationOf, type SlotVerdict } from '../../domain/slot.ts';
+import { mandateOf } from '../mandate.ts';
 import { findSlot, followedSlots, freshLook } from '../select.ts';
 import type { View } from '../view.ts';
 
 /**
- * `ha: observe` without a leader: this standby's verdicts from when it last knew the primary's slots, by which an operator chooses
+ * Without a leader: this standby's verdicts from when it last knew the primary's slots, by which an operator chooses
  * the standby to promote. A copy that has been dropped or invalidated since is left out. Null = there are none.
  */
 export function lastVerdicts(view: View): readonly SlotVerdict[] | null {
   const { asStandby } = view.memory;
   const look = freshLook(view.local);
-  if (view.self.ha !== 'observe' || followedSlots(view) !== null) return null;
+  if (mandateOf(view.self).promotes || followedSlots(view) !== null) return null;
   if (look?.role !== 'standby' || asStandby?.timeline !== look.timeline || asStandby.verdicts.length === 0) return null;
   return asStandby.verdicts.filter(({ slot, type, verdict }) => {
     const copy = findSlot(look, slot);

@@ -1,14 +1,12 @@
 import { onceForEachPair } from '../../base/once.ts';
-import type { LogicalSlotReport } from '../../domain/cluster.ts';
-import { leaderName } from '../../domain/cluster.ts';
+import { leaderName, type LogicalSlotReport } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import type { LogicalSlot, Method } from '../../domain/slot.ts';
-import { invalidationOf } from '../../domain/slot.ts';
+import { invalidationOf, type LogicalSlot, type Method } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
 import { followsRemoteSlots } from '../lead/standby-cluster.ts';
-import type { FollowedSlot } from '../select.ts';
-import { configOf, followedSlots, logicalSlots, ownUpstream } from '../select.ts';
+import { mandateOf } from '../mandate.ts';
+import { configOf, type FollowedSlot, followedSlots, logicalSlots, ownUpstream } from '../select.ts';
 import type { View } from '../view.ts';
 
 /** The first major version that can create and copy logical slots on a standby (FACTS 2). */
@@ -94,7 +92,7 @@ export function mayRestartFor(view: View, look: ServerLook): boolean {
   const { restart, method } = config.failoverSlots;
   const isOnlyWay = method === 'file_copy' || majorOf(look.versionNum) < templatesSince;
   // A slot whose consumer is away may be too old for every other method.
-  const isLastResort = view.self.ha === 'manage' && method !== 'template';
+  const isLastResort = mandateOf(view.self).runsServer && method !== 'template';
   return restart === null ? isOnlyWay || isLastResort : restart === 'allow';
 }
 

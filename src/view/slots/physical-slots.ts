@@ -1,6 +1,7 @@
 import { onceForEach } from '../../base/once.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
-import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { mandateOf } from '../mandate.ts';
 import { configOf, followedByName, freshLook, holdsLeader } from '../select.ts';
 import type { View } from '../view.ts';
 import { declaredPhysicalNames } from './declarations.ts';
@@ -39,7 +40,8 @@ export const wantedPhysicalSlots = onceForEach((view: View): ReadonlyMap<string,
 /** Whether members stream through slots that slotkeeper makes. */
 export function hasMemberSlots(view: View): boolean {
   return (
-    view.self.ha === 'manage' && (view.self.managed?.useSlots ?? configOf(view)?.lead.postgresql.useSlots) === true
+    mandateOf(view.self).choosesUpstream &&
+    (view.self.managed?.useSlots ?? configOf(view)?.lead.postgresql.useSlots) === true
   );
 }
 

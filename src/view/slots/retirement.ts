@@ -4,6 +4,7 @@ import { removalsIn, type StatusExtras } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { RetiringSlot } from '../../domain/slot-drop.ts';
+import { mandateOf } from '../mandate.ts';
 import { isOutdated } from '../restored.ts';
 import type { Memory, View } from '../view.ts';
 
@@ -73,7 +74,7 @@ export function wasAskedFor(view: View, name: string): boolean {
  */
 export function isKeptUndeclared(view: View, config: DynamicConfig, name: string): boolean {
   if (config.parts?.keyed.has(name) === true) return true;
-  return view.self.ha !== 'manage' && isOnDefaults(config) && !wasAskedFor(view, name);
+  return !mandateOf(view.self).restoresConfig && isOnDefaults(config) && !wasAskedFor(view, name);
 }
 
 const declaredIn = onceForEach(({ declared }: StatusExtras): ReadonlySet<string> => new Set(declared));

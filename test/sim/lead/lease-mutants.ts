@@ -1,8 +1,9 @@
 import { consentsIn } from '../../../src/cluster/lease.ts';
+import { evictionLimit, longGrant } from '../../../src/domain/lease.ts';
 import { canVouch, planLease } from '../../../src/plan/lead/lease.ts';
 import { isNamesakeOfHolder } from '../../../src/view/lead/former-leader.ts';
 import { withLeaseEvent } from '../../../src/view/lead/lease-memory.ts';
-import { evictionLimit, listsAll, longGrant, ownAfterVoucher } from '../../../src/view/lead/own-lease.ts';
+import { listsAll, ownAfterVoucher } from '../../../src/view/lead/own-lease.ts';
 import { isWitness, mayLeaseLast, mayVouch, wasAbsent, witnessed } from '../../../src/view/lead/seen-lease.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';

@@ -6,8 +6,8 @@ import type { LeaseEvent, LeaseRecord, LeaseTerms } from '../../../../src/domain
 import { confirmed } from '../../../../src/view/confirmed.ts';
 import { fold } from '../../../../src/view/fold.ts';
 import { formerLeaderLives } from '../../../../src/view/lead/former-leader.ts';
-import { leaseDeadlineMs } from '../../../../src/view/lead/lease.ts';
 import { awaitsLogin, mayLeaseLast, mayVouch, ownConsent } from '../../../../src/view/lead/seen-lease.ts';
+import { leaseDeadlineMs } from '../../../../src/view/tenure.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { leadConfig, managed, managedKeys, memberKeyOf, membersKey, term } from '../../../support/lead.ts';
 import { actionsOf } from '../../../support/situations.ts';

@@ -4,7 +4,7 @@ import { letsWrite } from '../../../../src/domain/action.ts';
 import type { FailsafeAnswer } from '../../../../src/domain/failsafe.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import { fold } from '../../../../src/view/fold.ts';
-import { fenceMarginMs, leadingTerm } from '../../../../src/view/lead/lease.ts';
+import { fenceMarginMs, leadingTerm } from '../../../../src/view/tenure.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { leadConfig, managed, managedKeys, term, vacantKeys } from '../../../support/lead.ts';
 import { assertProperty, met } from '../../../support/property.ts';

@@ -3,7 +3,8 @@ import type { ActionOf } from '../../../../src/domain/action.ts';
 import type { FailsafeAnswer } from '../../../../src/domain/failsafe.ts';
 import { leadProblems } from '../../../../src/plan/lead/problems.ts';
 import { isFailsafeActive, unlistedBecause } from '../../../../src/view/lead/failsafe.ts';
-import { guardOf, leadingTerm } from '../../../../src/view/lead/lease.ts';
+import { guardOf } from '../../../../src/view/lead/lease.ts';
+import { leadingTerm } from '../../../../src/view/tenure.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
   aBid,

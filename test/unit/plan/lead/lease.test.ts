@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { fold } from '../../../../src/view/fold.ts';
-import { guardOf, leadingTerm, leaseDeadlineMs, mayWrite } from '../../../../src/view/lead/lease.ts';
+import { guardOf, mayWrite } from '../../../../src/view/lead/lease.ts';
+import { leadingTerm, leaseDeadlineMs } from '../../../../src/view/tenure.ts';
 import type { View } from '../../../../src/view/view.ts';
-import { leadConfig, managed, managedKeys, term, vacantKeys, down, aDisk } from '../../../support/lead.ts';
+import { aDisk, down, leadConfig, managed, managedKeys, term, vacantKeys } from '../../../support/lead.ts';
 import { actionsOf, after, kindsOf, later } from '../../../support/situations.ts';
 import { aKey, aStandbyLook, nowMs, nowWallMs, sessionOf } from '../../../support/turns.ts';
 

@@ -1,15 +1,16 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { equal } from '../../../../src/base/equal.ts';
-import { laneOf, letsWrite, type ActionKind } from '../../../../src/domain/action.ts';
+import { type ActionKind, laneOf, letsWrite } from '../../../../src/domain/action.ts';
 import { leaderName } from '../../../../src/domain/cluster.ts';
 import { conflictOfStandby } from '../../../../src/plan/lead/history-relation.ts';
 import { remoteLine } from '../../../../src/plan/lead/remote-line.ts';
 import { isListed } from '../../../../src/plan/lead/terms.ts';
 import { plan } from '../../../../src/plan/plan.ts';
 import { fold } from '../../../../src/view/fold.ts';
-import { isManualFailover } from '../../../../src/view/lead/handover.ts';
-import { heldTerm, leadingTerm, leaseDeadlineMs, mayWrite } from '../../../../src/view/lead/lease.ts';
+import { mayWrite } from '../../../../src/view/lead/lease.ts';
+import { isManualFailover } from '../../../../src/view/select.ts';
+import { heldTerm, leadingTerm, leaseDeadlineMs } from '../../../../src/view/tenure.ts';
 import type { View } from '../../../../src/view/view.ts';
 import {
   anyKeys,

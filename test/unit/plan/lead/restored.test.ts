@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
 import type { SyncState } from '../../../../src/domain/lead.ts';
-import { leadingTerm } from '../../../../src/view/lead/lease.ts';
+import { leadingTerm } from '../../../../src/view/tenure.ts';
 import type { View } from '../../../../src/view/view.ts';
 import { aRequest, aTerm, leadConfig, managed, managedKeys, memberKeyOf } from '../../../support/lead.ts';
 import {
